@@ -19,7 +19,7 @@ const FILE_PART = /^(file|image|media|reasoning-file)/;
 /** The usage of a shorter prompt says more about the provider's overhead than about its tokenizer. */
 const MIN_CALIBRATED_TOKENS = 500;
 
-/** The type of a part whose `text` is a sample of a text of `bytes` bytes. */
+/** The type of a part whose `text` is a sample of a string of `bytes` bytes. */
 export const SAMPLE = 'muster-sample';
 
 export interface Estimate extends Size {

@@ -3,6 +3,7 @@
 import type { Task, TaskState } from '../features/tasks/contract.js';
 import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import { RESUMED, undoneBy } from '../features/tasks/rules/of-workflow.js';
+import { stateName } from '../features/tasks/rules/state-names.js';
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
@@ -98,21 +99,23 @@ export function markOf(status: string, waitingFor: readonly string[] = []): read
   if (waitingFor.some((each) => each.startsWith(`#event:${RESUMED}`))) return ['hold', 'paused'];
   if (waitingFor.some((each) => each.startsWith('#event:'))) return ['hold', 'waiting for an event'];
   if (waitingFor.some((each) => each.startsWith('#inbox:'))) return ['hold', 'waiting for a message'];
-  return MARKS[status as TaskState] ?? ['wait', status];
+  if (status === 'blocked') return ['wait', 'waiting for dependencies'];
+  if (status === 'limited') return ['hold', 'waiting at a limit'];
+  return [MARKS[status as TaskState] ?? 'wait', stateName(status)];
 }
 
-const MARKS: Readonly<Record<TaskState, readonly [Mark, string]>> = {
-  blocked: ['wait', 'waiting for dependencies'],
-  scheduled: ['wait', 'scheduled'],
-  limited: ['hold', 'waiting at a limit'],
-  ready: ['wait', 'queued'],
-  dispatched: ['wait', 'queued'],
-  running: ['run', 'running'],
-  suspended: ['hold', 'suspended'],
-  retrying: ['hold', 'retrying'],
-  completed: ['done', 'completed'],
-  dead: ['dead', 'dead'],
-  cancelled: ['off', 'cancelled'],
+const MARKS: Readonly<Record<TaskState, Mark>> = {
+  blocked: 'wait',
+  scheduled: 'wait',
+  limited: 'hold',
+  ready: 'wait',
+  dispatched: 'wait',
+  running: 'run',
+  suspended: 'hold',
+  retrying: 'hold',
+  completed: 'done',
+  dead: 'dead',
+  cancelled: 'off',
 };
 
-export const TASK_STATES = Object.keys(MARKS);
+export const TASK_STATES = [...Object.keys(MARKS), 'queued'];

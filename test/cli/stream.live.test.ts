@@ -84,7 +84,7 @@ it('reports a reset, and exits with 1 if the task fails', async () => {
   fail!();
   const { code, out, err } = await following.ended;
   expect([code, out]).toEqual([1, 'attempt 1\nattempt 2\n']);
-  expect(err).toMatch(/was discarded.*\n.* is dead: it broke\n$/);
+  expect(err).toMatch(/was discarded.*\n.* failed: it broke\n$/);
 });
 
 it('stops waiting at --wait-timeout', async () => {

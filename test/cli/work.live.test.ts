@@ -84,7 +84,7 @@ describe('submit', () => {
     expect(code).toBe(1);
     expect(document).toMatchObject({ status: 'dead', error: { message: expect.stringContaining('no such branch') } });
     const text = await muster(['task', 'why', document.id], env);
-    expect(text.out).toMatch(/^Dead .* ago: .*no such branch\.\n$/);
+    expect(text.out).toMatch(/^Failed .* ago: .*no such branch\.\n$/);
   });
 
   it('exits 6 when the wait times out, and the task continues', async () => {
@@ -195,7 +195,7 @@ describe('run', () => {
     expect(code).toBe(1);
     const fallen = await json(['task', 'why', `${document.run.id}.b`], env);
     expect(fallen.document.reason).toBe('dependency_failed');
-    expect(fallen.document.sentence).toContain("'a' (dead");
+    expect(fallen.document.sentence).toContain("'a' (failed");
     const whole = await json(['task', 'why', document.run.id], env);
     expect(whole.document.id).toBe(`${document.run.id}.a`);
   });

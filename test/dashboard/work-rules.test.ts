@@ -1,6 +1,6 @@
 // The filters and rows of the Work screen, without a browser.
 import { programs } from '../../src/dashboard/schema-form.js';
-import { inList, queryOf, viewOf, viewOfSearch, withTimes } from '../../src/dashboard/work/filters.js';
+import { apiQuery, inList, queryOf, viewOf, viewOfSearch } from '../../src/dashboard/work/filters.js';
 import { costOf, lastAttemptOf, shortId } from '../../src/dashboard/work/rows.js';
 import type { Task } from '../../src/features/tasks/contract.js';
 
@@ -29,8 +29,13 @@ it('keeps the filters that apply to another list', () => {
   expect(queryOf(inList('executions', ofTasks))).toBe('?list=executions&state=failed&text=x');
 });
 
+it('searches for the states that it shows as queued', () => {
+  const query = new URLSearchParams(queryOf(viewOfSearch('state:queued')));
+  expect(String(apiQuery(query, 0))).toBe('list=tasks&state=ready&state=dispatched');
+});
+
 it('converts ages to times', () => {
-  const query = withTimes(new URLSearchParams('since=1m&until=never&text=1m'), 120_000);
+  const query = apiQuery(new URLSearchParams('since=1m&until=never&text=1m'), 120_000);
   expect(Object.fromEntries(query)).toEqual({ since: '1970-01-01T00:01:00.000Z', until: 'never', text: '1m' });
 });
 

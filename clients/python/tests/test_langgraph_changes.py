@@ -77,7 +77,7 @@ def fails(world: World, task: str, code: str = "GRAPH_CHANGED") -> None:
 
 
 @SHAPES
-def test_a_changed_question_is_asked_anew(muster_world: World, shape: Shape) -> None:
+def test_a_changed_question_is_asked_again(muster_world: World, shape: Shape) -> None:
     task = waiting(muster_world, shape(sequence(check=asks("Pay 10?"))))
     with deployed(shape(sequence(check=asks("Pay 5000?")))):
         approve(muster_world, task, "Pay 10?", data="old")

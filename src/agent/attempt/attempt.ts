@@ -434,7 +434,7 @@ export class Attempt implements Context, Host {
   readonly resetFailureCount = (): void => {
     this.#isFailureCountReset = true;
     const { tasks, emitter } = this.#deps;
-    inBackground(emitter, 'count attempts anew', tasks.resetFailureCount(this.id, this.token));
+    inBackground(emitter, 'reset the failure count', tasks.resetFailureCount(this.id, this.token));
   };
 
   /** The model receives the error and the task may complete, so nothing else would show it to an operator. */

@@ -1,4 +1,6 @@
 // Prints the result of cancelling a task or workflow.
+
+import { stateName } from '../../features/tasks/rules/state-names.js';
 import { count } from '../../features/tasks/rules/why-snapshot.js';
 import { EXITS } from '../program/exits.js';
 import type { Output } from './output.js';
@@ -18,9 +20,11 @@ export function reportCancelled(output: Output, answer: Answer): number {
   output.result(answer, () => {
     if (descendants !== undefined) {
       const others = count(descendants, 'descendant');
-      return cancelled ? `${id} and ${others} cancelled` : `${others} of ${id} cancelled; the task is already ${state}`;
+      return cancelled
+        ? `${id} and ${others} cancelled`
+        : `${others} of ${id} cancelled; the task is already ${stateName(state)}`;
     }
-    const own = cancelled ? `${id} cancelled` : `${id} was not cancelled: it is already ${state}`;
+    const own = cancelled ? `${id} cancelled` : `${id} was not cancelled: it is already ${stateName(state)}`;
     if (continuing === undefined) return own;
     const continues = `${count(continuing, 'descendant')} ${continuing === 1 ? 'continues' : 'continue'}`;
     return `${own}\n${continues}. Run 'muster task cancel ${id} --tree' to cancel those that are not detached.`;

@@ -115,7 +115,7 @@ export function painted(state: string): string {
   if (/^(dead|failed|offline|unhealthy|error)$/.test(state)) return paint.red(state);
   if (/^(blocked|suspended|limited|retrying|busy|paused|waiting|draining|degraded|warning|cancelled)$/.test(state))
     return paint.yellow(state);
-  return /^(running|dispatched)$/.test(state) ? paint.cyan(state) : state;
+  return /^(running|dispatched|queued)$/.test(state) ? paint.cyan(state) : state;
 }
 
 /**

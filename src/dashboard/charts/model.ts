@@ -109,10 +109,10 @@ export function chartsOf({ total, groups, other, period_ms }: Charts, { by, only
     sum('Throughput', 'Completed tasks', 'Completed', (point) => point.completed),
     {
       ...sum('Failures', 'Failed attempts', '', (point) => point.dead + point.retried),
-      headline: `${number(subject.overall.dead)} dead, ${number(subject.overall.retried)} retried`,
+      headline: `${number(subject.overall.dead)} failed, ${number(subject.overall.retried)} retried`,
       ...(!isGrouped && {
         lines: [
-          lineOf(['Dead', 'c3', subject], (point) => point.dead),
+          lineOf(['Failed', 'c3', subject], (point) => point.dead),
           lineOf(['Retried', 'c1', subject], (point) => point.retried),
         ],
       }),

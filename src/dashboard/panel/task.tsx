@@ -38,7 +38,7 @@ export function TaskView({ details, context, reload }: Props) {
     <>
       <Heading
         name={hasOwnName ? context.node.name : titleOf(task)}
-        state={task.status === 'dead' ? ['dead', 'failed'] : markOf(task.status, task.waiting_for)}
+        state={markOf(task.status, task.waiting_for)}
         context={context}
       />
       <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />

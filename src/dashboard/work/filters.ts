@@ -1,5 +1,6 @@
 // The filters of the Work screen, as they are kept in the URL and sent to the API. Pure functions.
 import { EXECUTION_STATES, parseSearch, timeOf } from '../../features/search/rules.js';
+import { statesNamed } from '../../features/tasks/rules/state-names.js';
 import { TASK_STATES } from '../format.js';
 
 export type List = 'executions' | 'tasks' | 'workflows';
@@ -59,11 +60,12 @@ export function viewOfSearch(typed: string): View {
   return { list: 'tasks', filters: renamed };
 }
 
-/** Converts ages to times, for the list of tasks. The API rejects what is neither. */
-export function withTimes(query: URLSearchParams, nowMs: number): URLSearchParams {
-  const converted = [...query].map(([name, value]): [string, string] => {
+/** Converts ages to times and 'queued' to its states, for the list of tasks. The API rejects other values. */
+export function apiQuery(query: URLSearchParams, nowMs: number): URLSearchParams {
+  const converted = [...query].flatMap(([name, value]): [string, string][] => {
+    if (name === 'state' && value === 'queued') return statesNamed(value).map((state) => [name, state]);
     const ms = name === 'since' || name === 'until' ? timeOf(value, nowMs) : undefined;
-    return [name, ms === undefined ? value : new Date(ms).toISOString()];
+    return [[name, ms === undefined ? value : new Date(ms).toISOString()]];
   });
   return new URLSearchParams(converted);
 }

@@ -6,7 +6,7 @@ import { useLoad } from '../load.js';
 import { address } from '../router.js';
 import { currentTenant } from '../scope/scope.js';
 import type { Page } from '../types.js';
-import { type Filter, withTimes } from './filters.js';
+import { apiQuery, type Filter } from './filters.js';
 
 const PAGE_SIZE = 50;
 /** The API searches a limited range per request. After this many, the user is asked to continue. */
@@ -14,7 +14,7 @@ const MAX_REQUESTS = 10;
 
 async function readPage<T>(url: string): Promise<Page<T>> {
   const [path = '', search] = url.split('?');
-  const query = withTimes(new URLSearchParams(search), Date.now());
+  const query = apiQuery(new URLSearchParams(search), Date.now());
   const items: T[] = [];
   for (let requests = 1; ; requests++) {
     query.set('limit', String(PAGE_SIZE - items.length));

@@ -15,14 +15,14 @@ export function stateOfExecution({ state, task }: ListedExecution): readonly [Ma
   return waitsForTasks ? ['run', 'running'] : ['hold', 'waiting'];
 }
 
-/** Such as '297 of 300 completed, 3 dead or cancelled', or '12 subtasks'. */
+/** Such as '297 of 300 completed, 3 failed or cancelled', or '12 subtasks'. */
 export function progressOf({ run, descendants }: ListedExecution): string {
   const parts = descendants === 0 ? [] : [count(descendants, 'subtask')];
   if (run === undefined) return parts.join();
   const { total, done, failed } = run;
   const completed = `${(done - failed).toLocaleString('en')} of ${total.toLocaleString('en')} completed`;
   // The store counts dead and cancelled tasks together.
-  const ended = failed === 0 ? [] : [`${failed.toLocaleString('en')} dead or cancelled`];
+  const ended = failed === 0 ? [] : [`${failed.toLocaleString('en')} failed or cancelled`];
   return [completed, ...ended, ...parts].join(', ');
 }
 

@@ -1,7 +1,8 @@
 // The list of all tasks, including the steps of workflows and other subtasks.
 import type { Task } from '../../features/tasks/contract.js';
+import { STATE_NAMES } from '../../features/tasks/rules/state-names.js';
 import { Ago, Elapsed, Table } from '../components.js';
-import { markOf, TASK_STATES, titleOf } from '../format.js';
+import { markOf, titleOf } from '../format.js';
 import { NameCell, StateCell } from './cells.js';
 import { CAPABILITY, type Field, FilterBar, LABEL, SINCE } from './filter-bar.js';
 import type { View } from './filters.js';
@@ -11,7 +12,11 @@ import { show, urlOf } from './view.js';
 
 const FIELDS: readonly Field[] = [
   { name: 'text', label: 'Text', hint: 'Step, capability, id, label value or error' },
-  { name: 'state', label: 'State', options: TASK_STATES },
+  {
+    name: 'state',
+    label: 'State',
+    options: Object.fromEntries(STATE_NAMES.map((name) => [name === 'failed' ? 'dead' : name, name])),
+  },
   SINCE,
   CAPABILITY,
   LABEL,

@@ -1,5 +1,6 @@
 // The list of workflows with their current steps, including nested workflows and those that a program runs itself.
 import type { WorkflowState } from '../../features/workflows/contract.js';
+import { currentStep } from '../../features/workflows/model-steps.js';
 import { Ago, Elapsed, Table } from '../components.js';
 import { nameOf, stateOf } from '../workflow.js';
 import { NameCell, StateCell } from './cells.js';
@@ -37,13 +38,13 @@ export function Workflows({ view }: { readonly view: View }) {
 }
 
 function Row({ workflow }: { readonly workflow: WorkflowState }) {
-  const { workflow_id: id, current_step: step, doing, agents, started_at: from } = workflow;
+  const { workflow_id: id, doing, agents, started_at: from } = workflow;
   return (
     <tr>
       <NameCell id={id} name={nameOf(workflow)} />
       <StateCell state={stateOf(workflow)} />
       <td>
-        {step}
+        {currentStep(workflow)}
         {doing[0] !== undefined && (
           <span class="soft">
             {' '}

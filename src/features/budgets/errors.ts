@@ -4,8 +4,8 @@ import { defineError } from '../../base/errors/muster-error.js';
 export const BudgetSpent = defineError(
   'BUDGET_SPENT',
   { status: 409, retryable: false },
-  (owner: string, usage: string, command: string) =>
-    `The budget of ${owner} is spent: its tasks have used ${usage} To continue, run '${command}'.`,
+  (owner: string, problem: string, usage: string, command: string) =>
+    `The budget of ${owner} ${problem}: its tasks have used ${usage} To continue, run '${command}'.`,
 );
 export const BudgetReserved = defineError(
   'BUDGET_RESERVED',

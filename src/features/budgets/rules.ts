@@ -76,21 +76,25 @@ export function withinBudget({ limits, spent }: StoredBudget, held: Amounts, nee
 export function spentError(root: string, budget: StoredBudget, wanted: Amounts = {}): Error {
   const [unit = Object.keys(budget.limits)[0]!] = shortUnits(budget, wanted);
   const amount = amountOf(wanted, unit);
-  const needed = amount === 0 ? '' : `, so ${amount} more cannot be reserved`;
+  const problem = isSpent(budget)
+    ? 'is spent'
+    : `has ${leftOf(budget)[unit]} ${unit} left, too little to reserve ${amount}`;
   const refused = budget.refused === undefined ? '' : ` ${budget.refused}`;
   const usage = `${amountOf(budget.spent, unit)} of ${budget.limits[unit]} ${unit}`;
   const { tenant } = budget;
   if (tenant === undefined)
     return BudgetSpent(
       ownerOf(root),
-      `${usage}${needed}.${refused}`,
+      problem,
+      `${usage}.${refused}`,
       `muster budget raise ${root} ${unit}=AMOUNT --replay`,
     );
   const period = tenant.per === 'day' ? 'today' : 'this month';
   const resets = `It resets at ${new Date(tenant.resetsAt).toISOString()}.`;
   return BudgetSpent(
     ownerOf(tenantBudget(tenant.name)),
-    `${usage} ${period}${needed}. ${resets}`,
+    problem,
+    `${usage} ${period}. ${resets}`,
     raiseCommand(budget, wanted),
   );
 }

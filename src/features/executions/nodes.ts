@@ -7,11 +7,12 @@ import { isFinal, MAX_STEP } from '../tasks/contract.js';
 import { hasUndoKey } from '../tasks/rules/of-workflow.js';
 import type { TreeTask } from '../tasks/store-types.js';
 import { ownName } from '../tasks/tree-view/names.js';
+import { readableName } from '../workflows/model-steps.js';
 import type { StoredWorkflow } from '../workflows/store.js';
 import { causeOf } from './causes.js';
 import type { ExecutionNode, Segment } from './contract.js';
 import { attemptsOf, endOf, isCode, refine, type Span, stepSegments, taskSegments } from './segments.js';
-import { readableName, stepKind, stepName } from './step-names.js';
+import { stepKind, stepName } from './step-names.js';
 import { newStep, type StepRecord } from './step-record.js';
 
 export interface History {

@@ -1,6 +1,6 @@
 // Derives the kind and the readable name of a step from its name in the history. Pure functions.
 import { isInternal } from '../workflows/history.js';
-import { isBookkeeping, parseAiStep } from '../workflows/model-steps.js';
+import { isBookkeeping } from '../workflows/model-steps.js';
 import type { ExecutionNode } from './contract.js';
 import type { StepRecord } from './step-record.js';
 
@@ -27,14 +27,4 @@ export function stepName({
   if (name.startsWith('#graph question:')) return 'question';
   const [, of, key] = OF_CONTEXT.exec(name) ?? [];
   return of === 'vote' ? of : key;
-}
-
-/** 'model 1.2' -> 'model call 2', 'tool search 1.2/1' -> 'tool: search'. Other names are unchanged. */
-export function readableName(name: string): string {
-  const ai = parseAiStep(name);
-  if (ai === undefined) return name;
-  const { kind, conversation, round } = ai;
-  if (kind !== 'model') return `${kind}: ${name.split(' ')[1]}`;
-  if (conversation === '1') return `model call ${round}`;
-  return `${/^\d+$/.test(conversation) ? 'conversation ' : ''}${conversation}: model call ${round}`;
 }

@@ -1,8 +1,9 @@
 // Reduces a history to the times and ends of its steps. It keeps no results, so it is small enough to cache.
 import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../workflows/history.js';
+import { readableName } from '../workflows/model-steps.js';
 import { causeOf } from './causes.js';
 import { GraphNodes } from './graph-nodes.js';
-import { readableName, stepName } from './step-names.js';
+import { stepName } from './step-names.js';
 import { addRun, newStep, type StepRecord } from './step-record.js';
 
 export class StepLog {

@@ -34,6 +34,35 @@ export function parseAiStep(name: string): AiStep | undefined {
   return { kind: kind as AiStep['kind'], conversation, round: Number(round), call: Number(call) };
 }
 
+/** 'model 1.2' -> 'model call 2', 'tool search 1.2/1' -> 'tool: search'. Other names are unchanged. */
+export function readableName(name: string): string {
+  const ai = parseAiStep(name);
+  if (ai === undefined) return name;
+  const { kind, conversation, round } = ai;
+  if (kind !== 'model') return `${kind}: ${name.split(' ')[1]}`;
+  if (conversation === '1') return `model call ${round}`;
+  return `${/^\d+$/.test(conversation) ? 'conversation ' : ''}${conversation}: model call ${round}`;
+}
+
+/** The readable name of a workflow's `current_step`, which may end in 'and 2 more'. */
+export const currentStep = ({
+  current_step: step,
+}: {
+  readonly current_step?: string | undefined;
+}): string | undefined => step?.replace(/^.*?(?=( and \d+ more)?$)/s, readableName);
+
+/**
+ * Whether a step keeps the books of a call among the steps `names`. The name alone does not tell: a user's own step may
+ * be called 'check page 1/3'.
+ */
+export function belongsToToolCall(name: string, names: ReadonlySet<string>): boolean {
+  if (!isBookkeeping(name)) return false;
+  const call = name.slice(name.indexOf(' ') + 1);
+  if (names.has(`tool ${call}`) || names.has(`approve ${call}`)) return true;
+  // The report of a call that no tool ran has no tool name.
+  return name.startsWith('report ') && names.has(`model ${call.replace(/\/\d+$/, '')}`);
+}
+
 /** The fields of a model step's result that people read. */
 export interface ModelResult {
   readonly provider: string;

@@ -9,6 +9,7 @@ import { APPROVAL, EVENT, REFUSAL } from '../tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { StepNotFound, WorkflowEnded } from './errors.js';
 import { type Entry, isInternal, type Progress } from './history.js';
+import { readableName } from './model-steps.js';
 import { eventKey } from './outside.js';
 import { readProgress } from './read-progress.js';
 import { keyOfStep } from './rules.js';
@@ -100,7 +101,10 @@ async function findStep(
     if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
     if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
   });
-  const to = typeof step === 'number' ? step : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? -1);
+  const to =
+    typeof step === 'number'
+      ? step
+      : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? numberOfReadable(progress, step));
   if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
   if (abandoned.some(({ from, until }) => from <= to && to < until) && !('kind' in progress.pointAt(to)))
     throw InvalidInput(
@@ -111,6 +115,19 @@ async function findStep(
   const [first] = progress.after(to).filter(({ number, state }) => number < to && state !== undefined);
   const until = first === undefined ? to : first.number - 1;
   return { to, state: states.findLast(([number]) => number <= until)![1], progress };
+}
+
+/** The position of the step that the CLI and the dashboard show under this name, or -1. */
+function numberOfReadable({ steps }: Progress, name: string): number {
+  const numbers = [...steps].flatMap(([stored, { number }]) =>
+    !isInternal(stored) && readableName(stored) === name ? number : [],
+  );
+  if (numbers.length > 1)
+    throw InvalidInput(
+      `The restore point '${name}'`,
+      `several steps have this name. Use a number: ${numbers.join(', ')}`,
+    );
+  return numbers[0] ?? -1;
 }
 
 /** Makes the code of a workflow run again from the start, whatever the state of its task. */

@@ -1,4 +1,4 @@
-import { readableName } from '../../../src/features/executions/step-names.js';
+import { readableName } from '../../../src/features/workflows/model-steps.js';
 
 it.each([
   ['model 1', 'model call 1'],

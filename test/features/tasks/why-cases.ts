@@ -47,7 +47,7 @@ export const unfinished: readonly Case[] = [
       { status: 'blocked', waiting_for: ['#approval', 'b'], after: edges('b') },
       { dependencies: [dependency('r1.b', 'ready')] },
     ),
-    "Blocked for 50 s: waiting for 1 of 1 task to finish, 'b' (ready), and then on an approval.",
+    "Blocked for 50 s: waiting for 1 of 1 task to finish, 'b' (queued), and then on an approval.",
   ],
   [
     'blocked_on_order',

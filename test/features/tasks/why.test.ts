@@ -33,7 +33,7 @@ const ended: readonly Case[] = [
       agent: 'ann-a',
       error: failed,
     }),
-    'Dead 5.0 s ago: 3 attempts of 3 failed; no attempts remain; last error on ann-a: HANDLER_FAILED: no such branch.',
+    'Failed 5.0 s ago: 3 attempts of 3 failed; no attempts remain; last error on ann-a: HANDLER_FAILED: no such branch.',
   ],
   [
     'not_retryable',
@@ -46,7 +46,7 @@ const ended: readonly Case[] = [
       finished_at: ago(5000),
       error: failed,
     }),
-    'Dead 5.0 s ago: attempt 1 of 3 failed with a non-retryable error; last error: HANDLER_FAILED: no such branch.',
+    'Failed 5.0 s ago: attempt 1 of 3 failed with a non-retryable error; last error: HANDLER_FAILED: no such branch.',
   ],
   [
     'invalid_input',
@@ -58,13 +58,13 @@ const ended: readonly Case[] = [
       finished_at: ago(5000),
       error: { code: 'INVALID_INPUT', message: 'repo: expected string.' },
     }),
-    "Dead 5.0 s ago: its input does not match the schema of 'review'; last error: INVALID_INPUT: repo: expected string.",
+    "Failed 5.0 s ago: its input does not match the schema of 'review'; last error: INVALID_INPUT: repo: expected string.",
   ],
   [
     'deadline',
     'too late',
     snapshot({ status: 'dead', reason: 'deadline', attempt: 1, deadline_at: ago(6000), finished_at: ago(5000) }),
-    'Dead 5.0 s ago: it missed its deadline, 2026-01-01T11:59:54.000Z, after 1 attempt.',
+    'Failed 5.0 s ago: it missed its deadline, 2026-01-01T11:59:54.000Z, after 1 attempt.',
   ],
   [
     'deadline',
@@ -77,25 +77,25 @@ const ended: readonly Case[] = [
       finished_at: ago(5000),
       error: { code: 'BUSY', message: 'try later' },
     }),
-    'Dead 5.0 s ago: it missed its deadline, 2026-01-01T12:01:00.000Z, after 1 attempt: the next attempt would have started after the deadline; last error: BUSY: try later.',
+    'Failed 5.0 s ago: it missed its deadline, 2026-01-01T12:01:00.000Z, after 1 attempt: the next attempt would have started after the deadline; last error: BUSY: try later.',
   ],
   [
     'timeout',
     'too slow',
     snapshot({ status: 'dead', reason: 'timeout', attempt: 3, failed_attempts: 3, finished_at: ago(5000) }),
-    'Dead 5.0 s ago: attempt 3 of 3 timed out.',
+    'Failed 5.0 s ago: attempt 3 of 3 timed out.',
   ],
   [
     'agents_lost',
     'what runs it dies',
     snapshot({ status: 'dead', reason: 'agents_lost', lost_attempts: 6, agent: 'ann-a', finished_at: ago(5000) }),
-    'Dead 5.0 s ago: 6 agents disappeared while running it, most recently ann-a; the task may be crashing them.',
+    'Failed 5.0 s ago: 6 agents disappeared while running it, most recently ann-a; the task may be crashing them.',
   ],
   [
     'delivery_limit',
     'whoever is given it gives it back',
     snapshot({ status: 'dead', reason: 'delivery_limit', finished_at: ago(5000) }),
-    'Dead 5.0 s ago: its message was requeued too many times without an attempt; its consumers crash or cannot accept it.',
+    'Failed 5.0 s ago: its message was requeued too many times without an attempt; its consumers crash or cannot accept it.',
   ],
   [
     'dependency_failed',
@@ -107,7 +107,7 @@ const ended: readonly Case[] = [
         origin: dependency('r1.a', 'dead', { reason: 'timeout', error: 'took too long' }),
       },
     ),
-    "Dead 5.0 s ago: it depends on 'b' (dead, dependency_failed); the root cause is 'a' (dead, timeout): took too long.",
+    "Failed 5.0 s ago: it depends on 'b' (failed, dependency_failed); the root cause is 'a' (failed, timeout): took too long.",
   ],
   [
     'dependency_cancelled',
@@ -125,7 +125,7 @@ const ended: readonly Case[] = [
       { status: 'cancelled', reason: 'dependency_skipped', after: edges('b'), finished_at: ago(5000) },
       { dependencies: [dependency('r1.b', 'dead', { reason: 'timeout' })] },
     ),
-    "Cancelled 5.0 s ago: it was skipped because of 'b' (dead, timeout).",
+    "Cancelled 5.0 s ago: it was skipped because of 'b' (failed, timeout).",
   ],
   [
     'cancelled_by_request',
@@ -160,7 +160,7 @@ const ended: readonly Case[] = [
     'dead',
     'dead, and nobody wrote why',
     snapshot({ status: 'dead', finished_at: ago(5000) }),
-    'Dead 5.0 s ago: no reason was recorded.',
+    'Failed 5.0 s ago: no reason was recorded.',
   ],
   [
     'cancelled',

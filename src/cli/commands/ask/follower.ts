@@ -6,6 +6,7 @@ import { sleep } from '../../../base/time/clock.js';
 import type { Client } from '../../../client/client.js';
 import { storeReader } from '../../../features/stores.js';
 import { isFinal, type TaskOutcome } from '../../../features/tasks/contract.js';
+import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { explain } from '../../../features/tasks/views/why.js';
 import { approvalKey, isApprovalKey, plannerState } from '../../../planner/contract.js';
 import { planText } from '../../../planner/text.js';
@@ -120,7 +121,7 @@ export class Follower {
     const nodes = (await this.#client.tree(this.#id))?.nodes ?? [];
     for (const { id, parent, name, status, error } of nodes)
       if (parent === this.#id && status !== 'expired' && isFinal(status))
-        this.#once(id, `${name}: ${status}${error === undefined ? '' : `: ${error.message}`}`);
+        this.#once(id, `${name}: ${stateName(status)}${error === undefined ? '' : `: ${error.message}`}`);
     if (!nodes.some(({ status }) => status === 'suspended' || status === 'blocked')) return;
     const names = new Map(nodes.map(({ id, name }) => [id, name]));
     for (const { task, approvals, questions } of await this.#client.approvals({ limit: 1000 })) {

@@ -11,6 +11,7 @@ import {
 import { currentActor } from '../../../features/journal/actor.js';
 import { TASK_STATES } from '../../../features/tasks/contract.js';
 import { TaskNotFound } from '../../../features/tasks/errors.js';
+import { countsByName } from '../../../features/tasks/rules/state-names.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
 import { readTaskId } from '../../input/option-values.js';
@@ -54,9 +55,9 @@ function progressOf(output: Output): (progress: AuditProgress) => void {
 
 function reportText(report: AuditReport, repair: boolean): string[] {
   const { states, tasks, runs, queues, letters, indexing, unsettled, drift, findings } = report;
-  const counted = TASK_STATES.flatMap((state): [string, string][] =>
-    states[state] === undefined ? [] : [[state, states[state].toLocaleString('en-US')]],
-  );
+  const counted = countsByName(
+    TASK_STATES.flatMap((state) => (states[state] === undefined ? [] : [[state, states[state]] as const])),
+  ).map(([name, sum]): [string, string] => [name, sum.toLocaleString('en-US')]);
   const places = `${count(tasks, 'task')}, ${count(runs, 'multi-task run')}, ${count(letters, 'dead letter')} and ${count(queues, 'queue')}`;
   const under = indexing === 0 ? '' : `; ${notIndexedText(indexing)}`;
   const moving = `${unsettled === 0 ? '' : `; ${count(unsettled, 'run')} kept changing and could not be checked`}${under}`;

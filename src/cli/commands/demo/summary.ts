@@ -1,5 +1,6 @@
 /** Summarizes the results of a demo for people: the review, the tests and the site. */
 import type { Task } from '../../../features/tasks/contract.js';
+import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { runTestsOutput } from '../../../reference/cicd.js';
 import { codeReviewOutput } from '../../../reference/code-review.js';
@@ -24,7 +25,7 @@ function titleOf({ key }: Task): string {
 }
 
 function failureLine(task: Task): string {
-  return `${task.status} (${task.reason ?? 'no reason given'})${task.error === undefined ? '' : `: ${task.error.message}`}`;
+  return `${stateName(task.status)} (${task.reason ?? 'no reason given'})${task.error === undefined ? '' : `: ${task.error.message}`}`;
 }
 
 function resultLines({ capability, result }: Task): string[] {

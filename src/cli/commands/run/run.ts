@@ -4,6 +4,7 @@ import { describeError } from '../../../base/errors/describe.js';
 import type { Client } from '../../../client/client.js';
 import type { Run, Task } from '../../../features/tasks/contract.js';
 import { attemptsBegun } from '../../../features/tasks/rules/attempt-count.js';
+import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, table } from '../../output/output.js';
@@ -75,7 +76,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
     .map((task) => [
       task.key === '' ? task.id : task.key,
       task.capability,
-      painted(task.status),
+      painted(stateName(task.status)),
       String(attemptsBegun(task)),
       task.error === undefined ? (task.reason ?? '') : describeError(task.error).split('\n')[0]!.slice(0, 100),
     ]);

@@ -83,6 +83,6 @@ function capabilityTable(capabilities: readonly CapabilityState[]): string[] {
       paused ? painted('paused') : '',
     ],
   );
-  const titles = ['capability', 'waiting', 'running', 'slots', 'agents', 'finished in 20 min', 'dead', 'last min'];
+  const titles = ['capability', 'waiting', 'running', 'slots', 'agents', 'finished in 20 min', 'failed', 'last min'];
   return table([...titles, 'typical time', ''], rows);
 }

@@ -8,6 +8,7 @@ import { lockName } from '../../../features/locks/contract.js';
 import { storeReader } from '../../../features/stores.js';
 import { rootOptions, type SubmitOptions } from '../../../features/tasks/client.js';
 import { isFinal, orderKey, risk as riskSchema, type TaskOutcome } from '../../../features/tasks/contract.js';
+import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { explain } from '../../../features/tasks/views/why.js';
 import {
   readCount,
@@ -72,7 +73,7 @@ export async function submit(
     if (outcome === 'timeout') {
       const status = (await stores.tasks.find(id))?.status ?? 'unknown';
       if (status === 'unknown' || !isFinal(status)) {
-        print(output, printer, { id, status, timed_out: true }, `${id} is ${painted(status)}`);
+        print(output, printer, { id, status, timed_out: true }, `${id} is ${painted(stateName(status))}`);
         const { sentence } = await explain(stores, id);
         output.note(
           `The task did not finish within --wait-timeout, and continues. ${sentence} Check again with 'muster task why ${id}'.`,
@@ -89,7 +90,7 @@ function show(output: Output, printer: StreamPrinter | undefined, outcome: TaskO
   const { status, reason, error } = outcome;
   if (status !== 'completed') {
     const why = error === undefined ? (reason ?? '') : `${reason}: ${error.message}`;
-    print(output, printer, outcome, `${painted(status)} ${why}`);
+    print(output, printer, outcome, `${painted(stateName(status))} ${why}`);
     return EXITS.failed.code;
   }
   if (!printer?.hasPrinted) print(output, printer, outcome, JSON.stringify(outcome.output ?? null, undefined, 2));

@@ -1,4 +1,6 @@
 // `muster task stream`: prints the stream of a task or tree until it ends.
+
+import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { readTaskId } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';
@@ -19,7 +21,7 @@ export async function taskStream(
       for await (const entry of client.stream(id, { after, tree: options.tree === true })) {
         printer.print(entry);
         if (entry.type !== 'end' || entry.state === 'completed') continue;
-        output.note(`${id} is ${entry.state}${entry.error === undefined ? '' : `: ${entry.error.message}`}`);
+        output.note(`${id} ${stateName(entry.state)}${entry.error === undefined ? '' : `: ${entry.error.message}`}`);
         return EXITS.failed.code;
       }
       return EXITS.ok.code;

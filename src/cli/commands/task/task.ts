@@ -9,10 +9,11 @@ import { ownCost } from '../../../features/costs/read.js';
 import { costText } from '../../../features/costs/report.js';
 import { logsOfFailure } from '../../../features/output/logs/read.js';
 import type { StoreReader } from '../../../features/stores.js';
-import { type PastAttempt, TASK_STATES, type Task } from '../../../features/tasks/contract.js';
+import type { PastAttempt, Task } from '../../../features/tasks/contract.js';
 import { TaskNotFound } from '../../../features/tasks/errors.js';
 import { labelsText, readLabels } from '../../../features/tasks/labels.js';
 import { attemptColumn, countedAttempt } from '../../../features/tasks/rules/attempt-count.js';
+import { countsByName, STATE_NAMES, stateName, statesNamed } from '../../../features/tasks/rules/state-names.js';
 import { formatDuration, renderWaterfall } from '../../../features/tasks/rules/waterfall.js';
 import { count, msSince, shorten, type Why } from '../../../features/tasks/rules/why-snapshot.js';
 import { tasksWithPaths, withPaths } from '../../../features/tasks/tree-view/paths.js';
@@ -51,10 +52,11 @@ type Args = readonly (string | undefined)[];
 const MAX_TRACE_ROWS = 200;
 
 export async function taskList(output: Output, _words: Args, options: Options): Promise<number> {
-  const states = ((options.state as string[] | undefined) ?? []).flatMap((given) => given.split(','));
-  const wrong = states.find((state) => !(TASK_STATES as readonly string[]).includes(state));
+  const words = ((options.state as string[] | undefined) ?? []).flatMap((given) => given.split(','));
+  const states = [...new Set(words.flatMap(statesNamed))];
+  const wrong = words.find((word) => statesNamed(word).length === 0);
   if (wrong !== undefined)
-    throw InvalidInput('--state', `${quote(wrong)} is not a state; use one of ${TASK_STATES.join(', ')}`);
+    throw InvalidInput('--state', `${quote(wrong)} is not a state; use one of ${STATE_NAMES.join(', ')}`);
   const capability = text(options, 'capability');
   const run = text(options, 'run');
   const filter = {
@@ -114,7 +116,15 @@ export async function taskReady(output: Output, _words: Args, options: Options):
 
 function row(task: Task, nowMs: number): string[] {
   const age = formatDuration(msSince(task.submitted_at, nowMs));
-  return [task.id, task.capability, task.priority, painted(task.status), attemptColumn(task), age, task.agent ?? ''];
+  return [
+    task.id,
+    task.capability,
+    task.priority,
+    painted(stateName(task.status)),
+    attemptColumn(task),
+    age,
+    task.agent ?? '',
+  ];
 }
 
 export async function taskShow(output: Output, [word]: Args, options: Options): Promise<number> {
@@ -151,7 +161,7 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
 async function summary(output: Output, stores: StoreReader, id: string): Promise<number> {
   const found = await summarize(stores, id.split('.', 1)[0]!);
   const countsOf = (states: object): string =>
-    Object.entries(states)
+    countsByName(Object.entries(states))
       .map(([state, count]) => `${count} ${state}`)
       .join(', ');
   output.result(found, () => [
@@ -193,7 +203,7 @@ function taskText(task: ShownTask): string[] {
     ['name', task.path],
     ['capability', task.capability],
     ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
-    ['state', painted(task.status)],
+    ['state', painted(stateName(task.status))],
     ['reason', task.reason],
     ['retired by', task.retired_by],
     [
@@ -282,7 +292,7 @@ export async function taskRefuse(output: Output, [word]: Args, options: Options)
   return withClient(async (client) => {
     const answer = await perform(refuseTask, cliCaller(client), checked(refuseTask, given, 'The refusal'));
     output.result(answer, () =>
-      answer.refused ? `${answer.id} refused; it is ${answer.status}` : notAwaitingApproval(answer),
+      answer.refused ? `${answer.id} refused; it is ${stateName(answer.status)}` : notAwaitingApproval(answer),
     );
     return answer.refused ? EXITS.ok.code : EXITS.conflict.code;
   });
@@ -295,7 +305,7 @@ const approvalOf = (word: string | undefined, options: Options) => ({
 });
 
 const notAwaitingApproval = ({ id, status }: Pick<Task, 'id' | 'status'>): string =>
-  `${id} is not awaiting approval; it is ${status}`;
+  `${id} is not awaiting approval; it is ${stateName(status)}`;
 
 export async function taskWhy(output: Output, [word]: Args): Promise<number> {
   const id = readTaskId(word ?? '');

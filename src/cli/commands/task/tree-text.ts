@@ -1,10 +1,12 @@
 // Draws a task tree for the terminal.
 import { describeError } from '../../../base/errors/describe.js';
 import { TASK_STATES } from '../../../features/tasks/contract.js';
+import { countsByName, stateName } from '../../../features/tasks/rules/state-names.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count, shorten } from '../../../features/tasks/rules/why-snapshot.js';
 import type { TaskTree, TreeNode, TreeTotals } from '../../../features/tasks/tree-view/contract.js';
 import { joinPath } from '../../../features/tasks/tree-view/names.js';
+import { readableName } from '../../../features/workflows/model-steps.js';
 import { paint, painted, table } from '../../output/output.js';
 
 const TITLES = ['task', 'state', 'elapsed', 'ran', 'cost', 'subtree cost', 'id'];
@@ -56,11 +58,13 @@ function rowsOf({ nodes, folded }: TaskTree, requested: string): string[][] {
 }
 
 function nodeRow(lines: string, node: TreeNode, isMarked: boolean): string[] {
-  const { id, name, status, detached, duration_ms, running_ms, cost, subtree } = node;
+  const { id, status, detached, duration_ms, running_ms, cost, subtree } = node;
+  // The tasks of a fan-out may be called 'model 1', but only a tool call has a '/'.
+  const name = node.name.includes('/') ? readableName(node.name) : node.name;
   const [own, all] = [costText(cost), costText(subtree.cost)];
   return [
     `${paint.dim(lines)}${isMarked ? paint.bold(`${name} *`) : name}${detached ? paint.dim(' (detached)') : ''}`,
-    painted(status),
+    painted(stateName(status)),
     duration_ms === undefined ? '' : formatDuration(duration_ms),
     running_ms === undefined ? '' : formatDuration(running_ms),
     own,
@@ -95,7 +99,9 @@ function failureLines(nodes: readonly TreeNode[]): string[] {
 const number = (amount: number): string => amount.toLocaleString('en-US', { maximumSignificantDigits: 12 });
 
 const statesText = ({ states }: TreeTotals): string =>
-  TASK_STATES.flatMap((state) => (state in states ? [`${number(states[state]!)} ${painted(state)}`] : [])).join(', ');
+  countsByName(TASK_STATES.flatMap((state) => (state in states ? [[state, states[state]!] as const] : [])))
+    .map(([name, tasks]) => `${number(tasks)} ${painted(name)}`)
+    .join(', ');
 
 /** Such as '1,200 tokens, 0.4 usd'. */
 const costText = (cost: TreeTotals['cost']): string =>

@@ -19,7 +19,7 @@ export async function charts(output: Output, _words: unknown, { range, by, only 
 function linesOf({ total, groups, other }: Charts, by: string): string | string[] {
   if (total.points.every((point) => point === null)) return 'Nothing was recorded in this range: no API was running.';
   return table(
-    [by, 'completed', 'dead', 'retried', 'queue time p95', 'run time p95', 'queued', 'utilization', 'cost'],
+    [by, 'completed', 'failed', 'retried', 'queue time p95', 'run time p95', 'queued', 'utilization', 'cost'],
     [
       ...groups.map((group) => rowOf(group.name, group)),
       ...(other === undefined ? [] : [rowOf('(other)', other)]),

@@ -38,7 +38,7 @@ function linesOf({ total, capabilities }: Throughput): string | string[] {
     typical(series),
     chart(series.completed),
   ]);
-  return table(['capability', 'completed', 'dead', 'retried', 'typical time', 'completed over time'], rows);
+  return table(['capability', 'completed', 'failed', 'retried', 'typical time', 'completed over time'], rows);
 }
 
 const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);

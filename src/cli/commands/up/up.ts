@@ -136,18 +136,18 @@ export function addressLines(fleet: Fleet): string[] {
 }
 
 function welcome(fleet: Fleet, withAgents: boolean): string[] {
-  const submit = withAgents
+  const first = withAgents
     ? `npx muster submit code-review --input '{"repo": "/absolute/path/of/a/git/repository", "base": "HEAD~1", "head": "HEAD"}' --wait`
-    : `npx muster submit greet --input '{"name": "you"}'`;
+    : 'npx muster agent run FILE --watch';
   const hint = withAgents
     ? `These sample agents are running: ${[...referenceAgents.keys()].join(', ')}.`
-    : 'No agents are running yet: start your own in this folder. Submitted tasks wait until an agent is available.';
+    : 'No agents are running yet: start your own in this folder, or restart with --agents for the samples. Submitted tasks wait until an agent is available.';
   return [
     '',
     `${paint.green('Muster is up.')} ${hint}`,
     '',
     'In another terminal, in this folder:',
-    `  ${paint.bold(submit)}`,
+    `  ${paint.bold(first)}`,
     `  ${paint.bold('npx muster task list')}`,
     `  ${paint.bold('npx muster agent list')}`,
     `  ${paint.bold('npx muster events')}`,

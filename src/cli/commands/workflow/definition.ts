@@ -47,6 +47,7 @@ export function registerWorkflows(program: Command): void {
     workflow
       .command('steps')
       .argument('<workflow-id>', id)
+      .option('--all', 'also show the bookkeeping steps of tool calls; --json always includes them')
       .option('-n, --limit <count>', 'maximum number to print (default: 50)')
       .option('--cursor <place>', 'continue from the cursor printed at the end of the previous page'),
     async () => (await module()).workflowSteps,
@@ -65,7 +66,10 @@ export function registerWorkflows(program: Command): void {
     workflow
       .command('restore')
       .argument('<workflow-id>', id)
-      .argument('<step>', 'a step, a checkpoint or a timeline position; 0 is the beginning'),
+      .argument(
+        '<step>',
+        "a step, a checkpoint or an entry number, as 'muster workflow steps' shows them; 0 is the beginning",
+      ),
     async () => (await module()).workflowRestore,
   );
 }

@@ -2,12 +2,11 @@
 
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import type { Client } from '../../../client/client.js';
-import { abbreviateDigests, durationSince } from '../../../features/tasks/rules/why-snapshot.js';
+import { stateName } from '../../../features/tasks/rules/state-names.js';
+import { durationSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { readPaths } from '../../../features/tasks/tree-view/paths.js';
-import { blobText } from '../../../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
-import { decisionText } from '../../../features/workflows/decision-text.js';
-import { aiStepText } from '../../../features/workflows/model-steps.js';
+import { currentStep } from '../../../features/workflows/model-steps.js';
 import { startable } from '../../../features/workflows/rules.js';
 import { checked, perform } from '../../../operations/operation.js';
 import {
@@ -24,19 +23,19 @@ import { readRootOptions } from '../../input/root-options.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { namedTable } from '../../output/named-table.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
-import { type Output, paint, painted, pairs, table } from '../../output/output.js';
+import { type Output, paint, painted, pairs } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
+import { stepLines } from './step-lines.js';
 
 type Args = readonly (string | undefined)[];
 
 const PROGRESS_MS = 500;
 /** How many of the latest steps `muster workflow show` prints. */
 const MAX_SHOWN = 20;
-const MAX_RESULT = 60;
 
 export async function workflowStart(output: Output, [word, given]: Args, options: Options): Promise<number> {
   const type = readName(word ?? '', 'The workflow');
@@ -71,7 +70,7 @@ export async function follow(output: Output, client: Client, id: string, timeout
   const stop = repeatEvery(client, PROGRESS_MS, async () => {
     const state = await client.workflows.getState(id);
     const waits = state?.status === 'paused' ? ` (${state.phase}: 'muster task why ${id}' shows why)` : '';
-    output.progress(state === undefined ? 'not started yet' : `now: ${state.current_step ?? 'starting'}${waits}`);
+    output.progress(state === undefined ? 'not started yet' : `now: ${currentStep(state) ?? 'starting'}${waits}`);
   });
   const outcome = await withTimeout(client, timeoutMs, client.outcome(id));
   stop();
@@ -85,7 +84,7 @@ export async function follow(output: Output, client: Client, id: string, timeout
   output.result(outcome, () =>
     outcome.status === 'completed'
       ? JSON.stringify(outcome.output ?? null, undefined, 2)
-      : `${painted(outcome.status)} ${outcome.error?.message ?? outcome.reason}`,
+      : `${painted(stateName(outcome.status))} ${outcome.error?.message ?? outcome.reason}`,
   );
   return outcome.status === 'completed' ? EXITS.ok.code : EXITS.failed.code;
 }
@@ -118,12 +117,12 @@ export async function workflowList(output: Output, _: Args, options: Options): P
         ? [...none]
         : namedTable(
             ['workflow', 'type', 'status', 'started', 'latest step'],
-            items.map(({ workflow_id: id, type, status, phase = status, started_at, current_step: step = '' }) => [
+            items.map(({ workflow_id: id, type, status, phase = status, started_at, ...state }) => [
               id,
               type,
               painted(phase),
               `${durationSince(started_at, nowMs)} ago`,
-              step,
+              currentStep(state) ?? '',
             ]),
             items.map(({ workflow_id: id }) => paths.get(id)),
           ),
@@ -145,7 +144,11 @@ export async function workflowShow(output: Output, [word]: Args): Promise<number
     const nowMs = await stores.now();
     const steps = redactPayload(items.slice(-MAX_SHOWN)) as WorkflowStep[];
     const path = (await readPaths(stores.tasks, [id])).get(id);
-    output.redactedResult(state, (shown) => [...factsOf(shown, path, nowMs), '', ...stepLines(steps)]);
+    output.redactedResult(state, (shown) => [
+      ...factsOf(shown, path, nowMs),
+      '',
+      ...stepLines({ workflow: shown, steps, isLastPage: true }),
+    ]);
     return EXITS.ok.code;
   });
 }
@@ -154,7 +157,16 @@ export async function workflowSteps(output: Output, [word]: Args, options: Optio
   const given = checked(listWorkflowSteps, { workflow_id: word, ...pageOf(options, 1000) }, 'The query');
   return withStores(async (stores) => {
     const page = await listWorkflowSteps.run(stores, { ...given, interrupted: output.json ? 'last' : 'all' });
-    output.redactedResult(page, ({ items }) => stepLines(items));
+    const { workflow_id: id } = given;
+    const [listed] = output.json ? [] : (await listWorkflows.run(stores, { id, limit: 1 })).items;
+    output.redactedResult(page, ({ items, next }) =>
+      stepLines({
+        workflow: listed ?? { workflow_id: id, doing: [] },
+        steps: items,
+        isLastPage: next === undefined,
+        showsBookkeeping: options.all === true,
+      }),
+    );
     noteMore(output, page.next);
     return EXITS.ok.code;
   });
@@ -203,14 +215,14 @@ function noteMore(output: Output, next: string | undefined): void {
 }
 
 function factsOf(found: WorkflowState, path: string | undefined, nowMs: number): string[] {
-  const { workflow_id: id, type, status, current_step, state, agents, started_at, completed_at, error } = found;
+  const { workflow_id: id, type, status, state, agents, started_at, completed_at, error } = found;
   const isOver = status === 'completed' || status === 'failed';
   return pairs([
     ['workflow', `${paint.bold(id)} (${type})`],
     ['name', path],
     ['status', painted(found.phase ?? status)],
     ['version', found.code_version],
-    [isOver ? 'last step' : 'now', current_step],
+    [isOver ? 'last step' : 'now', currentStep(found)],
     ['started', `${durationSince(started_at, nowMs)} ago`],
     ['ended', completed_at && `${durationSince(completed_at, nowMs)} ago`],
     ['agents', agents.length === 0 ? undefined : agents.join(', ')],
@@ -220,32 +232,3 @@ function factsOf(found: WorkflowState, path: string | undefined, nowMs: number):
     ['more', isOver ? undefined : `muster task why ${id}`],
   ]);
 }
-
-function stepLines(steps: readonly WorkflowStep[]): string[] {
-  if (steps.length === 0) return ['No steps have finished yet.'];
-  return table(
-    ['', 'step', 'kind', 'took', 'agent', 'result'],
-    steps.map((step) => {
-      const { number, name, names = [], kind, duration_ms: ms, agent = '', attempts = 1 } = step;
-      return [
-        String(number),
-        name ?? names.join(', '),
-        kind,
-        ms === undefined ? '' : durationSince(new Date(0).toISOString(), ms),
-        `${agent}${attempts > 1 ? `, attempt ${attempts}` : ''}`,
-        shorten(resultOf(step)),
-      ];
-    }),
-  );
-}
-
-function resultOf({ kind, name, output, output_blob, error, state, decision }: WorkflowStep): string | undefined {
-  if (error !== undefined) return `failed: ${abbreviateDigests(error.message)}`;
-  if (decision !== undefined) return decisionText(decision);
-  if (output_blob !== undefined) return blobText(output_blob);
-  if (kind === 'repeat') return 'runs again in the next attempt';
-  return kind === 'undo' ? 'undone' : (aiStepText(name, output) ?? JSON.stringify(output ?? state));
-}
-
-const shorten = (result = ''): string =>
-  result.length > MAX_RESULT ? `${result.slice(0, MAX_RESULT - 3)}...` : result;

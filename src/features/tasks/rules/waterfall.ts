@@ -5,6 +5,7 @@ import { isFinal, type Task, type TaskState } from '../contract.js';
 import { ownName } from '../tree-view/names.js';
 import type { Segment, SegmentKind, Waterfall, WaterfallRow } from '../views/contract.js';
 import { attemptsBegun, endedByWaiting } from './attempt-count.js';
+import { countsByName } from './state-names.js';
 
 /** A task may depend on 1,000 others, and a waterfall has thousands of rows. */
 const MAX_AFTER = 100;
@@ -139,9 +140,8 @@ function legend(rows: readonly WaterfallRow[]): string {
 }
 
 function header(view: Waterfall, width: number): string[] {
-  const counts = new Map<string, number>();
-  for (const { status } of view.rows) counts.set(status, (counts.get(status) ?? 0) + 1);
-  const states = [...counts].map(([status, n]) => `${n} ${status}`).join(', ') || 'no tasks';
+  const counts = countsByName(view.rows.map(({ status }) => [status, 1]));
+  const states = counts.map(([status, n]) => `${n} ${status}`).join(', ') || 'no tasks';
   const first = `run ${view.run}  ${states}  ${formatDuration(view.totalMs)}${view.finished ? '' : ' so far'}`;
   if (view.traceId === undefined) return [first];
   const trace = `trace ${view.traceId}`;

@@ -5,6 +5,7 @@ import { cancelledText } from '../cancellation/rules.js';
 import { TASK_REASONS, type TaskReason } from '../contract.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from './attempt-count.js';
 import { retiredText } from './of-workflow.js';
+import { stateName } from './state-names.js';
 import { formatDuration } from './waterfall.js';
 import { budgetDeath } from './why-budget.js';
 import {
@@ -33,7 +34,7 @@ export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
   if (task.status === 'completed') return { reason: 'completed', sentence: completed(snapshot), facts };
   const known = TASK_REASONS.find((reason) => reason === task.reason);
   const state = task.status === 'dead' ? 'dead' : 'cancelled';
-  const word = state === 'dead' ? 'Dead' : 'Cancelled';
+  const word = state === 'dead' ? 'Failed' : 'Cancelled';
   const text = known === undefined ? 'no reason was recorded' : REASONS[known](snapshot);
   const retired = task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.retired_by)}`;
   return {
@@ -117,7 +118,7 @@ function failedWith({ dependencies, origin, task }: StoredTaskSnapshot, how: str
 
 function name({ id, status, reason }: Relative): string {
   const key = id.includes('.') ? id.slice(id.indexOf('.') + 1) : id;
-  return `'${key}' (${status}${reason === undefined ? '' : `, ${reason}`})`;
+  return `'${key}' (${stateName(status)}${reason === undefined ? '' : `, ${reason}`})`;
 }
 
 function durationOf(ms: number): string {

@@ -1,5 +1,6 @@
 // Explains a task that waits for the earlier tasks of its order key.
 import { APPROVAL } from './reserved-keys.js';
+import { stateName } from './state-names.js';
 import { count, durationSince, type Explained, msSince, type StoredTaskSnapshot, shorten } from './why-snapshot.js';
 
 export function explainOrdered({ task, order, nowMs }: StoredTaskSnapshot): Explained {
@@ -12,8 +13,8 @@ export function explainOrdered({ task, order, nowMs }: StoredTaskSnapshot): Expl
   const { head, ahead } = order;
   const earlier =
     ahead === 1
-      ? `task ${head.id} (${head.status}) is ahead of it`
-      : `${count(ahead, 'task')} are ahead of it, starting with ${head.id} (${head.status})`;
+      ? `task ${head.id} (${stateName(head.status)}) is ahead of it`
+      : `${count(ahead, 'task')} are ahead of it, starting with ${head.id} (${stateName(head.status)})`;
   return {
     reason: 'blocked_on_order',
     sentence: `${start}: ${earlier}${also}`,

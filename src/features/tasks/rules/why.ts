@@ -8,6 +8,7 @@ import { chainText, UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
 import { attemptsBegun, countedAttempt } from './attempt-count.js';
 import { RESUMED, undoneBy } from './of-workflow.js';
 import { APPROVAL, ORDER } from './reserved-keys.js';
+import { stateName } from './state-names.js';
 import { isFinalState } from './states.js';
 import { RATE_LIMIT_WAIT } from './verdict.js';
 import { formatDuration } from './waterfall.js';
@@ -128,7 +129,7 @@ function explainBlocked(snapshot: StoredTaskSnapshot): Explained {
     };
   }
   const open = dependencies.filter((dependency) => keys.includes(keyOf(dependency.id)));
-  const named = open.map((dependency) => `'${keyOf(dependency.id)}' (${dependency.status})`);
+  const named = open.map((dependency) => `'${keyOf(dependency.id)}' (${stateName(dependency.status)})`);
   const also = `${isBehind ? ', and for the earlier tasks of its order key' : ''}${approval ? ', and then on an approval' : ''}`;
   const of = `${keys.length} of ${count(Math.max(task.after.length, keys.length), 'task')}`;
   return {
@@ -162,7 +163,7 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   const named = tasks.map((target) => {
     const { status, step } = dependencies.find(({ id }) => id === target) ?? {};
     if (status === undefined) return nameOf(target, snapshot);
-    return `${step === undefined ? target : `'${shorten(step)}'`} (${status})`;
+    return `${step === undefined ? target : `'${shorten(step)}'`} (${status && stateName(status)})`;
   });
   const dueMs = task.due_at === undefined ? undefined : Date.parse(task.due_at) - nowMs;
   const facts = { waiting_for: task.waiting_for, attempt: task.attempt, due_in_ms: dueMs };

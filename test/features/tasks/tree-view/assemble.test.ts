@@ -155,7 +155,7 @@ it('draws states, times, costs, folds and expired tasks', () => {
   const error = { code: 'HANDLER_FAILED', message: 'no such\npage' };
   const nodes = tree.nodes.map((node) => (node.status === 'dead' ? { ...node, error } : node));
   expect(treeText({ ...tree, nodes }, 'notify').join('\n')).toMatchInlineSnapshot(`
-"tree research: 15 tasks in 1 min; 1 running, 1 suspended, 12 completed, 1 dead; 1,200 tokens, 1.2 usd
+"tree research: 15 tasks in 1 min; 1 running, 1 suspended, 12 completed, 1 failed; 1,200 tokens, 1.2 usd
 
 task                       state      elapsed  ran    cost          subtree cost           id
 research                   suspended  1 min                         1,200 tokens, 1.2 usd  research
@@ -164,7 +164,7 @@ research                   suspended  1 min                         1,200 tokens
 └─ crawl                   completed  2.0 s    1.5 s  1,200 tokens  1,200 tokens, 1.2 usd  crawl
    ├─ page 1               completed  2.0 s    1.5 s  0.1 usd                              p1
    ├─ page 2               completed  2.0 s    1.5 s  0.1 usd                              p2
-   ├─ page 11              dead       2.0 s    1.5 s  0.1 usd                              p11
+   ├─ page 11              failed     2.0 s    1.5 s  0.1 usd                              p11
    └─ … 9 more                        2.0 s                         0.9 usd                9 completed
 
 research / crawl / page 11: HANDLER_FAILED: no such page

@@ -22,7 +22,7 @@ it('draws a tree, and names its failed task in every command', async () => {
   await w.client.outcome(task);
   const { task: failed } = await w.until('task.dead', { root: task.id, step: 'summarize 3' });
   const drawn = await printed('task', 'tree', task.id);
-  expect(drawn).toMatch(/^├─ summarize 3 +dead .* 100 tokens +100 tokens, 0.2 usd +key-/m);
+  expect(drawn).toMatch(/^├─ summarize 3 +failed .* 100 tokens +100 tokens, 0.2 usd +key-/m);
   expect(drawn).toMatch(/^└─ … 9 more /m);
   expect(drawn).toMatch(/^research \/ summarize 3: .*the source is empty$/m);
   expect(await printed('task', 'tree', task.id, '--all')).toContain('summarize 12');

@@ -49,7 +49,7 @@ class Questions:
             if changes >= _MAX_CHANGES:
                 what = f"The question '{key_of(question)}' has changed after each of {changes} answers"
                 raise NonRetryable(f"{what}. Next: {advice}, and replay the task.", code="GRAPH_CHANGED")
-            log.warning("A question has changed, and is asked anew: '%s'. If it recurs, %s.", key_of(question), advice)
+            log.warning("A question has changed, and is asked again: '%s'. If it recurs, %s.", key_of(question), advice)
 
     async def _forget(self) -> None:
         # A RetryPolicy would pass the answers to a subgraph again.

@@ -1,0 +1,32 @@
+// The names under which the CLI and the dashboard show task states. JSON and the API use the states themselves.
+import type { TaskState } from '../contract.js';
+
+const NAMES: Readonly<Record<TaskState, string>> = {
+  blocked: 'blocked',
+  scheduled: 'scheduled',
+  limited: 'limited',
+  ready: 'queued',
+  dispatched: 'queued',
+  running: 'running',
+  suspended: 'suspended',
+  retrying: 'retrying',
+  completed: 'completed',
+  dead: 'failed',
+  cancelled: 'cancelled',
+};
+
+export const STATE_NAMES: readonly string[] = [...new Set(Object.values(NAMES))];
+
+/** Any other word, such as 'expired', is returned unchanged. */
+export const stateName = (state: string): string => (Object.hasOwn(NAMES, state) ? NAMES[state as TaskState] : state);
+
+/** The states that a user means by a state or its name. Empty if the word is neither. */
+export const statesNamed = (word: string): TaskState[] =>
+  (Object.keys(NAMES) as TaskState[]).filter((state) => state === word || NAMES[state] === word);
+
+/** Adds up the counts of states that have the same name. */
+export function countsByName(counts: Iterable<readonly [state: string, count: number]>): [string, number][] {
+  const sums = new Map<string, number>();
+  for (const [state, count] of counts) sums.set(stateName(state), (sums.get(stateName(state)) ?? 0) + count);
+  return [...sums];
+}
