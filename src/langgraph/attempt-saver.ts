@@ -1,13 +1,14 @@
 // The checkpointer for one attempt of a task. It retries while the store is unavailable, and reports the end of each
 // node.
 import type { RunnableConfig } from '@langchain/core/runnables';
-import { ERROR, INTERRUPT, RESUME } from '@langchain/langgraph-checkpoint';
+import { type CheckpointTuple, ERROR, INTERRUPT, type PendingWrite, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { openGraphThread } from '../agent/durable/graph-thread.js';
 import { untilStored } from '../base/async/retry-call.js';
 import type { GraphSpec } from './invoke.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { MusterSaver } from './saver.js';
+import type { Takeover } from './takeovers.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
 const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
@@ -21,6 +22,7 @@ export class AttemptSaver extends MusterSaver {
   readonly #context: Attempt;
   readonly #asks: RecordedAsks;
   #hasProgressed = false;
+  #takeover: Takeover | undefined;
   /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
   #prefix = '';
   /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
@@ -37,9 +39,18 @@ export class AttemptSaver extends MusterSaver {
     this.#prefix = await openGraphThread(this.#context, spec, (call) => this.#untilStored(call));
   }
 
+  /** From now on, discards the questions and answers of each namespace that is loaded for the first time. */
+  discardAnswers(takeover: Takeover): void {
+    this.#takeover = takeover;
+  }
+
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
     this.namespaces.add(namespaceOf(config));
     const found = await super.getTuple(this.#toStored(config));
+    if (this.#takeover?.has(namespaceOf(config)) === false) {
+      if (found !== undefined) await this.#discardAnswersOf(found);
+      this.#takeover.add(namespaceOf(config));
+    }
     if (found !== undefined) found.config = this.#fromStored(found.config);
     if (found?.parentConfig !== undefined) found.parentConfig = this.#fromStored(found.parentConfig);
     return found;
@@ -63,6 +74,16 @@ export class AttemptSaver extends MusterSaver {
     // With those writes stored, LangGraph would take the node as finished and never run the successors.
     const kept = end === 'failed' ? writes.filter(([channel]) => FAILURE_CHANNELS.has(channel)) : writes;
     await this.#untilStored(() => super.putWrites(this.#toStored(config), kept, taskId, path));
+  }
+
+  /** The questions go first: a stored question without the answers before it would pass its answer to one of those. */
+  async #discardAnswersOf(found: CheckpointTuple): Promise<void> {
+    for (const discarded of [INTERRUPT, RESUME]) {
+      const writes = (found.pendingWrites ?? []).filter(([, channel]) => channel === discarded);
+      const empty: PendingWrite[] = [[discarded, []]];
+      await Promise.all(writes.map(([id]) => this.#untilStored(() => super.putWrites(found.config, empty, id))));
+      for (const write of writes) write[2] = [];
+    }
   }
 
   #toStored(config: RunnableConfig): RunnableConfig {

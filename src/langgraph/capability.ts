@@ -13,6 +13,7 @@ import { GRAPH_TAG } from '../features/tasks/rules/of-workflow.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { GraphRun } from './run.js';
+import { Takeovers } from './takeovers.js';
 
 export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
   /**
@@ -47,11 +48,14 @@ export function graphCapability<
         'Call interrupt() in a node instead',
       );
   const run = { name, version, graph, config, stream };
+  const takeovers = new Takeovers();
   const offer = capability(name, rest as object).handle((input, context) => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     const attempt = context as Attempt;
     // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
-    return attempt.calls.within(`graph ${attempt.token}`, () => new GraphRun(run, attempt).run(input));
+    return attempt.calls.within(`graph ${attempt.token}`, () =>
+      new GraphRun(run, attempt, takeovers.of(attempt)).run(input),
+    );
   });
   return { ...offer, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
 }

@@ -12,6 +12,7 @@ import { GraphOutput } from './output.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { GraphSteps } from './steps.js';
+import type { Takeover } from './takeovers.js';
 
 export class GraphRun {
   readonly #spec: GraphSpec;
@@ -20,6 +21,7 @@ export class GraphRun {
   readonly #questions: Questions;
   readonly #log: NodeLog;
   readonly #output: GraphOutput;
+  readonly #takeover: Takeover | undefined;
   readonly #control = new RunControl();
   /**
    * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
@@ -28,10 +30,11 @@ export class GraphRun {
    */
   readonly #delivered = new Set<string>();
 
-  constructor(spec: GraphSpec, context: Attempt) {
+  constructor(spec: GraphSpec, context: Attempt, takeover: Takeover | undefined) {
     const steps = new GraphSteps(context);
     const asks = new RecordedAsks(context, steps);
     this.#spec = spec;
+    this.#takeover = takeover;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context.log);
@@ -48,12 +51,16 @@ export class GraphRun {
     await this.#saver.open(this.#spec);
     const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
     try {
-      const stored = await this.#checkpoint();
-      let { state, questions } = await (stored === undefined
-        ? this.#invoke(input)
-        : this.#resume(await this.#questions.ask(this.#openQuestions(stored))));
+      let { state, questions } = await this.#begin(input);
       while (questions.length > 0) {
         await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
+        if (this.#takeover !== undefined && !(await this.#questions.recognize(questions))) {
+          // A second run shows which parts of the questions vary without a deployment.
+          const earlier = questions;
+          ({ state, questions } = await this.#invoke(null));
+          if (questions.length === 0) break;
+          await this.#questions.recognize(questions, earlier);
+        }
         const given = await this.#questions.ask(questions);
         ({ state, questions } = await this.#resume(given.length > 0 ? given : await this.#questions.next()));
       }
@@ -66,6 +73,18 @@ export class GraphRun {
       off();
       await this.#log.flush();
     }
+  }
+
+  async #begin(input: unknown): Promise<Invocation> {
+    const stored = await this.#checkpoint();
+    // This also moves the decisions that were made during the suspension into the history.
+    const given = stored && (await this.#questions.ask(this.#openQuestions(stored)));
+    const isUnchecked = this.#takeover?.has('') === false;
+    if (this.#takeover !== undefined) this.#saver.discardAnswers(this.#takeover);
+    if (given === undefined) return this.#invoke(input);
+    if (!isUnchecked) return this.#resume(given);
+    this.#delivered.clear();
+    return this.#invoke(null);
   }
 
   #checkpoint(): Promise<CheckpointTuple | undefined> {

@@ -24,7 +24,8 @@ export interface Asked {
 }
 
 /** The question that the approver sees. */
-export const questionOf = (asked: Asked | undefined): string | undefined => asked?.whole ?? asked?.question;
+export const questionOf = (asked: Pick<Asked, 'whole' | 'question'> | undefined): string | undefined =>
+  asked?.whole ?? asked?.question;
 
 /** A question for the A2A caller of a task. */
 export interface CallerQuestion {
