@@ -35,7 +35,9 @@ it('reserves, waits, settles once, and delivers no task of a spent budget', asyn
   for (const _ of [1, 2])
     expect((await say('settle', first, { key: 'call', used: { usd: 1 } })).body).toEqual({ left: { usd: 1 } });
   expect((await waiting).body).toEqual({ granted: true });
-  expect(await reserve(third, 1.5)).toMatchObject({ status: 409, body: { code: 'BUDGET_SPENT' } });
+  const refused = await reserve(third, 1.5);
+  expect(refused).toMatchObject({ status: 409, body: { code: 'BUDGET_SPENT' } });
+  expect(JSON.stringify(refused.body)).toMatch(/ has [\d.]+ usd left, too little to reserve 1.5: its tasks have used /);
 
   await ann.say('complete', second);
   expect((await reserve(third, 1)).body).toEqual({ granted: true });
