@@ -5,15 +5,18 @@ import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
 import { type Durable, durable } from '../ai/durable.js';
+import { errorMessage } from '../base/errors/record.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
 import type { Turn } from '../features/conversations/contract.js';
-import { TurnClosed } from '../features/conversations/errors.js';
-import { keptOf, progressOf, settleConversation } from '../features/conversations/turns.js';
+import { MessagesRefused, TurnClosed } from '../features/conversations/errors.js';
+import { keptOf, progressOf, settleConversation, submissionOf } from '../features/conversations/turns.js';
 import type { Instance } from '../features/instance.js';
 import { isFinal } from '../features/tasks/contract.js';
-import { historyOf } from './history.js';
+import { withResults } from './calls.js';
+import { historyOf, isRefusal } from './history.js';
+import { isForPage, type ToolResult } from './protocol.js';
 
 const windowTurns = z.int().min(0).max(1000).default(20);
 
@@ -32,7 +35,7 @@ export interface ChatTurn<Message extends UIMessage = UIMessage, Data = unknown>
   readonly messages: Message[];
   /** Whether the conversation has earlier turns than those. */
   readonly isTruncated: boolean;
-  readonly ai: Omit<Durable, 'stream'>;
+  readonly ai: Durable;
   readonly flow: Flow;
   /** The id of the conversation in Muster. */
   readonly conversation: string;
@@ -78,7 +81,11 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const history = await flow.step('history', (): unknown => readHistory(instance, conversation, turn!, window));
     const ai = durable(flow);
     const seen = history as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
-    const text = await ai.stream(() => answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }));
+    const text = await ai
+      .stream(() => answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }))
+      .catch((cause) => {
+        throw isRefusal(cause, instance.ports.clock.now()) ? MessagesRefused(errorMessage(cause), { cause }) : cause;
+      });
     await flow.step('save answer', () => save(instance, conversation, turn!));
     return text;
   }
@@ -106,6 +113,13 @@ async function readHistory(instance: Instance, id: string, turn: Turn, window: n
   let earlier = await read();
   // By the order key, their tasks have ended.
   if (earlier.some(({ state }) => state === 'open')) earlier = await settleConversation(instance, id).then(read);
+  const previous = earlier.at(-1);
+  // The user has written before the page could continue that answer.
+  if (previous?.state === 'completed' && previous.answer.parts.some(isForPage)) {
+    const answer = withResults(previous.answer, (submissionOf(turn).results ?? []) as ToolResult[]);
+    await instance.ports.conversations.change(id, previous.number, 'completed', { state: 'completed', answer });
+    earlier = earlier.with(-1, { ...previous, answer });
+  }
   const isTruncated = earlier.length > window;
   return { messages: historyOf(earlier.slice(isTruncated ? 1 : 0), turn), isTruncated };
 }

@@ -3,9 +3,10 @@
 //   GET  ?id=ID                a Snapshot of the latest turns
 //   GET  ?id=ID&revision=N     the same once the revision differs, or 204 after a while
 //   GET  ?id=ID&before=N       a Snapshot of earlier turns
-//   GET  ?id=ID&turn=TASK      the TurnEvents of that turn, from its beginning. 'latest': those of the open turn, or 204
+//   GET  ?id=ID&turn=TASK      the TurnEvents of that turn, from its beginning. 'latest': of the open turn, of one that
+//                              waits for the page's tools, or 204
 //   POST a Command             for 'send', the TurnEvents of the new turn, or 204 if there is nothing to answer
-import type { ChatMessage } from '../features/conversations/contract.js';
+import type { ChatMessage, MessagePart } from '../features/conversations/contract.js';
 import type { UiChunk } from '../features/output/web/parts.js';
 
 /** The header of TurnEvents that names their turn. */
@@ -30,6 +31,14 @@ export type TurnEvent =
   | { readonly type: 'chunks'; readonly chunks: readonly UiChunk[] }
   /** Some of the chunks so far were discarded. */
   | { readonly type: 'reset' };
+
+/** The result of a tool that the page has run. */
+export type ToolResult =
+  | { readonly toolCallId: string; readonly errorText: string }
+  | { readonly toolCallId: string; readonly output: unknown };
+
+/** Whether this part of a completed answer is a call that waits for the page. */
+export const isForPage = (part: MessagePart): boolean => part.state === 'input-available' && !part.providerExecuted;
 
 /** The data of a part of the type `data-approval`. */
 export interface ChatApproval {

@@ -268,12 +268,29 @@ describe("a page's own tools", () => {
     expect([page.lines(), runs]).toEqual([lines, 1]);
   });
 
-  it('may stay unanswered', async () => {
+  it('run when the user returns', async () => {
     const { tab } = await open();
+    await tab({ follows: false }).say('locate me');
+    const page = tab({
+      sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
+      onToolCall: ({ toolCall: { toolCallId } }) =>
+        void page.chat.addToolOutput({ tool: 'locate', toolCallId, output: 'Paris' }),
+    });
+    await page.shows('locate me', 'One moment. | tool-locate output-available | locate gave: Paris');
+  });
+
+  it.each([
+    ['output-available', true],
+    ['output-error', false],
+  ])('end with %s if the user writes first', async (state, hasResult) => {
+    const { tab, lastPrompt } = await open();
     const page = tab();
     await page.say('locate me');
+    const { toolCallId } = Object(page.chat.messages[1]!.parts.at(-1));
+    if (hasResult) await page.chat.addToolOutput({ tool: 'locate', toolCallId, output: 'Paris' });
     await page.say('hello');
-    expect(page.lines().at(-1)).toBe('You said: hello');
+    await tab().shows('locate me', `One moment. | tool-locate ${state}`, 'hello', 'You said: hello');
+    expect(JSON.stringify(lastPrompt())).toContain(hasResult ? 'Paris' : 'may have taken effect');
   });
 });
 
@@ -296,13 +313,25 @@ describe('failures', () => {
     const page = tab();
     const file = {
       type: 'file',
-      mediaType: 'image/x-odd',
-      filename: 'a.odd',
-      url: 'data:image/x-odd;base64,AA==',
+      mediaType: 'image/png',
+      filename: 'a.png',
+      url: 'data:image/png;base64,AA==',
     } as const;
-    await page.chat.sendMessage({ text: 'fail', files: [file] });
+    await page.chat.sendMessage({ text: 'look', files: [file] });
+    expect(page.chat.error?.message).toContain('without its files');
+    for (const text of ['hello', 'again']) await page.say(text);
+    expect(lastPrompt()[0]!.content).toMatchObject([{ text: '[The file a.png is omitted.]' }, { text: 'look' }]);
+    expect(page.lines().at(-1)).toBe('You said: again');
+  });
+
+  it('do not recur because of a large tool result', async () => {
+    const { tab, effects } = await open();
+    const page = tab();
+    await page.say('find all');
+    await page.chat.regenerate();
     await page.say('hello');
-    expect(lastPrompt()[0]!.content).toMatchObject([{ text: '[The file a.odd is omitted.]' }, { text: 'fail' }]);
+    await page.shows('find all', /find gave: "x+… \[The rest is omitted/, 'hello', 'You said: hello');
+    expect(effects).toEqual(['find all']);
   });
 
   describe("of a tenant's budget", () => {

@@ -18,7 +18,9 @@ export interface ShopOptions extends ChatOptions {
 
 const TOOLS: Record<string, string> = { refund: 'refund', find: 'find', billing: 'billing', locate: 'locate' };
 
-function reply({ text, toolResults }: ScriptedRequest): ScriptedReply {
+function reply({ text, toolResults, prompt }: ScriptedRequest): ScriptedReply {
+  if (/"type":"file"|x{5000}/.test(JSON.stringify(prompt)))
+    return { error: Object.assign(new Error('Invalid content.'), { statusCode: 400, isRetryable: false }) };
   const [verb = '', order = ''] = text.split(' ');
   const [result] = toolResults;
   if (result !== undefined) return `${result.name} ${result.isError ? 'failed' : 'gave'}: ${result.output}`;
@@ -37,7 +39,7 @@ export function shop({ instructions = 'Help.', delayMs, onEffect, onTurn, ...opt
       inputSchema,
       async execute({ order }, { idempotencyKey }: DurableToolOptions) {
         await onEffect?.(`${name} ${order}`, idempotencyKey!);
-        return `done ${order}`;
+        return order === 'all' ? 'x'.repeat(9000) : `done ${order}`;
       },
     });
   const tools = {

@@ -18,7 +18,7 @@ export const linesOf = (messages: readonly { readonly parts: readonly object[] }
 function wordsOf(part: object): string[] {
   const { type, text, state, data } = Object(part);
   if (type === 'step-start' || type === 'reasoning') return [];
-  return [type === 'text' ? text : `${type} ${state ?? data.state ?? ''}`.trim()];
+  return [type === 'text' ? text : `${type} ${state ?? data?.state ?? ''}`.trim()];
 }
 
 export function openTab(handler: Handler, { id = 'c1', user = 'ann', follows = true, ...init }: TabOptions = {}) {
@@ -51,7 +51,12 @@ export function openTab(handler: Handler, { id = 'c1', user = 'ann', follows = t
     },
   };
   const transport = chatTransport({ id, fetch, headers: { 'x-user': user } });
-  const chat = new (class extends AbstractChat<UIMessage> {})({ ...init, id, state, transport });
+  const chat: AbstractChat<UIMessage> = new (class extends AbstractChat<UIMessage> {})({
+    ...init,
+    id,
+    state,
+    transport,
+  });
   const unfollow = follows ? transport.follow(chat) : () => undefined;
   const lines = () => linesOf(chat.messages);
   const approvals = () =>

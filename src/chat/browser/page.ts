@@ -17,14 +17,17 @@ export class Page {
   before: number | undefined;
   /** The id of a message that could not be sent. It stays on the page for another try. */
   unsent: string | undefined;
+  isLoaded = false;
 
   constructor(chat: FollowedChat) {
     this.chat = chat;
   }
 
   /** Replaces the messages from the first of `stored` on. `keepsRest`: those after its last are being streamed. */
-  show(stored: Messages, before: number | undefined, keepsRest = false): void {
+  show(stored: Messages, before: number | undefined, keepsRest: boolean): void {
+    this.isLoaded = true;
     this.#change((shown) => {
+      if (keepsRest && stored.length === 0) return shown;
       const indexOf = (message: ChatMessage | undefined) => shown.findIndex(({ id }) => id === message?.id);
       const [first, last] = [indexOf(stored[0]), indexOf(stored.at(-1))];
       if (first <= 0) this.before = before;

@@ -4,7 +4,7 @@
 // the page's messages with the stored ones. So a stream that cannot continue just ends, and the page converges.
 import type { ChatTransport, UIMessage } from 'ai';
 import type { UiChunk } from '../../features/output/web/parts.js';
-import type { ChatApproval } from '../protocol.js';
+import { type ChatApproval, isForPage, type ToolResult } from '../protocol.js';
 import { receiveAnswer } from './answer.js';
 import { type FollowedChat, Page } from './page.js';
 import { isTransient, pause, Route, type RouteOptions } from './route.js';
@@ -38,6 +38,8 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
   readonly #work = new Set<Promise<unknown>>();
   /** Aborts when work begins. */
   #quiet = new AbortController();
+  /** The tool calls that useChat has received in a stream, and so has passed to `onToolCall`. */
+  readonly #calls = new Set<unknown>();
   /** useChat shows it when it next resumes. */
   #error: unknown;
 
@@ -61,6 +63,11 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       following.abort();
       if (this.#page === page) this.#page = undefined;
     };
+  }
+
+  /** Whether follow() has loaded the history. */
+  get isLoaded(): boolean {
+    return this.#page?.isLoaded === true;
   }
 
   /** Whether the conversation has turns before those on the page. */
@@ -162,8 +169,12 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       const isComplete = await receiveAnswer(this.#route, response, {
         continues,
         signal,
-        // useChat stops reading at an error, and the replaced streams must end before that.
-        onChunk: (chunk) => (chunk.type === 'error' ? void errors.push(chunk) : chunks.enqueue(chunk)),
+        onChunk: (chunk) => {
+          if (chunk.type === 'tool-input-available') this.#calls.add(chunk.toolCallId);
+          // useChat stops reading at an error, and the replaced streams must end before that.
+          if (chunk.type === 'error') errors.push(chunk);
+          else chunks.enqueue(chunk);
+        },
         onMessages: ({ messages, before }) => this.#page?.show(messages, before, true),
       });
       if (isComplete || signal.aborted || this.#page !== undefined) return isComplete;
@@ -218,7 +229,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         failures = 0;
         if (snapshot === undefined) continue;
         // A new conversation keeps the messages with which the application has started it.
-        if (snapshot.revision > 0 || hasMessages) page.show(snapshot.messages, snapshot.before);
+        page.show(snapshot.messages, snapshot.before, snapshot.revision === 0 && !hasMessages);
         hasMessages = snapshot.revision > 0;
         // Resuming would clear the error of that message.
         if (snapshot.isOpen && page.unsent !== undefined) {
@@ -228,7 +239,10 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         if (!snapshot.isOpen) resumes = 0;
         else if (resumes++ > 1) await pause(Math.min(resumes, 3), signal);
         if (signal.aborted) continue;
-        if (snapshot.isOpen || hasShownError || this.#error !== undefined) await page.chat.resumeStream();
+        const calls = snapshot.messages.at(-1)?.parts.filter(isForPage) ?? [];
+        const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
+        for (const { toolCallId } of calls) this.#calls.add(toolCallId);
+        if (snapshot.isOpen || hasNewCall || hasShownError || this.#error !== undefined) await page.chat.resumeStream();
         else this.#revision = snapshot.revision;
         hasShownError = false;
       } catch (error) {
@@ -249,15 +263,20 @@ function askedBy<Message extends UIMessage>({ trigger, messageId, messages }: Se
   const last = messages.at(-1);
   if (trigger === 'regenerate-message')
     return { kind: 'regenerate', message: messages.findLast(({ role }) => role === 'user') };
-  if (last?.role !== 'assistant') return { kind: messageId === undefined ? 'new' : 'edit', message: last };
-  const lastStep = last.parts.slice(last.parts.findLastIndex(({ type }) => type === 'step-start') + 1);
-  const results = lastStep.flatMap((part): object[] => {
-    if (!('toolCallId' in part)) return [];
+  if (last?.role === 'assistant') return { kind: 'results', answer: last.id, results: resultsOf(last) };
+  if (messageId !== undefined) return { kind: 'edit', message: last };
+  return { kind: 'new', message: last, results: resultsOf(messages.at(-2)) };
+}
+
+/** An answer ends with the step that calls the page's tools. The route ignores the results of other tools. */
+function resultsOf(answer: UIMessage | undefined): ToolResult[] {
+  const parts = answer?.parts ?? [];
+  return parts.slice(parts.findLastIndex(({ type }) => type === 'step-start') + 1).flatMap((part): ToolResult[] => {
+    if (!('toolCallId' in part) || part.providerExecuted) return [];
     const { toolCallId } = part;
     if (part.state === 'output-error') return [{ toolCallId, errorText: part.errorText }];
     return part.state === 'output-available' ? [{ toolCallId, output: part.output }] : [];
   });
-  return { kind: 'results', answer: last.id, results };
 }
 
 /** crypto.randomUUID() exists only on pages with HTTPS. */

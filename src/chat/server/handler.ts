@@ -9,9 +9,10 @@ import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/connect.js';
+import type { Turn } from '../../features/conversations/contract.js';
 import { readTurns, stopTurns } from '../../features/conversations/turns.js';
 import type { Hidden } from '../../features/output/web/parts.js';
-import { TURN_HEADER } from '../protocol.js';
+import { isForPage, TURN_HEADER } from '../protocol.js';
 import { type ChatAccess, type ChatRequest, conversationOf } from './access.js';
 import { decide } from './approvals.js';
 import { type Command, type Reading, readRequest } from './requests.js';
@@ -119,10 +120,13 @@ async function read(visit: Visit, { turn: task, revision, before }: Reading, sig
   }
   const turn =
     task === 'latest'
-      ? (await readTurns(instance, conversation.id, { limit: 1 })).find(({ state }) => state === 'open')
+      ? (await readTurns(instance, conversation.id, { limit: 1 })).find(isUnfinished)
       : await instance.ports.conversations.turnOf(conversation.id, task);
   return turn ? events(visit, { turn, isFirst: false }, true) : empty();
 }
+
+const isUnfinished = ({ state, answer }: Turn): boolean =>
+  state === 'open' || (state === 'completed' && answer.parts.some(isForPage));
 
 function events(visit: Visit, sent: Sent, isCurrent: boolean): Response {
   const { ports, emitter, ending } = visit.instance;

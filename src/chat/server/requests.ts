@@ -49,12 +49,14 @@ const sending = {
   /** The revision that the page shows. */
   revision: z.int().optional(),
   body: z.unknown().optional(),
+  /** For the calls of the latest answer. */
+  results: z.array(toolResult).max(1000).default([]),
 };
 
 const command = z.discriminatedUnion('action', [
   z.discriminatedUnion('kind', [
     z.object({ ...sending, kind: z.enum(['new', 'edit', 'regenerate']), message: userMessage }),
-    z.object({ ...sending, kind: z.literal('results'), answer: id, results: z.array(toolResult).max(1000) }),
+    z.object({ ...sending, kind: z.literal('results'), answer: id }),
   ]),
   z.object({ id, action: z.literal('stop') }),
   z.object({

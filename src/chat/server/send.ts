@@ -1,6 +1,6 @@
 // Turns a message, an edit, a request for a new answer or the results of a page's tools into a turn.
 import { clip } from '../../base/clip.js';
-import type { ChatMessage, MessagePart, Turn } from '../../features/conversations/contract.js';
+import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
 import { ConversationBusy } from '../../features/conversations/errors.js';
 import {
   readTurns,
@@ -9,10 +9,11 @@ import {
   stopTurns,
   submitTurn,
 } from '../../features/conversations/turns.js';
-import { closedParts, messageOf } from '../../features/output/web/parts.js';
 import { toSpec } from '../../features/tasks/client.js';
 import type { TurnInput } from '../agent.js';
-import { isCall } from '../history.js';
+import { finishedSteps, withResults } from '../calls.js';
+import { isRefused } from '../history.js';
+import { isForPage } from '../protocol.js';
 import { idOf } from './access.js';
 import { refuseWaiting } from './approvals.js';
 import type { Sending } from './requests.js';
@@ -21,9 +22,8 @@ import type { Visit } from './visit.js';
 const MAX_OPEN_TURNS = 10;
 const MAX_TITLE_CHARS = 120;
 const SEARCH_PAGE = 50;
-const NO_RESULT = 'The page gave this call no result.';
 
-interface Plan {
+interface Plan extends Pick<Submission, 'isRefused' | 'results'> {
   readonly task: string;
   readonly question: ChatMessage;
   /** What the answer begins with. */
@@ -47,7 +47,7 @@ export async function send(visit: Visit, sending: Sending): Promise<Sent | undef
     conversations.openTurns(conversation.id),
   ]);
   if (repeated !== undefined) return { turn: repeated, isFirst: false };
-  const plan = sending.kind === 'results' ? await withResults(visit, sending) : await planOf(visit, sending, task);
+  const plan = sending.kind === 'results' ? await continuation(visit, sending) : await planOf(visit, sending, task);
   if (plan === undefined) return undefined;
   const submission = submissionFor(visit, plan);
   if (open.length > 0 && plan.replaces === undefined) {
@@ -71,17 +71,17 @@ export async function send(visit: Visit, sending: Sending): Promise<Sent | undef
 
 async function planOf(
   visit: Visit,
-  { kind, message }: Exclude<Sending, { kind: 'results' }>,
+  { kind, message, results }: Exclude<Sending, { kind: 'results' }>,
   task: string,
 ): Promise<Plan> {
   const { instance, conversation, access } = visit;
   const found = kind === 'new' ? undefined : await findQuestion(visit, message.id);
   // The page has a message that never arrived.
-  if (found === undefined) return { task, question: message };
+  if (found === undefined) return { task, question: message, ...(results.length > 0 && { results }) };
   await stopTurns(instance, conversation.id, access.user, found.number);
   if (kind === 'edit') return { task, question: message, replaces: found.number };
   const stopped = (await instance.ports.conversations.turnOf(conversation.id, found.task)) ?? found;
-  return { task, question: found.question, replaces: found.number, answer: { parts: callsOf(stopped.answer) } };
+  return repeating(stopped, task, { parts: finishedSteps(stopped.answer) });
 }
 
 async function findQuestion({ instance, conversation }: Visit, id: string): Promise<Turn | undefined> {
@@ -93,39 +93,28 @@ async function findQuestion({ instance, conversation }: Visit, id: string): Prom
   }
 }
 
-/** An answer up to the end of its last step with a tool call. A model that did not see a call would make it again. */
-function callsOf({ parts }: ChatMessage): MessagePart[] {
-  const last = parts.findLastIndex(isCall);
-  if (last === -1) return [];
-  const end = parts.findIndex(({ type }, index) => index > last && type === 'step-start');
-  return closedParts(end === -1 ? parts : parts.slice(0, end), NO_RESULT);
-}
-
-/** A page can give results only to the calls that the latest answer has left to it. */
-async function withResults(
+/** Continues the latest answer with the results of the page's tools. */
+async function continuation(
   { instance, conversation }: Visit,
   { answer: id, results }: Extract<Sending, { kind: 'results' }>,
 ): Promise<Plan | undefined> {
   const [turn] = await readTurns(instance, conversation.id, { limit: 1 });
   if (turn?.state !== 'completed' || turn.answer.id !== id) return undefined;
-  const open = new Set(
-    turn.answer.parts.flatMap((part) => (isCall(part) && part.state === 'input-available' ? [part.toolCallId] : [])),
-  );
-  const chunks = results
-    .filter(({ toolCallId }) => open.has(toolCallId))
-    .map((result) => ({ type: 'errorText' in result ? 'tool-output-error' : 'tool-output-available', ...result }));
-  if (chunks.length === 0) return undefined;
-  const { parts, ...rest } = messageOf(chunks, turn.answer);
-  return {
-    // Two tabs that run the same tool continue the answer once.
-    task: idOf(conversation.id, 'results', turn.task),
-    question: turn.question,
-    answer: { id, parts: closedParts(parts, NO_RESULT), ...rest },
-    replaces: turn.number,
-  };
+  const waiting = new Set(turn.answer.parts.filter(isForPage).map(({ toolCallId }) => toolCallId));
+  if (!results.some(({ toolCallId }) => waiting.has(toolCallId))) return undefined;
+  // Two tabs that run the same tool continue the answer once.
+  return repeating(turn, idOf(conversation.id, 'results', turn.task), withResults(turn.answer, results));
 }
 
-function submissionFor({ conversation, access }: Visit, { question, answer }: Plan): Submission {
+const repeating = (turn: Turn, task: string, answer: Partial<ChatMessage>): Plan => ({
+  task,
+  question: turn.question,
+  answer,
+  replaces: turn.number,
+  ...(isRefused(turn) && { isRefused: true }),
+});
+
+function submissionFor({ conversation, access }: Visit, { question, answer, isRefused, results }: Plan): Submission {
   const { user, tenant, data, labels, budget, priority, limits } = access;
   const input: TurnInput = {
     conversation: conversation.id,
@@ -138,6 +127,8 @@ function submissionFor({ conversation, access }: Visit, { question, answer }: Pl
   return {
     spec: toSpec(conversation.chat, input, { ...options, labels: { ...labels, conversation: conversation.id } }),
     kept: answer?.parts?.length ?? 0,
+    isRefused,
+    results,
   };
 }
 

@@ -27,6 +27,11 @@ export async function* turnEvents(
   if (turn === undefined || turn.replaced) return yield { type: 'reset' };
   const kept = keptOf(turn);
   yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept) };
+  // The task's stream lets a page that reconnects continue, but the stored answer outlives it.
+  if (turn.state !== 'open' && (await instance.ports.tasks.missing([turn.task])).length > 0) {
+    const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
+    return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
+  }
   for await (const chunks of uiChunks(instance, turn.task, { hide, tree: 'tools', signal })) {
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
     if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {

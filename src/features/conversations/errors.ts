@@ -34,3 +34,9 @@ export const MessageTooLarge = defineError(
   { status: 413, retryable: false },
   (limit: number) => `The message is larger than ${limit} bytes. It was not sent; shorten it, or attach smaller files.`,
 );
+export const MessagesRefused = defineError(
+  'MESSAGES_REFUSED',
+  { status: 422, retryable: false },
+  (why: string) =>
+    `The model cannot accept this request: ${why}. Later turns get these messages without their files, and with long values shortened.`,
+);

@@ -21,6 +21,10 @@ export type Submission = {
   readonly spec: SingleTaskSpec;
   /** How many parts the answer has taken over from the turn that it replaces. */
   readonly kept: number;
+  /** A model has refused the messages of that turn. */
+  readonly isRefused?: true;
+  /** The results that the page had for the tool calls of the previous turn. */
+  readonly results?: readonly unknown[];
 };
 
 export const submissionOf = (turn: Turn): Submission => turn.submission as Submission;

@@ -34,6 +34,7 @@ const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
   ['BUDGET_RESERVED', 'Other requests are using the rest of the usage limit. Try again later.'],
   ['MODEL_CALL_FAILED', 'The model could not answer. Try again later.'],
   ['MODEL_TIMED_OUT', 'The model took too long to answer. Try again.'],
+  ['MESSAGES_REFUSED', 'The model could not process this conversation. Try again to continue without its files.'],
   ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
   ['CIRCUIT_OPEN', UNAVAILABLE],
   ['STORE_UNAVAILABLE', UNAVAILABLE],

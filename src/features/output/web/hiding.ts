@@ -23,6 +23,8 @@ export function hiddenChunk(
   // Providers copy reasoning and results into the metadata of other parts, and refer from it to the withheld ones.
   const { providerMetadata: _, ...shown }: UiPart = chunk;
   if (!hidesResults) return shown;
+  // These are the results of a provider's search.
+  if (type.startsWith('source-')) return undefined;
   if ('output' in shown) shown.output = PLACEHOLDER;
   if (type.startsWith('tool-') && 'errorText' in shown && !isClosingText(shown.errorText))
     shown.errorText = PLACEHOLDER;

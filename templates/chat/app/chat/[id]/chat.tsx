@@ -35,7 +35,7 @@ export function Chat({ id }: { id: string }) {
               Show earlier messages
             </button>
           )}
-          {messages.length === 0 && (
+          {transport.isLoaded && messages.length === 0 && (
             <div className="welcome">
               <h2>How can we help?</h2>
               {SUGGESTIONS.map((text) => (
@@ -80,7 +80,7 @@ export function Chat({ id }: { id: string }) {
           onChange={(event) => setDraft(event.target.value)}
         />
         {isBusy && (
-          <button type="button" onClick={() => run(transport.stop())}>
+          <button type="button" onClick={() => run(chat.stop())}>
             Stop
           </button>
         )}

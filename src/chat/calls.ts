@@ -1,0 +1,38 @@
+// The tool calls of a stored answer: those that the page runs, and those that a new answer must not repeat.
+import type { ChatMessage, MessagePart } from '../features/conversations/contract.js';
+import { closedParts, messageOf } from '../features/output/web/parts.js';
+import { isForPage, type ToolResult } from './protocol.js';
+
+const NO_RESULT = 'The conversation continued before this call had a result. The call may have taken effect.';
+
+export const isCall = ({ type }: MessagePart): boolean => type === 'dynamic-tool' || type.startsWith('tool-');
+
+export const withoutOpenCalls = (answer: ChatMessage): ChatMessage => ({
+  ...answer,
+  parts: closedParts(answer.parts, NO_RESULT),
+});
+
+/** Ends the calls that a completed answer has left to the page. A page can give results to no others. */
+export function withResults(answer: ChatMessage, results: readonly ToolResult[]): ChatMessage {
+  const given = new Map(results.map((result) => [result.toolCallId, result]));
+  const chunks = answer.parts.filter(isForPage).map((part) => {
+    const toolCallId = String(part.toolCallId);
+    const result = given.get(toolCallId) ?? { toolCallId, errorText: NO_RESULT };
+    return { type: 'errorText' in result ? 'tool-output-error' : 'tool-output-available', ...result };
+  });
+  return { ...answer, ...messageOf(chunks, answer) };
+}
+
+/**
+ * What a new answer takes over: the steps up to the last call of the application's tools. A model that did not see a
+ * call would make it again. The application's code writes again what it wrote before the first step.
+ */
+export function finishedSteps(answer: ChatMessage): MessagePart[] {
+  const { parts } = withoutOpenCalls(answer);
+  const isStart = ({ type }: MessagePart): boolean => type === 'step-start';
+  const last = answer.parts.findLastIndex((part) => isCall(part) && !part.providerExecuted);
+  if (last === -1) return [];
+  const start = parts.slice(0, last).findIndex(isStart);
+  const end = parts.findIndex((part, index) => index > last && isStart(part));
+  return parts.slice(Math.max(0, start), end === -1 ? undefined : end);
+}
