@@ -229,6 +229,9 @@ export class Pipe implements RunWatcher {
     }
     const block = this.#blocks.get(key)!;
     await this.#emit(block.segment, chunk);
+    // A deployment has made a call invalid whose input is already shown.
+    if (input === 'error' && block.segment === undefined && call && !this.#shown?.has(`output ${call.streamId}`))
+      await this.#single({ type: 'tool-output-error', toolCallId: call.streamId, errorText: chunk.errorText }, call);
     // The writer would wait for its next round.
     if (phase === 'delta' && !block.hasDelta && this.#shown !== undefined) void this.#attempt.calls.storeOutput();
     if (phase === 'delta') block.hasDelta = true;

@@ -177,7 +177,7 @@ export class ToolRun {
     const key = this.step('approve');
     if (!this.#steps.hasBegun(key) || this.#steps.ended(key) !== undefined) return;
     await this.#steps.discard(key);
-    await this.#reportApproval('expired');
+    await this.#reportApproval('withdrawn');
   }
 
   #inputSteps(): string[] {
@@ -307,7 +307,7 @@ export class ToolRun {
    * The SDK's own request for an approval would make a chat send the answer as a new message, and so as a new task.
    * Readers keep the input of the first chunk.
    */
-  async #reportApproval(state: 'waiting' | Decision['outcome'], input?: unknown): Promise<void> {
+  async #reportApproval(state: 'waiting' | 'withdrawn' | Decision['outcome'], input?: unknown): Promise<void> {
     const [steps, { streamId, position, part, pipe }] = [this.#steps, this.#call];
     const { context } = steps;
     const [key, ask] = [this.step('approve'), this.step('ask')];

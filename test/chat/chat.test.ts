@@ -36,7 +36,7 @@ async function open(route: Partial<ChatHandlerOptions> = {}, options: ShopOption
       }),
     );
   const lastPrompt = () => desk.model.requests.at(-1)!.prompt.slice(1);
-  return { client, handler, effects, model: desk.model, tab, post, lastPrompt };
+  return { client, running, handler, effects, model: desk.model, tab, post, lastPrompt };
 }
 
 const REFUNDED = 'One moment. | tool-refund output-available | data-approval approved | refund gave: done A1';
@@ -209,6 +209,31 @@ describe('approvals', () => {
     await page.asked();
     await page.say('never mind');
     await page.shows('refund A1', REFUSED, 'never mind', 'You said: never mind');
+    expect(effects).toEqual([]);
+  });
+
+  it('are withdrawn if a deployment makes their call invalid', async () => {
+    const { tab, client, running, effects, handler } = await open();
+    const page = tab({ follows: false });
+    const answered = page.say('refund A1');
+    const approval = await page.asked();
+    await eventually(
+      () => client.task(approval.task),
+      (task) => task?.status === 'suspended',
+    );
+    await running.stop();
+    await page.transport.approve(approval);
+    const next = await shop({ needsReason: true }).agent('next').start(client);
+    closers.push(() => next.stop());
+    await answered;
+    for (const { messages } of [page.chat, await stored(handler)]) {
+      expect(linesOf(messages)[1]).toMatch(
+        /^One moment. \| tool-refund output-error \| data-approval withdrawn \| refund failed/,
+      );
+      expect(messages[1]!.parts.find(({ type }) => type === 'tool-refund')).toMatchObject({
+        errorText: expect.stringContaining('reason'),
+      });
+    }
     expect(effects).toEqual([]);
   });
 

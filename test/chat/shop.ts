@@ -10,6 +10,8 @@ export const LONG = 'one two three four five six seven eight nine ten';
 
 export interface ShopOptions extends ChatOptions {
   readonly instructions?: string;
+  /** The tool `refund` has another required field. */
+  readonly needsReason?: boolean;
   readonly delayMs?: number;
   /** Called when a tool has its effect. */
   readonly onEffect?: (effect: string, idempotencyKey: string) => unknown;
@@ -31,12 +33,12 @@ function reply({ text, toolResults, prompt }: ScriptedRequest): ScriptedReply {
   return verb === 'long' ? LONG : `You said: ${text}`;
 }
 
-export function shop({ instructions = 'Help.', delayMs, onEffect, onTurn, ...options }: ShopOptions = {}) {
+export function shop({ instructions = 'Help.', needsReason, delayMs, onEffect, onTurn, ...options }: ShopOptions = {}) {
   const model = scriptedModel(reply, { delayMs });
   const inputSchema = z.object({ order: z.string() });
   const acting = (name: string) =>
     tool({
-      inputSchema,
+      inputSchema: needsReason && name === 'refund' ? inputSchema.extend({ reason: z.string() }) : inputSchema,
       async execute({ order }, { idempotencyKey }: DurableToolOptions) {
         await onEffect?.(`${name} ${order}`, idempotencyKey!);
         return order === 'all' ? 'x'.repeat(9000) : `done ${order}`;
