@@ -4,7 +4,7 @@ import type { Context } from '../agent/attempt/context.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
 import { redactText } from '../base/telemetry/redact.js';
-import { GAP, SUBTASK } from '../features/output/markers.js';
+import { GAP, LOST, SUBTASK } from '../features/output/markers.js';
 import { enclosingCall } from './enclosing.js';
 import { fitted, MAX_DELTA, shrunk } from './fit.js';
 import { type Part, parsedInput, type ToolCallPart } from './protocol.js';
@@ -139,11 +139,16 @@ export async function reportRejected(
   await steps.code(`report ${position}`, () => new Chunks(steps.context).emit(chunk)).catch(steps.abort);
 }
 
-/** Tells readers that a task performs a tool call. Call it before the task is submitted. */
-export async function linkSubtask(context: Context, toolCallId: string, task: string): Promise<void> {
+/** Tells readers that a task performs a tool call. Call it before the task is submitted, or else with `isLate`. */
+export async function linkSubtask(context: Context, toolCallId: string, task: string, isLate = false): Promise<void> {
   if (context.kind !== 'task') return;
   const attempt = context as Attempt;
-  const emit = () => new Chunks(context).emit({ type: SUBTASK, transient: true, data: { toolCallId, task } });
+  const emit = async (): Promise<void> => {
+    const chunks = new Chunks(context);
+    // Redis has lost the stream, and with it what the task had emitted.
+    if (isLate && !attempt.openChunks().isResumed) await chunks.emit(LOST);
+    await chunks.emit({ type: SUBTASK, transient: true, data: { toolCallId, task } });
+  };
   await attempt.openChunks().once(`subtask ${task}`, (run) => attempt.calls.withRun(run, emit));
 }
 

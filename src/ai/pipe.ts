@@ -41,6 +41,8 @@ export class Pipe implements RunWatcher {
   #shown: Shown | undefined;
   /** The steps whose code is running. */
   readonly #running = new Set<StepRun>();
+  /** The scopes of those that may have written chunks, which no replay could emit again. */
+  readonly #wrote = new Set<string>();
   /** By the id of a block of text: the position of its model call. */
   readonly #positions = new Map<unknown, string>();
   /** The model calls that the SDK has received since the last end of a step. */
@@ -133,6 +135,7 @@ export class Pipe implements RunWatcher {
     if (failure !== undefined && !isAiStep(run.step ?? '')) this.failure = failure;
     await this.#drained();
     this.#running.delete(run);
+    if (this.#wrote.delete(run.scope) && failure === undefined) this.#attempt.openChunks().claim(run);
     this.#close((writers) => writers.length === 0 || writers.includes(run.scope));
   }
 
@@ -291,6 +294,7 @@ export class Pipe implements RunWatcher {
   #admit(unit: Unit, writers: readonly string[], isBlock: boolean): Segment | undefined {
     if (this.#shown === undefined) return { run: { scope: '' }, writers, units: [], open: 0 };
     if ((this.#isBroken && writers.length === 0) || this.#shown.repeats(unit, writers)) return undefined;
+    for (const scope of writers) this.#wrote.add(scope);
     return this.#shown.add(unit, writers, isBlock);
   }
 

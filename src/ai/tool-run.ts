@@ -4,6 +4,7 @@
 // ended needs no tool at all.
 import { inspect } from 'node:util';
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { STEP } from '../agent/durable/code-runner.js';
 import { BEFORE_SUBMIT } from '../agent/durable/context-steps.js';
 import { decodeValue } from '../agent/durable/values.js';
 import {
@@ -257,6 +258,7 @@ export class ToolRun {
       throw error;
     };
     if (recorded === undefined && this.#call.pipe !== undefined) await this.#shown(UNSHOWN_MS.tool);
+    await this.#relink(step);
     if (recorded === undefined ? task === undefined : recorded.kind === 'step')
       return fromExact(
         await steps.effect(step, (key) =>
@@ -296,6 +298,17 @@ export class ToolRun {
     return this.#call.pipe?.reach(this.#call.streamId!, idleMs);
   }
 
+  /** A replay does not submit the task of a call again, but a stream that it rebuilds needs the link to that task. */
+  async #relink(step: string): Promise<void> {
+    const [steps, { pipe, streamId }] = [this.#steps, this.#call];
+    if (pipe === undefined || streamId === undefined) return;
+    const wait = steps.progress().waits.get(step);
+    const task = wait?.for === 'task' ? wait.target : steps.ended(step)?.task;
+    if (task === undefined) return;
+    if (!(steps.context as Attempt).openChunks().isResumed) await this.#shown(UNSHOWN_MS.tool);
+    await linkSubtask(steps.context, streamId, task, true);
+  }
+
   #subtaskOptions() {
     const { context } = this.#steps;
     const call = this.#call.streamId ?? enclosingCall(context);
@@ -328,7 +341,17 @@ export class ToolRun {
       ...(pipe === undefined && { input: isJson(input) ? input : shown(input, part) }),
     };
     const emit = () => new Chunks(context).emit({ type: 'data-approval', id: toolCallId, data });
-    await steps.code(state === 'waiting' ? ask : this.step('answer'), emit).catch(steps.abort);
+    const step = state === 'waiting' ? ask : this.step('answer');
+    if (context.kind !== 'task') return steps.code(step, emit).catch(steps.abort);
+    const { calls } = context as Attempt;
+    const stream = (context as Attempt).openChunks();
+    const show = () => stream.once(STEP + step, (run) => calls.withRun(run, emit), step);
+    // A replay rebuilds the application's stream, so the loss of this chunk must not count as a gap in it.
+    await steps.code(step, pipe === undefined ? emit : show).catch(steps.abort);
+    if (stream.has(STEP + step)) return;
+    // Redis has lost it.
+    await this.#shown(UNSHOWN_MS.approval);
+    await show();
   }
 
   /** Emits a chunk about the call in a step of its own. */

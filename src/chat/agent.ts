@@ -1,6 +1,7 @@
 // chat(): the workflow that answers one message of a conversation. It reads the earlier turns, and never replays them.
 import type { UIMessage } from 'ai';
 import { z } from 'zod';
+import type { Attempt } from '../agent/attempt/attempt.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
@@ -86,7 +87,7 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
       .catch((cause) => {
         throw isRefusal(cause, instance.ports.clock.now()) ? MessagesRefused(errorMessage(cause), { cause }) : cause;
       });
-    await flow.step('save answer', () => save(instance, conversation, turn!));
+    await flow.step('save answer', () => save(flow.context as Attempt, conversation, turn!));
     return text;
   }
   return workflow(capability(name, { ...described, input: turnInput }), run, { version, previous, errors });
@@ -113,6 +114,7 @@ async function readHistory(instance: Instance, id: string, turn: Turn, window: n
   let earlier = await read();
   // By the order key, their tasks have ended.
   if (earlier.some(({ state }) => state === 'open')) earlier = await settleConversation(instance, id).then(read);
+  if (earlier.some(({ state }) => state === 'open')) throw TurnClosed(id, 'an earlier turn has not ended');
   const previous = earlier.at(-1);
   // The user has written before the page could continue that answer.
   if (previous?.state === 'completed' && previous.answer.parts.some(isForPage)) {
@@ -124,8 +126,11 @@ async function readHistory(instance: Instance, id: string, turn: Turn, window: n
   return { messages: historyOf(earlier.slice(isTruncated ? 1 : 0), turn), isTruncated };
 }
 
-async function save(instance: Instance, id: string, turn: Turn): Promise<void> {
+async function save(attempt: Attempt, id: string, turn: Turn): Promise<void> {
+  const { instance } = attempt.client;
   const { answer } = await progressOf(instance, turn);
+  // If Redis has lost the stream meanwhile, the next attempt rebuilds the answer.
+  await attempt.openChunks().confirm();
   const change = (from: Turn['state']) =>
     instance.ports.conversations.change(id, turn.number, from, { state: 'completed', answer });
   // A reader may have saved the failure of this task while its dead letter was being replayed.

@@ -29,6 +29,8 @@ export interface ChunksDeps {
 }
 
 export class AttemptChunks {
+  /** Whether the stream has chunks of an earlier attempt. */
+  isResumed = false;
   readonly #deps: ChunksDeps;
   readonly #appender: Appender;
   readonly #segments: Segments;
@@ -53,6 +55,7 @@ export class AttemptChunks {
     const { instance, author, isOver } = this.#deps;
     const { clock, output } = instance.ports;
     const retrying = { what: 'read chunks', clock, emitter: instance.emitter, isOver };
+    this.isResumed = true;
     this.#segments.resume(await untilStored(retrying, () => output.segments(author.id)), isWorkflow);
   }
 
@@ -95,12 +98,20 @@ export class AttemptChunks {
   }
 
   /** Emits chunks that belong to no step, and that last as long as the stream, unless an earlier call has done so. */
-  async once(scope: string, emit: (run: StepRun) => Promise<void>): Promise<void> {
-    if (this.#segments.isDone(scope)) return;
-    const run = { scope };
+  async once(scope: string, emit: (run: StepRun) => Promise<void>, step?: string): Promise<void> {
+    if (this.has(scope)) return;
+    const run = { scope, step };
     this.discardStep(run);
     await emit(run);
     this.#segments.finishStep(run);
+  }
+
+  has(scope: string): boolean {
+    return this.#segments.has(scope);
+  }
+
+  claim(run: StepRun): void {
+    this.#segments.claim(run);
   }
 
   retain(counts: (scope: string) => boolean): void {
@@ -147,6 +158,11 @@ export class AttemptChunks {
   async completed(): Promise<void> {
     this.#checkSeen(this);
     this.#segments.end(false);
+    await this.confirm();
+  }
+
+  /** Rejects if the attempt has lost its task, and perhaps the stream with it. */
+  async confirm(): Promise<void> {
     // Only a write finds out that Redis has lost the previous one.
     if (this.#appender.pendingBytes === 0) this.#appender.push({ discard: [] });
     await this.#flush();

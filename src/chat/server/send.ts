@@ -1,6 +1,6 @@
 // Turns a message, an edit, a request for a new answer or the results of a page's tools into a turn.
 import { clip } from '../../base/clip.js';
-import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
+import { type ChatMessage, ORDER_KEY_PREFIX, type Turn } from '../../features/conversations/contract.js';
 import { ConversationBusy } from '../../features/conversations/errors.js';
 import {
   readTurns,
@@ -123,7 +123,7 @@ function submissionFor({ conversation, access }: Visit, { question, answer, isRe
     ...(tenant !== undefined && { tenant }),
     ...(data !== undefined && { data }),
   };
-  const options = { tenant, budget, priority, limits, orderKey: `chat:${conversation.id}` };
+  const options = { tenant, budget, priority, limits, orderKey: ORDER_KEY_PREFIX + conversation.id };
   return {
     spec: toSpec(conversation.chat, input, { ...options, labels: { ...labels, conversation: conversation.id } }),
     kept: answer?.parts?.length ?? 0,

@@ -1,7 +1,7 @@
 // Streams one turn to a page: the answers that it waits for, and then its own.
 import { sleep } from '../../base/time/clock.js';
 import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
-import { keptOf, settleConversation } from '../../features/conversations/turns.js';
+import { ANSWER, keptOf, settleConversation } from '../../features/conversations/turns.js';
 import { chunksOf, hiddenParts, type UiChunk } from '../../features/output/web/parts.js';
 import { uiChunks } from '../../features/output/web/read.js';
 import type { TurnEvent } from '../protocol.js';
@@ -32,7 +32,7 @@ export async function* turnEvents(
     const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
     return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
   }
-  for await (const chunks of uiChunks(instance, turn.task, { hide, tree: 'tools', signal })) {
+  for await (const chunks of uiChunks(instance, turn.task, { ...ANSWER, hide, signal })) {
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
     if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
       yield { type: 'chunks', chunks };
@@ -53,7 +53,7 @@ async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): A
     signal.throwIfAborted();
     const [first] = await settleConversation(instance, conversation.id);
     if (first === undefined || first.number >= turn.number) break;
-    for await (const _ of uiChunks(instance, first.task, { tree: 'tools', signal })) {
+    for await (const _ of uiChunks(instance, first.task, { ...ANSWER, signal })) {
       yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
       await sleep(instance.ports.clock, UPDATE_MS);
     }

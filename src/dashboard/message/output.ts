@@ -9,7 +9,7 @@ import { UiMessage } from '../../features/output/web/ui-message.js';
 export function partsOf(task: string, chunks: readonly ChunkEntry[], end: EndEntry['state'] | undefined): UiPart[] {
   const assembler = new Assembler({ findTreeTasks: async () => [] }, task, false);
   const message = new UiMessage(task);
-  const translated = chunks.flatMap((chunk) => assembler.add(chunk) ?? []).flatMap((chunk) => message.add(chunk));
+  const translated = chunks.flatMap((chunk) => assembler.add(chunk)).flatMap((chunk) => message.add(chunk));
   const { parts } = messageOf([...translated, ...(end === undefined ? message.flush() : message.close(end))]);
   return [...parts, ...chunks.map(({ data }) => Object(data)).filter(({ type }) => type === SUBTASK)];
 }

@@ -72,3 +72,6 @@ export const transcript = conversation.extend({
   items: z.array(turn.omit({ submission: true })).meta({ description: 'Its latest turns, oldest first.' }),
 });
 export type Transcript = z.infer<typeof transcript>;
+
+/** Precedes the id of a conversation in the order key of its turns. */
+export const ORDER_KEY_PREFIX = 'chat:';

@@ -4,6 +4,7 @@
 // before its task is submitted, and a cancelled or dead task runs no code, so any process may do what remains.
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import type { Instance } from '../instance.js';
+import { LOST } from '../output/markers.js';
 import { chunksOf, messageOf } from '../output/web/parts.js';
 import { readMessage } from '../output/web/read.js';
 import { submitTask } from '../tasks/client.js';
@@ -16,6 +17,9 @@ import type { TurnChange, TurnQuery } from './store.js';
 /** After this time, a turn without a task fails: its user has given up, or the task has run and expired. */
 const MAX_UNSUBMITTED_MS = 10 * 60_000;
 const STATES = { completed: 'completed', cancelled: 'stopped', dead: 'failed' } as const;
+
+/** How the stream of a turn's task is read. */
+export const ANSWER = { tree: 'tools', acceptsGap: true } as const;
 
 export type Submission = {
   readonly spec: SingleTaskSpec;
@@ -105,7 +109,7 @@ function fail({ ports }: Instance, id: string, turn: Turn, thrown: unknown): Pro
 /** The state and answer of a turn according to its task. */
 export async function progressOf(instance: Instance, turn: Turn): Promise<TurnChange> {
   const kept = keptOf(turn);
-  const { end, ...added } = await readMessage(instance, turn.task, { tree: 'tools' }).catch(async (error) => {
+  const { end, ...added } = await readMessage(instance, turn.task, ANSWER).catch(async (error) => {
     const code = propertyOf(error, 'code');
     if (code === 'TASK_NOT_FOUND') return { parts: [], end: undefined };
     if (code !== 'OUTPUT_GONE') throw error;
@@ -115,6 +119,7 @@ export async function progressOf(instance: Instance, turn: Turn): Promise<TurnCh
       end: task && isFinal(task.status) ? { state: task.status as keyof typeof STATES, error: task.error } : undefined,
     };
   });
+  if (end !== undefined && added.parts.length === 0 && (await wasRecovered(instance, turn))) added.parts = [LOST];
   const content = kept.parts.length === 0 ? added : messageOf(chunksOf(added), kept);
   const error = end?.state === 'dead' && end.error ? { code: end.error.code, message: end.error.message } : undefined;
   return {
@@ -122,6 +127,12 @@ export async function progressOf(instance: Instance, turn: Turn): Promise<TurnCh
     answer: { id: kept.id, role: 'assistant', ...content },
     ...(error && { error }),
   };
+}
+
+/** Whether Redis has lost the task of a turn that had started. If it ends before a replay, its stream is empty. */
+async function wasRecovered({ ports }: Instance, { task }: Turn): Promise<boolean> {
+  const history = await ports.workflows.find(task);
+  return history?.firstOwner !== undefined && history.isHidden !== true;
 }
 
 /** Like the store's turns(), but an open turn has its answer so far, and one whose task has ended is saved first. */

@@ -12,6 +12,9 @@ export const omitted = (reason: string, about?: object) => ({ type: 'data-omitte
 /** Any chunk may be missing from a stream that has this one. */
 export const GAP = { ...omitted('The stream is full, so parts of this answer are missing.'), id: 'stream' };
 
+/** The stream has the rest of the answer, since a replay has emitted it again. */
+export const LOST = { ...omitted('Parts of this answer are no longer stored.'), id: 'lost' };
+
 export function isMarker(data: unknown): boolean {
   const { type } = Object(data);
   return type === PIECE || type === SUBTASK;

@@ -167,10 +167,11 @@ export class MemoryOutputStore implements OutputStore {
     return [...output.segments.values()];
   }
 
-  async read({ channel, id, root, after, since }: ReadQuery): Promise<OutputPage | Unreadable> {
+  async read({ channel, id, root, after, since, ignoresGap }: ReadQuery): Promise<OutputPage | Unreadable> {
     this.#checkAvailable();
     const source = root === undefined ? this.#outputs.get(`${channel}:${id}`) : this.#trees.get(`${channel}:${root}`);
-    const { records: all = [], expired = 0 } = source ?? {};
+    const all = source?.records ?? [];
+    const expired = ignoresGap ? 0 : (source?.expired ?? 0);
     const from = Math.max(after, Math.floor(since) * 1000 - 1);
     if (channel === 'chunks') {
       if (expired > from) return { goneUntil: expired };

@@ -2,7 +2,8 @@
 -- Reads a page of records for each of several readers.
 --
 -- ARGV[2..3]: the records and the bytes after which a page ends
--- Then for each reader: channel, id, root | '' for one task, the position after which to read, the lowest such position
+-- Then for each reader: channel, id, root | '' for one task, the position after which to read, the lowest such position,
+--   1 to ignore a gap | 0
 -- Reply, for each reader: 'gone <position>' | 'unknown' | '<next> <1 if there is more>', and for each record a
 --   line '<task> <dropped lines> <header>' and a line with its JSON
 local MAX_RECORDS, MAX_BYTES = tonumber(ARGV[2]), tonumber(ARGV[3])
@@ -21,7 +22,7 @@ local function is_under(top, id)
   return false
 end
 
-local function read(channel, id, root, after, floor)
+local function read(channel, id, root, after, floor, ignores_gap)
   local is_tree, is_chunks = root ~= '', channel == 'chunks'
   local key = is_tree and index_key(channel, root) or records_key(channel, id)
   -- -> the task and the record of a member of `key`
@@ -34,6 +35,7 @@ local function read(channel, id, root, after, floor)
   if is_chunks then
     local field = is_tree and OUTPUT.tree_expired or OUTPUT.expired
     local expired = tonumber(redis.call('HGET', state_key(channel, is_tree and root or id), field)) or 0
+    if ignores_gap == '1' then expired = 0 end
     if expired > tonumber(from) then return 'gone ' .. digits(expired) end
     if tonumber(after) > expired and redis.call('ZCOUNT', key, after, after) == 0 then
       local member = redis.call('ZRANGEBYSCORE', key, after, '+inf', 'LIMIT', 0, 1)[1]
@@ -87,5 +89,5 @@ local function read(channel, id, root, after, floor)
 end
 
 local replies = {}
-for at = 4, #ARGV, 5 do replies[#replies + 1] = read(unpack(ARGV, at, at + 4)) end
+for at = 4, #ARGV, 6 do replies[#replies + 1] = read(unpack(ARGV, at, at + 5)) end
 return replies

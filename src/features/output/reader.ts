@@ -37,6 +37,8 @@ export interface ReadOptions extends StreamOptions {
   readonly during?: Await | undefined;
   /** Gets the tasks of each page before the reader does. */
   readonly onRead?: OnRead | undefined;
+  /** Called once if the stream has a gap. The reader then gets what remains, unless its own position was lost. */
+  readonly onGap?: (() => void) | undefined;
 }
 
 /** A chunk or a log line. */
@@ -67,7 +69,7 @@ export async function* readOutput(
   instance: OutputSource,
   channel: Channel,
   given: string,
-  { after, tree = false, signal, follow = true, endsWithTask, during }: ReadOptions = {},
+  { after, tree = false, signal, follow = true, endsWithTask, during, onGap }: ReadOptions = {},
 ): AsyncGenerator<readonly OutputEntry[], void> {
   const { tasks, clock, partitions } = instance.ports;
   const positions = fromCursor(after, partitions?.count ?? 1);
@@ -86,6 +88,7 @@ export async function* readOutput(
       throw error;
     });
 
+  const gap = onGap && { isKnown: false, onGap };
   const news = new News();
   const offs: Cancel[] = [];
   let offNotice: Cancel | undefined;
@@ -118,7 +121,7 @@ export async function* readOutput(
         if (offNotice !== undefined && (await call(() => tasks.watch(end, instance.id))) !== 'pending') news.add(true);
       }
       for (let more = true; more; checkOpen()) {
-        const page = await call(() => readPage(instance.ports, channel, subject, positions));
+        const page = await call(() => readPage(instance.ports, channel, subject, positions, gap));
         more = page.more;
         if (page.entries.length === 0) continue;
         hasRead = true;
@@ -140,6 +143,7 @@ async function readPage(
   channel: Channel,
   { id, root, since, partition: home }: Subject,
   positions: number[],
+  gap: { isKnown: boolean; onGap(): void } | undefined,
 ): Promise<{ entries: OutputEntry[]; more: boolean }> {
   const gone = (why: string, partition: number, until: number): Error => {
     const rest = toCursor(positions.with(partition, until));
@@ -155,9 +159,16 @@ async function readPage(
   };
   const read = async (partition: number): Promise<OutputPage & { partition: number }> => {
     const after = positions[partition] ?? 0;
-    const page = await store.read({ channel, id, root, partition, after, since: partition === home ? since : 0 });
+    const ignoresGap = gap?.isKnown;
+    const query = { channel, id, root, partition, after, since: partition === home ? since : 0, ignoresGap };
+    const page = await store.read(query);
     if (page === 'unknown')
       throw OutputGone(id, 'the cursor is from another stream, or Redis has lost data', 'Read it from the start');
+    if ('goneUntil' in page && gap !== undefined && !ignoresGap) {
+      if (!gap.isKnown) gap.onGap();
+      gap.isKnown = true;
+      return read(partition);
+    }
     if ('goneUntil' in page)
       throw gone('chunks have expired (MUSTER_STREAM_RETENTION_MS), or Redis has lost them', partition, page.goneUntil);
     if (!page.records.some(isMerged)) return { ...page, partition };

@@ -82,8 +82,8 @@ export class RedisOutputStore implements OutputStore {
 
   readonly read = batched(BATCH_SIZE, async (queries: readonly ReadQuery[]) => {
     const args: Argument[] = [this.#keys.prefix, PAGE_RECORDS, PAGE_BYTES];
-    for (const { channel, id, root = '', after, since } of queries)
-      args.push(channel, id, root, after, since * 1000 - 1);
+    for (const { channel, id, root = '', after, since, ignoresGap } of queries)
+      args.push(channel, id, root, after, since * 1000 - 1, ignoresGap ? 1 : 0);
     return ((await runScript(this.#redis, scripts.read, args)) as string[]).map(toPage);
   });
 

@@ -117,6 +117,19 @@ export class Segments {
     return this.#byScope.get(scope)?.note.done === true;
   }
 
+  /** Whether the chunks of a finished run are stored, rather than the empty segment of expect(). */
+  has(scope: string): boolean {
+    return this.isDone(scope) && this.#byScope.get(scope)!.bytes > 0;
+  }
+
+  /** Makes a run count as one with chunks, although they are in other segments, so that expect() finds their loss. */
+  claim(run: StepRun): void {
+    if (this.#byRun.has(run) || this.#byScope.has(run.scope)) return;
+    const empty = this.#begin({ scope: run.scope });
+    this.#byRun.set(run, empty);
+    this.#byScope.set(run.scope, empty);
+  }
+
   /** These steps have finished with chunks. If the store has lost any, it is told, once. */
   expect(scopes: readonly string[]): void {
     for (const scope of scopes) {

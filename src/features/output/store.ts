@@ -77,6 +77,8 @@ export interface ReadQuery {
   readonly after: number;
   /** Unix ms. Older records belong to a deleted task that had the same id. */
   readonly since: number;
+  /** Reads what remains of a stream with a gap. `after` must still be stored. */
+  readonly ignoresGap?: boolean | undefined;
 }
 
 /** One change as stored. Its items have consecutive positions; a discard takes one position. */

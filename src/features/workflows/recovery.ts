@@ -5,6 +5,7 @@ import { joinTaskId, splitTaskId } from '../../base/names.js';
 import { isoTime } from '../../base/time/clock.js';
 import { openBudget } from '../budgets/open.js';
 import { restoreBudget } from '../budgets/restore.js';
+import { ORDER_KEY_PREFIX } from '../conversations/contract.js';
 import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { inherit, originBelow } from '../tasks/lineage.js';
@@ -74,6 +75,7 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   const runsAgain = history.ended === undefined || history.ended.as === 'completed';
   const acquired = runsAgain ? undefined : (await readProgress(ports.workflows, history)).untrusted;
   const task = taskOf(history, submission, ports.clock.now(), acquired);
+  await recoverEarlierTurn(instance, task);
   let isHeld = found.includes(false);
   let stored = isHeld ? 'unknown_dependency' : await store(instance, task, submission);
   if (stored === 'unknown_dependency') {
@@ -89,6 +91,14 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   const as = history.ended?.as ?? (isHeld ? 'held' : 'running');
   emitter.emit('workflow.recovered', { workflow: id, workflow_type: history.type, as });
   return true;
+}
+
+/** The turns of a conversation must take their positions in its order key in their own order. */
+async function recoverEarlierTurn(instance: Instance, { id, orderKey }: NewTask): Promise<void> {
+  if (!orderKey?.startsWith(ORDER_KEY_PREFIX)) return;
+  const open = await instance.ports.conversations.openTurns(orderKey.slice(ORDER_KEY_PREFIX.length));
+  const earlier = open[open.findIndex(({ task }) => task === id) - 1];
+  if (earlier !== undefined) await recover(instance, earlier.task);
 }
 
 /** Call before the tasks of the root can run again. */

@@ -14,6 +14,11 @@ export class Assembler {
   readonly #calls = new Map<string, string>();
   /** By segment. */
   readonly #pieces = new Map<string, string>();
+  /** The descendants whose paths have not been needed. */
+  readonly #unknown = new Set<string>();
+  /** The approvals of other descendants. After a loss of data, a subtask may be replayed before its tool call. */
+  readonly #unlinked: ChunkEntry[] = [];
+  #hasSubtasks = false;
 
   /** `onlyTools`: omits the descendants that are not part of a tool call of the subject. */
   constructor(tasks: Pick<TaskStore, 'findTreeTasks'>, subject: string, onlyTools: boolean) {
@@ -24,26 +29,36 @@ export class Assembler {
 
   /** Call it for each page, before add(). */
   async prepare(page: readonly StreamEntry[]): Promise<void> {
-    const hasSubtasks =
-      this.#calls.size > 0 || page.some((entry) => entry.type === 'chunk' && Object(entry.data).type === SUBTASK);
-    const unknown = new Set(page.map(({ task }) => task).filter((id) => id !== this.#subject && !this.#paths.has(id)));
-    if (!hasSubtasks || unknown.size === 0) return;
+    this.#hasSubtasks ||= page.some((entry) => entry.type === 'chunk' && Object(entry.data).type === SUBTASK);
+    for (const { task } of page) if (task !== this.#subject && !this.#paths.has(task)) this.#unknown.add(task);
+    if (!this.#hasSubtasks || this.#unknown.size === 0) return;
+    const unknown = [...this.#unknown];
+    this.#unknown.clear();
     for (const id of unknown) this.#paths.set(id, [id]);
-    for (const { id, path } of await this.#tasks.findTreeTasks([...unknown])) this.#paths.set(id, [...path, id]);
+    for (const { id, path } of await this.#tasks.findTreeTasks(unknown)) this.#paths.set(id, [...path, id]);
   }
 
-  /** Undefined if the message does not get this chunk. */
-  add({ data: stored, task, segment, step }: ChunkEntry): Emitted | undefined {
-    const ofTask = this.#callOf(task);
-    if (this.#onlyTools && task !== this.#subject && ofTask === undefined) return undefined;
+  /** What the message gets after this chunk. */
+  add(entry: ChunkEntry): Emitted[] {
+    const { data: stored, task, segment, step } = entry;
     const { type, data: content } = Object(stored);
-    if (type === PIECE) this.#pieces.set(segment, (this.#pieces.get(segment) ?? '') + content);
-    if (type === SUBTASK) this.#calls.set(String(content?.task), String(content?.toolCallId));
-    if (type === PIECE || type === SUBTASK) return undefined;
+    const ofTask = this.#callOf(task);
+    if (this.#onlyTools && task !== this.#subject && ofTask === undefined) {
+      if (type === 'data-approval') this.#unlinked.push(entry);
+      return [];
+    }
+    if (type === PIECE) {
+      this.#pieces.set(segment, (this.#pieces.get(segment) ?? '') + content);
+      return [];
+    }
+    if (type === SUBTASK) {
+      this.#calls.set(String(content?.task), String(content?.toolCallId));
+      return this.#unlinked.splice(0).flatMap((each) => this.add(each));
+    }
     const data = this.#joined(segment) ?? stored;
-    if (underOf(data) === undefined) return { data, task, segment, step, under: ofTask };
+    if (underOf(data) === undefined) return [{ data, task, segment, step, under: ofTask }];
     const { under, ...chunk } = data as { readonly under: string };
-    return { data: chunk, task, segment, step, under };
+    return [{ data: chunk, task, segment, step, under }];
   }
 
   /** The innermost tool call that this task or one of its ancestors performs. */

@@ -1,7 +1,7 @@
 // Reads the stream of a task as one message of the AI SDK.
 import type { EndEntry, StreamEntry } from '../contract.js';
 import type { End } from '../ending.js';
-import { GAP, omitted } from '../markers.js';
+import { GAP, LOST } from '../markers.js';
 import { APPLICATION_USER, type Projection, projectEntries } from '../projections.js';
 import type { OutputSource, ReadOptions } from '../reader.js';
 import { applyEntries } from '../rules.js';
@@ -14,6 +14,8 @@ import { type Emitted, UiMessage } from './ui-message.js';
 export interface MessageOptions {
   /** true: with all descendants. 'tools': with those that are tool calls, until the task itself has ended. */
   readonly tree?: boolean | 'tools' | undefined;
+  /** A stream with a gap gives what remains of it and `data-omitted`, instead of OUTPUT_GONE. */
+  readonly acceptsGap?: boolean | undefined;
 }
 
 export interface UiChunkOptions extends MessageOptions, Pick<ReadOptions, 'signal' | 'follow' | 'onRead'> {
@@ -40,22 +42,23 @@ const failure = (errorText: string): UiChunk => ({ type: 'error', errorText });
 export async function* uiChunks(
   instance: OutputSource,
   task: string,
-  { hide = [], tree, continues, projection = APPLICATION_USER, ...options }: UiChunkOptions = {},
+  { hide = [], tree, acceptsGap, continues, projection = APPLICATION_USER, ...options }: UiChunkOptions = {},
 ): AsyncGenerator<readonly UiChunk[], void> {
   const message = new UiMessage(task);
   const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
   const translate = (entry: StreamEntry): UiChunk[] | undefined => {
     if (entry.type === 'end') return [...message.close(entry.state), ending(entry, message)];
     if (entry.type === 'reset') return message.discard(entry.discard);
-    const chunk = assembler.add(entry);
-    return chunk === undefined ? [] : message.add(chunk);
+    return assembler.add(entry).flatMap((chunk) => message.add(chunk));
   };
   if (continues) yield message.add({ data: { type: 'start-step' }, task, segment: '' });
+  const notes: UiChunk[] = [];
+  const onGap = acceptsGap ? () => notes.push(LOST) : undefined;
   let thrown: unknown;
   try {
-    for await (const page of readStreamPages(instance, task, { ...options, ...treeOptions(tree) })) {
+    for await (const page of readStreamPages(instance, task, { ...options, ...treeOptions(tree), onGap })) {
       await assembler.prepare(page);
-      const out: UiChunk[] = [];
+      const out = notes.splice(0).flatMap((data) => message.add(note(task, data)));
       for (const entry of projectEntries(projection, page)) {
         const chunks = translate(entry);
         for (const chunk of hiddenChunks(chunks ?? [failure(interrupted('Earlier output was discarded'))], hide))
@@ -70,7 +73,8 @@ export async function* uiChunks(
   }
   // A client would take a stream that just closes for a complete message.
   const error = finalError(thrown, options.signal ?? instance.ending);
-  const closing = error?.code === 'OUTPUT_GONE' ? [...message.add(lost(task)), ...message.close()] : [];
+  const closing =
+    error?.code === 'OUTPUT_GONE' ? [...message.add(note(task, { ...LOST, id: GAP.id })), ...message.close()] : [];
   yield [
     ...hiddenChunks(closing, hide),
     failure(error ? `${error.code}: ${error.message}` : interrupted('The server ended the stream')),
@@ -79,11 +83,7 @@ export async function* uiChunks(
 
 const treeOptions = (tree: MessageOptions['tree']) => ({ tree: Boolean(tree), endsWithTask: tree === 'tools' });
 
-const lost = (task: string): Emitted => ({
-  data: { ...GAP, ...omitted('Parts of this answer are no longer stored.') },
-  task,
-  segment: '',
-});
+const note = (task: string, data: UiChunk): Emitted => ({ data, task, segment: '' });
 
 function ending({ state, error }: EndEntry, { finishReason }: UiMessage): UiChunk {
   if (state === 'completed') return { type: 'finish', ...(finishReason !== undefined && { finishReason }) };
@@ -95,18 +95,19 @@ function ending({ state, error }: EndEntry, { finishReason }: UiMessage): UiChun
 export async function readMessage(
   instance: OutputSource,
   task: string,
-  { tree }: MessageOptions = {},
+  { tree, acceptsGap }: MessageOptions = {},
 ): Promise<{ parts: UiPart[]; metadata?: unknown; end?: End }> {
   const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
   const entries: StreamEntry[] = [];
-  for await (const page of readStreamPages(instance, task, { ...treeOptions(tree), follow: false })) {
+  const notes: Emitted[] = [];
+  const onGap = acceptsGap ? () => notes.push(note(task, LOST)) : undefined;
+  for await (const page of readStreamPages(instance, task, { ...treeOptions(tree), follow: false, onGap })) {
     await assembler.prepare(page);
     for (const entry of page) entries.push(entry);
   }
   const message = new UiMessage(task);
-  const chunks = applyEntries(entries)
-    .flatMap((entry) => assembler.add(entry) ?? [])
-    .flatMap((chunk) => message.add(chunk));
+  const emitted = applyEntries(entries).flatMap((entry) => assembler.add(entry));
+  const chunks = [...notes, ...emitted].flatMap((chunk) => message.add(chunk));
   const last = entries.at(-1);
   if (last?.type !== 'end') return messageOf([...chunks, ...message.flush()]);
   const { state, error } = last;
