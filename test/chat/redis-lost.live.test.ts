@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { convertToModelMessages, createUIMessageStream, stepCountIs, streamText, tool } from 'ai';
-import { chat, chatHandler } from 'muster/chat';
+import { type Answering, chat, chatHandler } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 import { startServices } from '../../src/local/services.js';
@@ -16,7 +16,7 @@ import { linesOf, openTab, stored, type Tab } from './tab.js';
 const REFUNDED = 'One moment. | tool-refund output-available | data-approval approved | refund gave: done';
 
 /** Its first tool writes data, and its second waits for an approval. */
-const notes = chat('notes', ({ messages, ai }) => {
+const drafting: Answering = ({ messages, ai }) => {
   const model = scriptedModel(({ toolResults: { length } }) =>
     length === 2 ? 'Sent.' : { toolCalls: [{ name: length === 1 ? 'send' : 'draft', input: {} }] },
   );
@@ -29,7 +29,7 @@ const notes = chat('notes', ({ messages, ai }) => {
       writer.merge(streamText({ model: ai.model(model), tools, prompt, stopWhen: stepCountIs(5) }).toUIMessageStream());
     },
   });
-});
+};
 
 describeWithPostgres('after Redis has lost everything', () => {
   const effects: string[] = [];
@@ -39,6 +39,7 @@ describeWithPostgres('after Redis has lost everything', () => {
   let isLost = false;
   let handlerOf: (id: string) => ReturnType<typeof chatHandler>;
   let open: (id: string) => Tab;
+  let recovered: () => Promise<unknown>;
   let decide: (tab: Tab) => Promise<void>;
   let approveAsStaff: (tab: Tab) => Promise<unknown>;
 
@@ -55,9 +56,10 @@ describeWithPostgres('after Redis has lost everything', () => {
     });
     const { offers } = shop({ onEffect: (effect) => effects.push(effect) });
     await w.manager();
-    await w.join('desk', [...offers, notes, slow], { concurrency: 16 });
+    await w.join('desk', [...offers, chat('notes', drafting), slow], { concurrency: 16 });
+    const leaving = await w.join('leaving', [chat('left', drafting)]);
     handlerOf = (id) =>
-      chatHandler(['notes', 'slow'].includes(id) ? id : 'support', {
+      chatHandler(['notes', 'slow', 'left'].includes(id) ? id : 'support', {
         client: w.client,
         authorize: () => ({ user: 'ann', mayDecide: () => !queued.includes(id) }),
       });
@@ -102,9 +104,13 @@ describeWithPostgres('after Redis has lost everything', () => {
       begin('own', 'refund A1'),
       begin('sub', 'billing B1'),
       begin('notes', 'write'),
+      begin('left', 'write'),
       begin('slow', 'count'),
       ...queued.map((id) => begin(id, `refund ${id}`)),
     ]);
+    const { task } = await tabs.get('left')!.asked();
+    recovered = () => eventually(() => w.client.task(task), Boolean);
+    await leaving.stop();
     isLost = true;
     await w.redis.flushall();
   });
@@ -136,6 +142,13 @@ describeWithPostgres('after Redis has lost everything', () => {
 
   it('completes an answer that the model was writing', async () => {
     await tabs.get('slow')!.shows('count', 'one two three');
+  });
+
+  it('marks the answer of a turn that is stopped before any agent has replayed it', async () => {
+    const tab = tabs.get('left')!;
+    await recovered();
+    await tab.transport.stop();
+    await tab.shows('write', 'data-omitted | data-ending stopped');
   });
 
   it('answers queued turns in their order', async () => {
