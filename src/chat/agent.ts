@@ -128,7 +128,7 @@ async function readHistory(instance: Instance, id: string, turn: Turn, window: n
 
 async function save(attempt: Attempt, id: string, turn: Turn): Promise<void> {
   const { instance } = attempt.client;
-  const { answer } = await progressOf(instance, turn);
+  const { answer } = await progressOf(instance, turn, { isComplete: true });
   // If Redis has lost the stream meanwhile, the next attempt rebuilds the answer.
   await attempt.openChunks().confirm();
   const change = (from: Turn['state']) =>

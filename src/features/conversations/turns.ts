@@ -107,9 +107,9 @@ function fail({ ports }: Instance, id: string, turn: Turn, thrown: unknown): Pro
 }
 
 /** The state and answer of a turn according to its task. */
-export async function progressOf(instance: Instance, turn: Turn): Promise<TurnChange> {
+export async function progressOf(instance: Instance, turn: Turn, { isComplete = false } = {}): Promise<TurnChange> {
   const kept = keptOf(turn);
-  const { end, ...added } = await readMessage(instance, turn.task, ANSWER).catch(async (error) => {
+  const { end, ...added } = await readMessage(instance, turn.task, { ...ANSWER, isComplete }).catch(async (error) => {
     const code = propertyOf(error, 'code');
     if (code === 'TASK_NOT_FOUND') return { parts: [], end: undefined };
     if (code !== 'OUTPUT_GONE') throw error;

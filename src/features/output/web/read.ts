@@ -91,11 +91,14 @@ function ending({ state, error }: EndEntry, { finishReason }: UiMessage): UiChun
   return failure(error === undefined ? 'TASK_DEAD: The task failed.' : `${error.code}: ${error.message}`);
 }
 
-/** The message as it is stored now, with nothing hidden. `end`: set if the task has ended. Rejects like readOutput(). */
+/**
+ * The message as it is stored now, with nothing hidden. `isComplete`: the task emits no more, so its open parts are
+ * ended. `end`: set if the task has ended. Rejects like readOutput().
+ */
 export async function readMessage(
   instance: OutputSource,
   task: string,
-  { tree, acceptsGap }: MessageOptions = {},
+  { tree, acceptsGap, isComplete }: MessageOptions & { readonly isComplete?: boolean } = {},
 ): Promise<{ parts: UiPart[]; metadata?: unknown; end?: End }> {
   const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
   const entries: StreamEntry[] = [];
@@ -109,7 +112,7 @@ export async function readMessage(
   const emitted = applyEntries(entries).flatMap((entry) => assembler.add(entry));
   const chunks = [...notes, ...emitted].flatMap((chunk) => message.add(chunk));
   const last = entries.at(-1);
-  if (last?.type !== 'end') return messageOf([...chunks, ...message.flush()]);
+  if (last?.type !== 'end') return messageOf([...chunks, ...(isComplete ? message.close() : message.flush())]);
   const { state, error } = last;
   return { ...messageOf([...chunks, ...message.close(state)]), end: { state, ...(error && { error }) } };
 }
