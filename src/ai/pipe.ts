@@ -232,15 +232,21 @@ export class Pipe implements RunWatcher {
     }
     const block = this.#blocks.get(key)!;
     await this.#emit(block.segment, chunk);
-    // A deployment has made a call invalid whose input is already shown.
-    if (input === 'error' && block.segment === undefined && call && !this.#shown?.has(`output ${call.streamId}`))
-      await this.#single({ type: 'tool-output-error', toolCallId: call.streamId, errorText: chunk.errorText }, call);
+    if (input === 'error' && call !== undefined) await this.#invalid(chunk, call, block);
     // The writer would wait for its next round.
     if (phase === 'delta' && !block.hasDelta && this.#shown !== undefined) void this.#attempt.calls.storeOutput();
     if (phase === 'delta') block.hasDelta = true;
     if (!isLast) return;
     this.#endBlock(key);
     if (call !== undefined) this.#complete.add(call.streamId);
+  }
+
+  /** A deployment may have made a call invalid whose input is already shown. */
+  async #invalid({ errorText }: Part, call: Call, { segment }: Block): Promise<void> {
+    const key = `invalid ${call.streamId}`;
+    if (segment !== undefined) segment.units.push({ key });
+    else if (!this.#shown?.has(key) && !this.#shown?.has(`output ${call.streamId}`))
+      await this.#single({ type: 'tool-output-error', toolCallId: call.streamId, errorText }, call);
   }
 
   /** A transform may have removed earlier calls with the same id. */

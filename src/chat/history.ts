@@ -33,23 +33,29 @@ export const isRefused = (turn: Turn): boolean =>
 export function historyOf(earlier: readonly Turn[], turn: Turn): ChatMessage[] {
   // Providers do not say which message they refuse.
   const refused = [...earlier, turn].findLastIndex(isRefused);
-  const turns = [
-    ...earlier.map(({ question, answer }) => [question, ...answerOf(withoutOpenCalls(answer))]),
-    [turn.question, ...answerOf(keptOf(turn))],
+  const turns = earlier.map(({ question, answer }) => [question, ...answerOf(withoutOpenCalls(answer))]);
+  const own = [turn.question, ...answerOf(keptOf(turn))];
+  return [
+    ...turns.flatMap((messages, index) => (index > refused ? messages : messages.map(asText))),
+    // Providers expect a user's message or tool results last.
+    ...(refused < turns.length ? own : [asText({ ...turn.question, parts: own.flatMap(({ parts }) => parts) })]),
   ];
-  return turns.flatMap((messages, index) => (index > refused ? messages : messages.map(reduced)));
 }
 
-const reduced = (message: ChatMessage): ChatMessage => ({ ...message, parts: message.parts.flatMap(reducedPart) });
-
-function reducedPart(part: MessagePart): MessagePart | [] {
-  if (part.type === 'file') return note(`The file ${part.filename ?? `of the type ${part.mediaType}`} is omitted.`);
-  if (part.type === 'text') return { ...part, text: shortened(String(part.text)) };
-  const json = isCall(part) ? (JSON.stringify(part.output) ?? '') : '';
-  if (json.length <= MAX_REFUSED_CHARS) return part;
-  // A provider accepts the results of its own tools only whole.
-  return part.providerExecuted ? [] : { ...part, output: shortened(json) };
+/** Short text is the one form that every model accepts. */
+function asText(message: ChatMessage): ChatMessage {
+  const parts = message.parts.flatMap((part): MessagePart | [] => {
+    const { type, text, filename, mediaType, toolName, input, output, errorText } = part;
+    if (type === 'text') return { type, text: shortened(String(text)) };
+    if (type === 'file') return note(`The file ${filename ?? `of the type ${mediaType}`} is omitted.`);
+    if (!isCall(part)) return type.startsWith('data-') ? part : [];
+    const result = errorText === undefined ? `Result: ${jsonOf(output)}` : `Error: ${jsonOf(errorText)}`;
+    return note(`The tool ${toolName ?? type.slice('tool-'.length)} was called with ${jsonOf(input)}. ${result}`);
+  });
+  return { ...message, parts };
 }
+
+const jsonOf = (value: unknown): string => shortened(JSON.stringify(value ?? null));
 
 const shortened = (text: string): string =>
   text.length <= MAX_REFUSED_CHARS ? text : `${clip(text, MAX_REFUSED_CHARS)} [The rest is omitted.]`;

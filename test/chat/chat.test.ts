@@ -355,7 +355,7 @@ describe('failures', () => {
     await page.say('find all');
     await page.chat.regenerate();
     await page.say('hello');
-    await page.shows('find all', /find gave: "x+… \[The rest is omitted/, 'hello', 'You said: hello');
+    await page.shows('find all', /output-available \| I have a part of the result.$/, 'hello', 'You said: hello');
     expect(effects).toEqual(['find all']);
   });
 
@@ -393,6 +393,35 @@ describe('failures', () => {
 });
 
 describe('what the page receives', () => {
+  it("has the result of a provider's search that waited for the page's tool", async () => {
+    const { client } = await open();
+    const call = (toolName: string, more = {}) => ({
+      type: 'tool-input-available',
+      toolCallId: toolName,
+      toolName,
+      input: {},
+      ...more,
+    });
+    const searching = chat('searching', async function* ({ messages }) {
+      yield { type: 'start-step' };
+      if (messages.length === 1) yield* [call('search', { providerExecuted: true }), call('locate')];
+      else yield { type: 'tool-output-available', toolCallId: 'search', output: 'found', providerExecuted: true };
+      yield { type: 'finish-step' };
+    });
+    const running = await agent('searcher', searching).start(client);
+    closers.push(() => running.stop());
+    const handler = chatHandler(searching, { client, authorize: asHeader });
+    const page = openTab(handler, { follows: false });
+    await page.say('Where?');
+    await page.chat.addToolOutput({ tool: 'locate', toolCallId: 'locate', output: 'Paris' });
+    await page.chat.sendMessage();
+    for (const { messages } of [page.chat, await stored(handler)])
+      expect(messages[1]!.parts.filter(({ type }) => type !== 'step-start')).toMatchObject([
+        { output: 'found' },
+        { output: 'Paris' },
+      ]);
+  });
+
   it('has no hidden part, although the model does', async () => {
     const { tab, handler, lastPrompt } = await open({ hide: ['reasoning', 'tool-results'] });
     const page = tab({ follows: false });

@@ -32,7 +32,7 @@ export async function* turnEvents(
     const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
     return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
   }
-  for await (const chunks of uiChunks(instance, turn.task, { ...ANSWER, hide, signal })) {
+  for await (const chunks of uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal })) {
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
     if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
       yield { type: 'chunks', chunks };

@@ -38,5 +38,5 @@ export const MessagesRefused = defineError(
   'MESSAGES_REFUSED',
   { status: 422, retryable: false },
   (why: string) =>
-    `The model cannot accept this request: ${why}. Later turns get these messages without their files, and with long values shortened.`,
+    `The model cannot accept this request: ${why}. Later turns get these messages as shortened text, without their files.`,
 );

@@ -5,7 +5,6 @@
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import type { Instance } from '../instance.js';
 import { LOST } from '../output/markers.js';
-import { chunksOf, messageOf } from '../output/web/parts.js';
 import { readMessage } from '../output/web/read.js';
 import { submitTask } from '../tasks/client.js';
 import { isFinal, type SingleTaskSpec } from '../tasks/contract.js';
@@ -109,18 +108,20 @@ function fail({ ports }: Instance, id: string, turn: Turn, thrown: unknown): Pro
 /** The state and answer of a turn according to its task. */
 export async function progressOf(instance: Instance, turn: Turn, { isComplete = false } = {}): Promise<TurnChange> {
   const kept = keptOf(turn);
-  const { end, ...added } = await readMessage(instance, turn.task, { ...ANSWER, isComplete }).catch(async (error) => {
+  const withLoss = () => ({ ...kept, parts: [...kept.parts, LOST] });
+  const options = { ...ANSWER, start: kept, isComplete };
+  const { end, ...read } = await readMessage(instance, turn.task, options).catch(async (error) => {
     const code = propertyOf(error, 'code');
-    if (code === 'TASK_NOT_FOUND') return { parts: [], end: undefined };
+    if (code === 'TASK_NOT_FOUND') return { ...kept, end: undefined };
     if (code !== 'OUTPUT_GONE') throw error;
     const task = await instance.ports.tasks.find(turn.task);
     return {
-      parts: [{ type: 'data-omitted', data: { reason: 'The answer was lost before it was saved.' } }],
+      ...withLoss(),
       end: task && isFinal(task.status) ? { state: task.status as keyof typeof STATES, error: task.error } : undefined,
     };
   });
-  if (end !== undefined && added.parts.length === 0 && (await wasRecovered(instance, turn))) added.parts = [LOST];
-  const content = kept.parts.length === 0 ? added : messageOf(chunksOf(added), kept);
+  const isEmpty = end !== undefined && read.parts.length === kept.parts.length;
+  const content = isEmpty && (await wasRecovered(instance, turn)) ? withLoss() : read;
   const error = end?.state === 'dead' && end.error ? { code: end.error.code, message: end.error.message } : undefined;
   return {
     state: end === undefined ? 'open' : STATES[end.state],

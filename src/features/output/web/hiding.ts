@@ -23,6 +23,8 @@ export function hiddenChunk(
   // Providers copy reasoning and results into the metadata of other parts, and refer from it to the withheld ones.
   const { providerMetadata: _, ...shown }: UiPart = chunk;
   if (!hidesResults) return shown;
+  // A result whose call is not in the message.
+  if (type === 'data-chunk' && String(Object(chunk.data).type).startsWith('tool-')) return undefined;
   // These are the results of a provider's search.
   if (type.startsWith('source-')) return undefined;
   if ('output' in shown) shown.output = PLACEHOLDER;

@@ -7,13 +7,17 @@ import type { OutputSource, ReadOptions } from '../reader.js';
 import { applyEntries } from '../rules.js';
 import { readStreamPages } from '../stream.js';
 import { Assembler } from './assembler.js';
+import type { UiContent } from './builder.js';
+import { isOpenCall } from './closing.js';
 import { finalError } from './events.js';
-import { type Hidden, hiddenChunks, messageOf, type UiChunk, type UiPart } from './parts.js';
+import { chunksOf, type Hidden, hiddenChunks, messageOf, type UiChunk, type UiPart } from './parts.js';
 import { type Emitted, UiMessage } from './ui-message.js';
 
 export interface MessageOptions {
   /** true: with all descendants. 'tools': with those that are tool calls, until the task itself has ended. */
   readonly tree?: boolean | 'tools' | undefined;
+  /** The earlier parts of the message. A provider may return the result of one of their calls only now. */
+  readonly start?: UiContent | undefined;
   /** A stream with a gap gives what remains of it and `data-omitted`, instead of OUTPUT_GONE. */
   readonly acceptsGap?: boolean | undefined;
 }
@@ -42,9 +46,9 @@ const failure = (errorText: string): UiChunk => ({ type: 'error', errorText });
 export async function* uiChunks(
   instance: OutputSource,
   task: string,
-  { hide = [], tree, acceptsGap, continues, projection = APPLICATION_USER, ...options }: UiChunkOptions = {},
+  { hide = [], tree, start, acceptsGap, continues, projection = APPLICATION_USER, ...options }: UiChunkOptions = {},
 ): AsyncGenerator<readonly UiChunk[], void> {
-  const message = new UiMessage(task);
+  const message = messageAfter(task, start);
   const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
   const translate = (entry: StreamEntry): UiChunk[] | undefined => {
     if (entry.type === 'end') return [...message.close(entry.state), ending(entry, message)];
@@ -81,6 +85,12 @@ export async function* uiChunks(
   ];
 }
 
+function messageAfter(task: string, start: UiContent | undefined): UiMessage {
+  const message = new UiMessage(task);
+  for (const chunk of chunksOf({ parts: start?.parts.filter(isOpenCall) ?? [] })) message.add(note(task, chunk));
+  return message;
+}
+
 const treeOptions = (tree: MessageOptions['tree']) => ({ tree: Boolean(tree), endsWithTask: tree === 'tools' });
 
 const note = (task: string, data: UiChunk): Emitted => ({ data, task, segment: '' });
@@ -98,7 +108,7 @@ function ending({ state, error }: EndEntry, { finishReason }: UiMessage): UiChun
 export async function readMessage(
   instance: OutputSource,
   task: string,
-  { tree, acceptsGap, isComplete }: MessageOptions & { readonly isComplete?: boolean } = {},
+  { tree, start, acceptsGap, isComplete }: MessageOptions & { readonly isComplete?: boolean } = {},
 ): Promise<{ parts: UiPart[]; metadata?: unknown; end?: End }> {
   const assembler = new Assembler(instance.ports.tasks, task, tree === 'tools');
   const entries: StreamEntry[] = [];
@@ -108,11 +118,11 @@ export async function readMessage(
     await assembler.prepare(page);
     for (const entry of page) entries.push(entry);
   }
-  const message = new UiMessage(task);
+  const message = messageAfter(task, start);
   const emitted = applyEntries(entries).flatMap((entry) => assembler.add(entry));
   const chunks = [...notes, ...emitted].flatMap((chunk) => message.add(chunk));
   const last = entries.at(-1);
-  if (last?.type !== 'end') return messageOf([...chunks, ...(isComplete ? message.close() : message.flush())]);
+  if (last?.type !== 'end') return messageOf([...chunks, ...(isComplete ? message.close() : message.flush())], start);
   const { state, error } = last;
-  return { ...messageOf([...chunks, ...message.close(state)]), end: { state, ...(error && { error }) } };
+  return { ...messageOf([...chunks, ...message.close(state)], start), end: { state, ...(error && { error }) } };
 }
