@@ -21,7 +21,7 @@ const ended = (event: string, capability: string, more: object = {}, redelivered
   redelivered,
 });
 
-it('counts only finished tasks', async () => {
+it('counts only finished tasks and the errors of tools', async () => {
   counter.count([
     ended('task.completed', 'build', { duration_ms: 100 }),
     ended('task.completed', 'deploy', { duration_ms: 7 }),
@@ -29,6 +29,8 @@ it('counts only finished tasks', async () => {
     ended('task.dead', 'build'),
     ended('task.dead', 'docs', { reason: 'dependency_failed' }),
     ended('task.started', 'build'),
+    ended('task.tool_failed', 'build'),
+    ended('task.tool_failed', 'build'),
     ended('task.completed', 'build', { duration_ms: 100 }, true),
   ]);
   await counter.stop();
