@@ -143,9 +143,10 @@ describe('submit', () => {
       capability('mail').handle((_, context) => context.approval('send', { question })),
     );
     const { id } = await w.client.submit('mail', {});
+    // A list that is read while the task is being suspended can miss it.
     await eventually(
-      () => w.client.approvals(),
-      (all) => all.some(({ task }) => task === id),
+      () => w.client.task(id),
+      (task) => task?.status === 'suspended',
     );
     expect((await muster(['approvals'], env)).out).toContain(question);
     expect((await json(['task', 'approve', id, '--question', question], env)).document.approved).toBe(true);
