@@ -15,6 +15,7 @@ const FOLDERS = [
   'agent',
   'ai',
   'chat',
+  'changes',
   'a2a',
   'planner',
   'reference',

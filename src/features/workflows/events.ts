@@ -1,6 +1,7 @@
 // Events of workflows.
 import { event } from '../../base/telemetry/define-event.js';
 import type { StepKind } from './contract.js';
+import { type Mismatch, mismatchText } from './mismatch.js';
 
 export interface OfWorkflow {
   readonly workflow: string;
@@ -47,6 +48,10 @@ export const workflowEvents = {
     level: 'warn',
     message: (e) =>
       `workflow ${e.workflow} (${e.workflow_type}) is unfinished, but its task is lost and cannot be recovered; submit it again`,
+  }),
+  'workflow.mismatch': event<OfWorkflow & Mismatch & { readonly held: boolean }>({
+    level: 'warn',
+    message: (e) => `workflow ${e.workflow} (${e.workflow_type})${e.held ? ' is held' : ''}: ${mismatchText(e)}`,
   }),
   'workflow.restored': event<OfWorkflow & { readonly step: string; readonly by: string }>({
     level: 'info',

@@ -1,0 +1,180 @@
+// The options and reports of a check and of a rehearsal. The reports are what `--json` prints.
+import type { Amounts } from '../features/budgets/contract.js';
+import type { StepKind } from '../features/workflows/contract.js';
+
+/**
+ *   behind       a new step would run before steps that have already run; a strict workflow would be held instead
+ *   unreached    the code no longer reaches a recorded step
+ *   approval     an approval asks something else, so it would be requested again
+ *   kind         a recorded name belongs to another kind of step, so the workflow would fail
+ *   prompt       a model call no longer fits its record, so the workflow would be deferred
+ *   version      the code lacks the version that started the workflow
+ *   error        the code throws, or stops responding, before it has followed the history
+ *   unreadable   the history could not be read, so it was not checked
+ */
+export type FindingKind = 'behind' | 'unreached' | 'approval' | 'kind' | 'prompt' | 'version' | 'error' | 'unreadable';
+
+export interface Finding {
+  readonly kind: FindingKind;
+  /** As the history names it. */
+  readonly step?: string;
+  /** What a deployment would do, in one sentence. */
+  readonly message: string;
+}
+
+export interface CheckedWorkflow {
+  readonly id: string;
+  readonly type: string;
+  /** Empty if the code is safe for this workflow. */
+  readonly findings: readonly Finding[];
+  /** The steps that would start before any open wait has ended, in order. */
+  readonly starts: readonly string[];
+}
+
+/** The findings of one type and kind whose steps differ only in their numbers. */
+export interface FindingGroup extends Finding {
+  readonly type: string;
+  /** What to do about it. */
+  readonly next: string;
+  /** How many workflows have such a finding. */
+  readonly workflows: number;
+  /** The ids of up to five of them. */
+  readonly examples: readonly string[];
+  /** Up to five of the steps, and how many such findings there are in all. */
+  readonly steps: readonly string[];
+  readonly occurrences: number;
+}
+
+/** Its size does not depend on the number of workflows. */
+export interface CheckReport {
+  readonly safe: boolean;
+  /** The workflows that the code defines. */
+  readonly types: readonly string[];
+  readonly checked: number;
+  /** How many workflows have a finding. */
+  readonly unsafe: number;
+  /** Those with the most workflows first. */
+  readonly findings: readonly FindingGroup[];
+  /** Findings that did not fit into the maximum number of groups. */
+  readonly omitted: number;
+  readonly duration_ms: number;
+}
+
+export interface CheckOptions {
+  /** Called for each workflow, also for safe ones. */
+  readonly onWorkflow?: ((workflow: CheckedWorkflow) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Something that a workflow did or proposed, other than a model call. */
+export interface Action {
+  readonly kind: 'tool' | Extract<StepKind, 'step' | 'task' | 'approval' | 'vote' | 'event'>;
+  /** The tool, or the step. */
+  readonly name: string;
+  /** What the model wrote for a tool, the input of a task, or the question of an approval. */
+  readonly input?: unknown;
+  /** Set if a person decided on it. */
+  readonly decision?: {
+    readonly outcome: 'approved' | 'refused' | 'expired';
+    readonly by?: string | undefined;
+    readonly comment?: string | undefined;
+  };
+  /** 'unrecorded': the record has no answer, so the case ended here. 'omitted': only the record has this action. */
+  readonly difference?: 'unrecorded' | 'omitted';
+}
+
+export interface RehearsedCall {
+  readonly model: string;
+  /** The text of the answer, shortened. */
+  readonly text: string;
+  /** The names of the tools that it asked for. */
+  readonly tools: readonly string[];
+  readonly cost: Amounts;
+  /** false: the answer is the recorded one. */
+  readonly live: boolean;
+}
+
+/** One execution of a request: the recorded one, or a rehearsed one. */
+export interface Take {
+  readonly actions: readonly Action[];
+  readonly calls: readonly RehearsedCall[];
+  /** The instructions of its first model call, shortened. */
+  readonly instructions?: string | undefined;
+  /** Of its own model calls, by unit, including `tokens`. A recorded answer counts with its recorded cost. */
+  readonly cost: Amounts;
+  readonly output?: unknown;
+  readonly error?: string | undefined;
+  /** The result of the option `score`. Unset if the execution did not return. */
+  readonly score?: number | undefined;
+}
+
+/**
+ *   same        the code took the recorded actions, in any order, and returned
+ *   different   it omitted an action, or took one that the record lacks
+ *   refused     it proposed what a person had refused
+ *   failed      it threw, or its record could not be read
+ *   skipped     the budget was spent before it ended
+ */
+export type Group = 'same' | 'different' | 'refused' | 'failed' | 'skipped';
+export const GROUPS: readonly Group[] = ['refused', 'different', 'failed', 'same', 'skipped'];
+
+export interface RehearsedTake extends Take {
+  readonly group: Group;
+  /** It ended at an action that the record lacks. */
+  readonly diverged: boolean;
+  /** Why it is in its group, in one sentence. Empty for 'same'. */
+  readonly reason: string;
+}
+
+export interface RehearsedCase {
+  readonly id: string;
+  readonly type: string;
+  readonly input: unknown;
+  readonly recorded: Take;
+  readonly rehearsed: RehearsedTake;
+  /** With the option `baseline`. */
+  readonly baseline?: RehearsedTake | undefined;
+}
+
+export interface RehearsalSummary {
+  readonly groups: Readonly<Record<Group, number>>;
+  readonly diverged: number;
+  /** The cases that ran to their end. Only these count in `cost` and `score`, on both sides. */
+  readonly compared: number;
+  readonly cost: { readonly recorded: Amounts; readonly rehearsed: Amounts };
+  /** The means. */
+  readonly score?: { readonly recorded: number; readonly rehearsed: number } | undefined;
+}
+
+export interface RehearsalReport extends RehearsalSummary {
+  readonly types: readonly string[];
+  /** The cases in whose record a person had refused something. */
+  readonly refusals: number;
+  readonly baseline?: RehearsalSummary | undefined;
+  readonly budget: Amounts;
+  /** What the live model calls cost, including those of the baseline. */
+  readonly spent: Amounts;
+  /** Newest first. */
+  readonly cases: readonly RehearsedCase[];
+  readonly duration_ms: number;
+}
+
+/** Rates one execution. It is called for the recorded one and for each rehearsed one that returned. */
+export type Score = (
+  take: Take & { readonly id: string; readonly input: unknown; readonly recorded: Take },
+) => number | boolean | Promise<number | boolean>;
+
+export interface RehearsalOptions<Code> {
+  /** The most that all live model calls may cost, such as { usd: 5 }. */
+  readonly budget: Amounts;
+  /** The code that made the records. It runs too, with every model call live, to show the model's own variation. */
+  readonly baseline?: Code | undefined;
+  readonly score?: Score | undefined;
+  /** Fields of the input of tools and tasks that may differ, as 'refund.reason' or '*.reason'. */
+  readonly ignore?: readonly string[] | undefined;
+  /** How many cases run concurrently. Default: 4. */
+  readonly concurrency?: number | undefined;
+  /** Called when a case has ended. `spent`: by all cases so far. */
+  readonly onCase?: ((rehearsed: RehearsedCase, spent: Amounts) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}

@@ -1,0 +1,68 @@
+// A record: one workflow with everything that its code needs to run again elsewhere. It is plain JSON without references
+// to a blob store, and an export has one per line. docs/reference/workflow-export.md specifies it.
+import type { ErrorRecord } from '../../base/errors/record.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
+import type { Phase, StateData } from './contract.js';
+import type { Entry } from './history.js';
+
+export interface WorkflowRecord {
+  readonly format: 1;
+  readonly id: string;
+  /** The workflow that holds the task. */
+  readonly type: string;
+  /** Set if another capability began the history, and handed the task off. */
+  readonly first_type?: string;
+  /** The version of `type` that runs it. Unset if its code has recorded none. */
+  readonly version?: string;
+  readonly phase: Phase;
+  readonly started_at: string;
+  readonly input: unknown;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly tenant?: string;
+  readonly untrusted?: Untrusted;
+  /** The result of context.dependencies(). */
+  readonly dependencies?: Readonly<Record<string, unknown>>;
+  readonly state: StateData;
+  /** StoredWorkflow.doing. */
+  readonly doing: Readonly<Record<string, number>>;
+  /** The whole history, in order. `at`: when the entry was stored, in Unix ms. */
+  readonly entries: readonly { readonly at: number; readonly entry: Entry }[];
+  /** The task's records of the calls that its code made through `context.client`: JSON by key, as stored. */
+  readonly calls?: Readonly<Record<string, string>>;
+  /** By id: the tasks of its steps, as far as they are still stored. */
+  readonly subtasks?: Readonly<Record<string, { readonly capability: string; readonly input: unknown }>>;
+  readonly output?: unknown;
+  readonly error?: ErrorRecord;
+}
+
+/** Stands for a workflow whose record could not be read whole, so that no report omits it silently. */
+export interface UnreadableRecord {
+  readonly format: 1;
+  readonly id: string;
+  readonly type: string;
+  readonly phase: Phase;
+  /** The cause and the next step. */
+  readonly unreadable: string;
+}
+
+export type ExportedWorkflow = WorkflowRecord | UnreadableRecord;
+
+/** Selects records, newest first. All conditions must hold. */
+export interface RecordQuery {
+  /** Default: every type. */
+  readonly types?: readonly string[] | undefined;
+  /** Default: every phase. */
+  readonly phases?: readonly Phase[] | undefined;
+  readonly tenant?: string | undefined;
+  readonly ids?: readonly string[] | undefined;
+  /** At most this many, over all types. Default: no limit. */
+  readonly last?: number | undefined;
+  /** Whether to read `subtasks`, which only a rehearsal needs. Default: true. */
+  readonly subtasks?: boolean | undefined;
+}
+
+/** The phases of a workflow whose code will run again without an operator's help. */
+export const UNFINISHED: readonly Phase[] = ['running', 'waiting', 'paused'];
+
+/** A fleet's stores, its HTTP API or an export. It holds a bounded number of records in memory. */
+export type RecordSource = (query: RecordQuery) => AsyncIterable<ExportedWorkflow>;
