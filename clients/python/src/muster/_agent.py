@@ -212,6 +212,7 @@ class Agent(Listeners):
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
             tagged = [*tags, "workflow"]
             record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, breaker)
+            record["versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))
             return function
 
