@@ -1,5 +1,6 @@
 // Renders the HTML API reference from the OpenAPI document. It has no scripts and loads no other resources.
 import { createHash } from 'node:crypto';
+import { escapeHtml } from '../base/html.js';
 
 interface Schema {
   readonly [key: string]: unknown;
@@ -59,14 +60,14 @@ export function referencePage(openApi: object): string {
   });
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<title>${text(title)} HTTP API</title><style>${STYLE}</style></head><body>
-<h1>${text(title)} HTTP API <span class="quiet">${text(version)}</span></h1>
-<p>${text(description)} The OpenAPI document: <a href="/openapi.json">openapi.json</a>.</p>
-<nav>${tags.map(({ name, own }) => `<h4>${text(name)}</h4><ul>${own.map(({ path, method, operation }) => `<li><a href="#${text(operation.operationId)}">${method} ${text(path)}</a></li>`).join('')}</ul>`).join('')}</nav>
-${tags.map(({ name, about, own }) => `<h2 id="tag-${text(name)}">${text(name)}</h2><p>${text(about)}</p>${own.map(section).join('')}`).join('\n')}
+<title>${escapeHtml(title)} HTTP API</title><style>${STYLE}</style></head><body>
+<h1>${escapeHtml(title)} HTTP API <span class="quiet">${escapeHtml(version)}</span></h1>
+<p>${escapeHtml(description)} The OpenAPI document: <a href="/openapi.json">openapi.json</a>.</p>
+<nav>${tags.map(({ name, own }) => `<h4>${escapeHtml(name)}</h4><ul>${own.map(({ path, method, operation }) => `<li><a href="#${escapeHtml(operation.operationId)}">${method} ${escapeHtml(path)}</a></li>`).join('')}</ul>`).join('')}</nav>
+${tags.map(({ name, about, own }) => `<h2 id="tag-${escapeHtml(name)}">${escapeHtml(name)}</h2><p>${escapeHtml(about)}</p>${own.map(section).join('')}`).join('\n')}
 <h2 id="schemas">Schemas</h2>
 ${Object.entries(document.components.schemas)
-  .map(([name, schema]) => `<h3 id="schema-${text(name)}">${text(name)}</h3><pre>${linked(schema)}</pre>`)
+  .map(([name, schema]) => `<h3 id="schema-${escapeHtml(name)}">${escapeHtml(name)}</h3><pre>${linked(schema)}</pre>`)
   .join('\n')}
 </body></html>
 `;
@@ -75,15 +76,15 @@ ${Object.entries(document.components.schemas)
 function section({ path, method, operation }: { path: string; method: string; operation: Operation }): string {
   const { operationId, summary, description, parameters, requestBody, responses } = operation;
   const role = operation['x-role'];
-  return `<section class="operation" id="${text(operationId)}">
-<h3><span class="method">${method}</span><code>${text(path)}</code></h3>
-<p>${text(summary)}. ${description === undefined ? '' : text(description)} <span class="quiet">${role === undefined ? 'No credentials needed.' : `Role: ${text(role)}.`} Operation <code>${text(operationId)}</code>.</span></p>
+  return `<section class="operation" id="${escapeHtml(operationId)}">
+<h3><span class="method">${method}</span><code>${escapeHtml(path)}</code></h3>
+<p>${escapeHtml(summary)}. ${description === undefined ? '' : escapeHtml(description)} <span class="quiet">${role === undefined ? 'No credentials needed.' : `Role: ${escapeHtml(role)}.`} Operation <code>${escapeHtml(operationId)}</code>.</span></p>
 ${parameters.length === 0 ? '' : `<table><tr><th>Parameter</th><th>In</th><th>Description</th></tr>${parameters.map(row).join('')}</table>`}
 ${requestBody === undefined ? '' : contents('Request body', requestBody.content)}
 <table><tr><th>Status</th><th>Response</th></tr>${Object.entries(responses)
     .map(
       ([status, given]) =>
-        `<tr><td><code>${text(status)}</code></td><td>${text(given.description)} ${typesOf(given)}</td></tr>`,
+        `<tr><td><code>${escapeHtml(status)}</code></td><td>${escapeHtml(given.description)} ${typesOf(given)}</td></tr>`,
     )
     .join('')}</table>
 </section>`;
@@ -91,32 +92,28 @@ ${requestBody === undefined ? '' : contents('Request body', requestBody.content)
 
 function row({ name, in: place, required, description = '', schema }: Parameter): string {
   const must = required ? '' : ' <span class="quiet">optional</span>';
-  return `<tr><td><code>${text(name)}</code>${must}</td><td>${text(place)}</td><td>${text(description)} <code class="quiet">${linked(schema, 0)}</code></td></tr>`;
+  return `<tr><td><code>${escapeHtml(name)}</code>${must}</td><td>${escapeHtml(place)}</td><td>${escapeHtml(description)} <code class="quiet">${linked(schema, 0)}</code></td></tr>`;
 }
 
 function contents(title: string, content: Readonly<Record<string, { readonly schema: Schema }>>): string {
   return Object.entries(content)
-    .map(([type, { schema }]) => `<p>${title}, <code>${text(type)}</code>:</p><pre>${linked(schema)}</pre>`)
+    .map(([type, { schema }]) => `<p>${title}, <code>${escapeHtml(type)}</code>:</p><pre>${linked(schema)}</pre>`)
     .join('');
 }
 
 function typesOf({ content = {} }: Response): string {
   return Object.entries(content)
     .map(
-      ([type, { schema }]) => `<code class="quiet">${text(type)}</code> ${'$ref' in schema ? linked(schema, 0) : ''}`,
+      ([type, { schema }]) =>
+        `<code class="quiet">${escapeHtml(type)}</code> ${'$ref' in schema ? linked(schema, 0) : ''}`,
     )
     .join(', ');
 }
 
 /** A schema as JSON. References to other schemas are links. */
 function linked(schema: Schema, indent = 2): string {
-  return text(JSON.stringify(schema, undefined, indent)).replace(
+  return escapeHtml(JSON.stringify(schema, undefined, indent)).replace(
     /&quot;#\/components\/schemas\/(\w+)&quot;/g,
     '<a href="#schema-$1">$1</a>',
   );
-}
-
-/** Escapes text for HTML. */
-function text(plain: string): string {
-  return plain.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;');
 }

@@ -1,0 +1,88 @@
+// Decides whether a rehearsal passes in CI. A threshold passes only on evidence: a case without an outcome, or a cost or
+// score that cannot be compared, fails it.
+import { count } from '../features/tasks/rules/why-snapshot.js';
+import type { Group, RehearsalReport } from './contract.js';
+import { costChange } from './cost-change.js';
+import { numberText, verb } from './lines.js';
+
+/** A number of cases, or a percentage of all cases. */
+export type Share = number | `${number}%`;
+
+export interface Thresholds {
+  readonly maxRefused?: Share | undefined;
+  readonly maxDifferent?: Share | undefined;
+  /** Without it, a failed case fails every other threshold. */
+  readonly maxFailed?: Share | undefined;
+  /** In percent. -20 requires a saving of a fifth. */
+  readonly maxCostChange?: number | undefined;
+  /** Of the mean. */
+  readonly minScore?: number | undefined;
+}
+
+export interface ThresholdResult {
+  /** As the command line names it, such as 'max-refused'. */
+  readonly name: string;
+  readonly limit: Share;
+  readonly passed: boolean;
+  /** What was measured, or why nothing was. */
+  readonly reason: string;
+}
+
+export interface Verdict {
+  readonly passed: boolean;
+  readonly thresholds: readonly ThresholdResult[];
+}
+
+type Measured = Pick<ThresholdResult, 'passed' | 'reason'>;
+
+/** Without thresholds, a rehearsal passes if at least one case has an outcome. */
+export function judgeRehearsal(report: RehearsalReport, limits: Thresholds = {}): Verdict {
+  const missing = missingEvidence(report, limits);
+  const judge = <Limit extends Share>(name: string, limit: Limit | undefined, measure: (limit: Limit) => Measured) => {
+    if (limit === undefined) return [];
+    const measured = measure(limit);
+    return [{ name, limit, ...(measured.passed && missing !== undefined ? failure(missing) : measured) }];
+  };
+  const thresholds = [
+    ...judge('max-refused', limits.maxRefused, (limit) => measureGroup(report, 'refused', limit)),
+    ...judge('max-different', limits.maxDifferent, (limit) => measureGroup(report, 'different', limit)),
+    ...judge('max-failed', limits.maxFailed, (limit) => measureGroup(report, 'failed', limit)),
+    ...judge('max-cost-change', limits.maxCostChange, (limit) => measureCost(report, limit)),
+    ...judge('min-score', limits.minScore, (limit) => measureScore(report, limit)),
+  ];
+  return { passed: hasOutcome(report) && thresholds.every(({ passed }) => passed), thresholds };
+}
+
+export const hasOutcome = ({ groups }: RehearsalReport): boolean => groups.same + groups.different + groups.refused > 0;
+
+const failure = (reason: string): Measured => ({ passed: false, reason });
+
+function missingEvidence(report: RehearsalReport, { maxFailed }: Thresholds): string | undefined {
+  const { skipped, failed } = report.groups;
+  if (skipped > 0) return `${count(skipped, 'case')} ${verb(skipped, 'was', 'were')} skipped for the budget`;
+  if (!hasOutcome(report)) return 'no case could be rehearsed';
+  if (failed > 0 && maxFailed === undefined) return `${count(failed, 'case')} failed, and max-failed is not set`;
+  return undefined;
+}
+
+function measureGroup({ groups, cases }: RehearsalReport, group: Group, limit: Share): Measured {
+  const found = groups[group];
+  const passed = typeof limit === 'number' ? found <= limit : (found * 100) / cases.length <= Number.parseFloat(limit);
+  if (cases.length === 0) return failure('no case could be rehearsed');
+  return { passed, reason: `${numberText(found)} of ${count(cases.length, 'case')}` };
+}
+
+function measureCost(report: RehearsalReport, limit: number): Measured {
+  const change = costChange(report);
+  if (change === undefined) return failure('the costs cannot be compared');
+  const { unit, percent } = change;
+  return {
+    passed: percent <= limit,
+    reason: `the cost in ${unit} changes by ${percent > 0 ? '+' : ''}${numberText(percent)} %`,
+  };
+}
+
+function measureScore({ score }: RehearsalReport, limit: number): Measured {
+  if (score === undefined || !Number.isFinite(score.rehearsed)) return failure('no case has a score');
+  return { passed: score.rehearsed >= limit, reason: `the mean score is ${numberText(score.rehearsed)}` };
+}
