@@ -12,8 +12,11 @@ export function ndjsonStream(produce: (write: (line: object) => Promise<void>) =
     if (stream.destroyed) throw Closed('The client connection');
     if (stream.write(`${JSON.stringify(line)}\n`)) return;
     await new Promise<void>((resolve) => {
-      stream.once('drain', resolve);
-      stream.once('close', resolve);
+      const resume = (): void => {
+        stream.off('drain', resume).off('close', resume);
+        resolve();
+      };
+      stream.on('drain', resume).on('close', resume);
     });
   };
   produce(write).then(

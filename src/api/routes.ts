@@ -19,6 +19,7 @@ import { runResult, taskResult } from './routes/results.js';
 import { exportRun } from './routes/run-file.js';
 import { streamTask } from './routes/stream.js';
 import { exportTenant } from './routes/tenant-export.js';
+import { exportWorkflows } from './routes/workflow-export.js';
 
 /** The routes in routes/, keyed by the id of the operation that precedes them in the reference. */
 const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
@@ -35,6 +36,7 @@ const HTTP_ROUTES: Readonly<Record<string, readonly Route[]>> = {
   releaseTask: eventRoutes,
   countDeadLetters: [exportDeadLetters],
   discardDeadLetters: [importDeadLetters],
+  listWorkflows: [exportWorkflows],
   showTenant: [exportTenant],
   repairAudit: [...a2aRoutes, ...healthRoutes],
 };

@@ -20,6 +20,7 @@ const OTHER_ROUTES: Readonly<Record<string, string>> = {
   exportDeadLetters: 'dlq export',
   importDeadLetters: 'dlq import',
   exportTenant: 'tenant export',
+  exportWorkflows: 'workflow export',
   streamEvents: 'events',
   socketOfEvents: 'events',
   isAlive: 'health',

@@ -19,6 +19,8 @@ export interface PostgresOptions {
   readonly name: string;
   /** MUSTER_PREFIX: the schema of all tables, so that several installations can share a database. */
   readonly prefix: string;
+  /** Tables are neither created nor migrated. */
+  readonly onlyReads?: boolean;
 }
 
 /** Runs one statement, and resolves to its rows. Without `values`, `text` may hold several statements. */
@@ -63,7 +65,7 @@ export class Postgres {
 
   /** Tables of a feature, which are created when they are first used. */
   tables(feature: string, versions: readonly Version[]): Tables {
-    return new Tables(this, feature, versions);
+    return new Tables(this, feature, versions, this.#options.onlyReads);
   }
 
   /**
@@ -152,9 +154,9 @@ export class Postgres {
 }
 
 /** A client for the configured database, or undefined without MUSTER_POSTGRES_URL. `name` labels its connections. */
-export function openPostgres(config: Config, name: string): Postgres | undefined {
+export function openPostgres(config: Config, name: string, { onlyReads = false } = {}): Postgres | undefined {
   const { MUSTER_POSTGRES_URL: url, MUSTER_PREFIX: prefix } = config;
-  return url === undefined ? undefined : new Postgres({ url, tls: clientTls(config), name, prefix });
+  return url === undefined ? undefined : new Postgres({ url, tls: clientTls(config), name, prefix, onlyReads });
 }
 
 const queryOn =

@@ -1,6 +1,7 @@
 // A feature's tables: created on first use, and migrated by the first process that knows a newer version.
 
 import { Memoized } from '../async/memoized.js';
+import { NotSupported } from '../errors/errors.js';
 import type { Postgres, Query } from './client.js';
 import { stateOf } from './errors.js';
 
@@ -23,20 +24,20 @@ export class Tables {
   readonly #postgres: Postgres;
   readonly #feature: string;
   readonly #versions: readonly Version[];
+  readonly #onlyReads: boolean;
+  /** Resolves to whether the tables exist. */
   readonly #ready = new Memoized(() => this.#prepare());
 
-  constructor(postgres: Postgres, feature: string, versions: readonly Version[]) {
+  constructor(postgres: Postgres, feature: string, versions: readonly Version[], onlyReads = false) {
     this.schema = postgres.schema;
     this.#postgres = postgres;
     this.#feature = feature;
     this.#versions = versions;
+    this.#onlyReads = onlyReads;
   }
 
-  /** As Postgres.query(). */
-  query: Query = async (text, values) => {
-    await this.#ready.get();
-    return this.#postgres.query(text, values);
-  };
+  /** As Postgres.query(). A client that only reads finds no rows in tables that have not been created yet. */
+  query: Query = async (text, values) => ((await this.#ready.get()) ? this.#postgres.query(text, values) : []);
 
   /** As Postgres.transaction(). */
   async transaction<T>(work: (query: Query) => Promise<T>): Promise<T> {
@@ -44,11 +45,18 @@ export class Tables {
     return this.#postgres.transaction(work);
   }
 
-  async #prepare(): Promise<void> {
+  async #prepare(): Promise<boolean> {
     const { schema } = this;
     const newest = this.#versions.length;
     // Check without a lock first, since there is almost never anything to do.
-    if ((await this.#version(this.#postgres.query).catch(ifMissing)) >= newest) return;
+    const current = await this.#version(this.#postgres.query).catch(ifMissing);
+    if (current >= newest) return true;
+    if (this.#onlyReads && current === 0) return false;
+    if (this.#onlyReads)
+      throw NotSupported(
+        `The ${this.#feature} tables in PostgreSQL belong to an earlier version of Muster, and this command does not migrate them`,
+        'Upgrade a manager first',
+      );
     await this.#postgres.transaction(async (query) => {
       // One process migrates at a time. The others then find the tables up to date.
       await query('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`muster tables ${schema}`]);
@@ -66,6 +74,7 @@ export class Tables {
         [this.#feature, newest],
       );
     });
+    return true;
   }
 
   async #version(query: Query): Promise<number> {

@@ -19,7 +19,7 @@ import { Blobs } from '../../features/blobs/blobs.js';
 import { type Keys, keysFor } from '../../features/catalog.js';
 import type { Chain } from '../../features/journal/chain.js';
 import type { Journal } from '../../features/journal/store.js';
-import { journalOf, redisStores, type StoreReader } from '../../features/stores.js';
+import { journalOf, redisStores, type StoreReader, type Stores } from '../../features/stores.js';
 import { loadValues } from '../../features/values/values.js';
 
 const CONNECT_TIMEOUT_MS = 3000;
@@ -99,6 +99,27 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
       partitions.close();
     }
   });
+}
+
+/** Opens the stores for a login that may only read: it needs no AMQP_URL, and migrates no table. */
+export async function openReadOnlyStores(config: Config, url: string): Promise<Stores & { close(): Promise<void> }> {
+  await checkStore(url);
+  const prefix = config.MUSTER_PREFIX;
+  const postgres = openPostgres(config, 'muster-cli', { onlyReads: true });
+  const redis = await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-cli' });
+  const partitions = await readPartitions(config, redis, postgres).catch((error) => {
+    redis.disconnect();
+    throw error;
+  });
+  const keys = keysFor(keyPrefix(redis, prefix));
+  return {
+    ...partitions.join(redisStores({ redis, subscriber: redis, keys, postgres })),
+    async close() {
+      partitions.close();
+      redis.disconnect();
+      await postgres?.close();
+    },
+  };
 }
 
 /** Opens the remaining partitions for a read-only command. `redis` is the connection to the first. */

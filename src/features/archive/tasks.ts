@@ -92,6 +92,13 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
         ({ history }) => history?.map(toPastAttempt),
       ),
     handoffs: (id) => one(id, () => live.handoffs(id), hasItems, handoffsOf),
+    effects: (id) =>
+      one(
+        id,
+        () => live.effects(id),
+        never,
+        ({ once = {} }) => new Map(Object.entries(once)),
+      ),
     question: (id, approval) =>
       one(
         id,

@@ -32,6 +32,7 @@ const BY_ID = [
   'resetFailureCount',
   'countTasks',
   'dependencies',
+  'effects',
   'extend',
   'find',
   'findRun',

@@ -221,6 +221,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   body(id: string): Promise<string | undefined>;
   /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */
   runningAttempt(id: string): Promise<RunningAttempt | undefined>;
+  /** All that once() and the answers to its handler have stored with a task: JSON by key. Not atomic. */
+  effects(id: string): Promise<ReadonlyMap<string, string>>;
   /** The handler's question for this approval. */
   question(id: string, approval: string): Promise<string | undefined>;
   /** The ids of the tasks that `holder` is running. */

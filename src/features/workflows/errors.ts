@@ -108,3 +108,8 @@ export const WorkspaceLost = defineError(
   (task: string, path: string, why: string) =>
     `Task '${task}' needs '${path}' in its workspace, which an earlier attempt wrote and which cannot be restored: ${why}. Next: fix the cause. Then replay the task if the file was saved, and otherwise submit it again (docs/guides/workspace.md).`,
 );
+export const UnreadableExport = defineError(
+  'INVALID_INPUT',
+  { status: 422, retryable: false },
+  (where: string, problem: string, next: string) => `${where}: ${problem}. Next: ${next}.`,
+);

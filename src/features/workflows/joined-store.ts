@@ -81,6 +81,12 @@ export class JoinedWorkflowStore implements WorkflowStore {
     return counts;
   }
 
+  async unfinished() {
+    const newer = await this.#postgres.unfinished();
+    if (!(await this.#remainder.any())) return newer;
+    return [...new Map([...newer, ...(await this.#redis.unfinished())].map((one) => [one.id, one])).values()];
+  }
+
   async due(limit: number) {
     if (!(await this.#remainder.any())) return this.#postgres.due(limit);
     const older = await this.#own(this.#redis, await this.#redis.due(limit));

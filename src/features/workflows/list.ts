@@ -108,5 +108,5 @@ export async function viewIf(
 }
 
 /** A history may outlast its task, whose id another tenant can then use. */
-const isHistoryOf = ({ owner }: StoredWorkflow, task: Task): boolean =>
+export const isHistoryOf = ({ owner }: StoredWorkflow, task: Task): boolean =>
   owner === undefined || owner === Date.parse(task.submitted_at);

@@ -6,6 +6,7 @@ import { applyChange, countOf, isOver, type KeptWorkflow } from './rules.js';
 import {
   type Change,
   FIRST_CHECK_MS,
+  type ListPlace,
   type StoredEntry,
   type StoredWorkflow,
   type WorkflowQuery,
@@ -67,6 +68,10 @@ export class MemoryWorkflowStore implements WorkflowStore {
 
   async underway(): Promise<ReadonlyMap<string, number>> {
     return countOf(this.#listed().flatMap(({ status, type }) => (isOver(status) ? [] : [type])));
+  }
+
+  async unfinished(): Promise<readonly ListPlace[]> {
+    return this.#listed().flatMap(({ id, status, startedAt }) => (isOver(status) ? [] : { id, openedAt: startedAt }));
   }
 
   #listed(): StoredWorkflow[] {

@@ -5,6 +5,7 @@ import { PostgresWriter } from './postgres-writer.js';
 import type { WorkflowStoreOptions } from './redis-store.js';
 import type {
   Change,
+  ListPlace,
   StoredEntry,
   StoredWorkflow,
   SubmissionStore,
@@ -117,6 +118,13 @@ export class PostgresWorkflowStore implements WorkflowStore {
       `SELECT type, count(*) AS count FROM ${this.#tables.schema}.workflows WHERE NOT is_over AND NOT is_hidden GROUP BY type`,
     );
     return new Map(rows.map(({ type, count }) => [type, Number(count)]));
+  }
+
+  async unfinished(): Promise<readonly ListPlace[]> {
+    const rows = await this.#tables.query<{ id: string; started_at: string }>(
+      `SELECT id, started_at FROM ${this.#tables.schema}.workflows WHERE NOT is_over AND NOT is_hidden`,
+    );
+    return rows.map(({ id, started_at }) => ({ id, openedAt: Number(started_at) }));
   }
 
   async due(limit: number): Promise<readonly StoredWorkflow[]> {

@@ -29,11 +29,18 @@ export interface WorkflowRecord {
   readonly entries: readonly { readonly at: number; readonly entry: Entry }[];
   /** The task's records of the calls that its code made through `context.client`: JSON by key, as stored. */
   readonly calls?: Readonly<Record<string, string>>;
+  /** The decisions on its approvals, and the events of format 1, that are stored with the task: JSON by key. */
+  readonly answers?: Readonly<Record<string, string>>;
   /** By id: the tasks of its steps, as far as they are still stored. */
   readonly subtasks?: Readonly<Record<string, { readonly capability: string; readonly input: unknown }>>;
   readonly output?: unknown;
   readonly error?: ErrorRecord;
+  /** The HTTP API has replaced secrets in its values, so its code may not get the values that it had. */
+  readonly redacted?: true;
 }
+
+/** A larger workflow is unreadable, since a line of an export must fit into a string. */
+export const MAX_RECORD_BYTES = 256 * 1024 * 1024;
 
 /** Stands for a workflow whose record could not be read whole, so that no report omits it silently. */
 export interface UnreadableRecord {
@@ -41,6 +48,8 @@ export interface UnreadableRecord {
   readonly id: string;
   readonly type: string;
   readonly phase: Phase;
+  readonly started_at?: string;
+  readonly tenant?: string;
   /** The cause and the next step. */
   readonly unreadable: string;
 }
@@ -66,3 +75,16 @@ export const UNFINISHED: readonly Phase[] = ['running', 'waiting', 'paused'];
 
 /** A fleet's stores, its HTTP API or an export. It holds a bounded number of records in memory. */
 export type RecordSource = (query: RecordQuery) => AsyncIterable<ExportedWorkflow>;
+
+/** Whether a workflow meets the conditions of a query, other than `last`. */
+export function isSelected(
+  { types, phases, tenant, ids }: RecordQuery,
+  workflow: Pick<WorkflowRecord, 'id' | 'type' | 'phase' | 'tenant'>,
+): boolean {
+  return (
+    (types?.includes(workflow.type) ?? true) &&
+    (phases?.includes(workflow.phase) ?? true) &&
+    (ids?.includes(workflow.id) ?? true) &&
+    (tenant === undefined || workflow.tenant === tenant)
+  );
+}

@@ -5,7 +5,7 @@ import { batched } from '../../base/async/batch.js';
 import { chronologicalKey } from '../../base/paging.js';
 import { writeAll } from '../../base/redis/commands.js';
 import { readHash, recordOf } from '../../base/redis/fields.js';
-import { scanMembers } from '../../base/redis/scan-members.js';
+import { scanHash, scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -16,6 +16,7 @@ import {
   type Change,
   DETAILS,
   type Details,
+  type ListPlace,
   MAX_BYTES,
   MAX_ENTRIES,
   type StoredEntry,
@@ -40,6 +41,7 @@ export interface WorkflowStoreOptions {
 const BATCH = 25;
 /** The number of ids that one command checks. Most tasks have no history. */
 const FIND_BATCH = 100;
+const PLACE_BATCH = 1000;
 
 export class RedisWorkflowStore implements WorkflowStore {
   readonly #write: (change: readonly Argument[]) => Promise<Reply>;
@@ -133,16 +135,20 @@ export class RedisWorkflowStore implements WorkflowStore {
   }
 
   async underway(): Promise<ReadonlyMap<string, number>> {
-    const types = new Map<string, string>();
-    // Scan in pages, so that 100,000 workflows do not block Redis.
-    let cursor = '0';
-    do {
-      const key = this.#keys.workflowsUnderway;
-      const [next, entries] = await this.#query(() => this.#redis.hscan(key, cursor, 'COUNT', 1000));
-      cursor = next;
-      for (let i = 0; i < entries.length; i += 2) types.set(entries[i]!, entries[i + 1]!);
-    } while (cursor !== '0');
-    return countOf([...types.values()]);
+    return countOf([...(await scanHash(this.#redis, this.#keys.workflowsUnderway)).values()]);
+  }
+
+  async unfinished(): Promise<readonly ListPlace[]> {
+    const ids = [...(await scanHash(this.#redis, this.#keys.workflowsUnderway)).keys()];
+    const places: ListPlace[] = [];
+    for (let from = 0; from < ids.length; from += PLACE_BATCH) {
+      const read = async (id: string): Promise<void> => {
+        const at = await this.#redis.hget(this.#keys.workflow(id), WORKFLOW.started_at.stored);
+        if (at !== null) places.push({ id, openedAt: Number(at) });
+      };
+      await this.#query(() => Promise.all(ids.slice(from, from + PLACE_BATCH).map(read)));
+    }
+    return places;
   }
 
   async due(limit: number): Promise<readonly StoredWorkflow[]> {

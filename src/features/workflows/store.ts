@@ -160,10 +160,16 @@ export interface StoredEntry {
   readonly text: string;
 }
 
+export interface ListPlace {
+  readonly id: string;
+  /** StoredWorkflow.startedAt. */
+  readonly openedAt: number;
+}
+
 export interface WorkflowQuery {
   readonly type?: string;
   /** Only workflows that come after this one in the list. */
-  readonly after?: { readonly id: string; readonly openedAt: number };
+  readonly after?: ListPlace;
   readonly limit: number;
 }
 
@@ -211,6 +217,8 @@ export interface WorkflowStore {
   ): Promise<{ readonly found: readonly StoredWorkflow[]; readonly next?: WorkflowQuery['after'] }>;
   /** How many workflows are running or paused, by type. */
   underway(): Promise<ReadonlyMap<string, number>>;
+  /** The places in the list of those workflows, in no order. The cost does not depend on the finished ones. */
+  unfinished(): Promise<readonly ListPlace[]>;
   /** Claims the workflows that are due for a manager's check. A claimed workflow is not returned again for a minute. */
   due(limit: number): Promise<readonly StoredWorkflow[]>;
   /** All workflows, including hidden ones, in pages and in no order. */

@@ -1,7 +1,8 @@
 // Defines the most common `muster workflow ...` commands. The others are generated from operations.
 import type { Command } from 'commander';
-import { withAction } from '../../program/command.js';
+import { collect, withAction } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
+import { withRecordOptions } from './record-options.js';
 
 export function registerWorkflows(program: Command): void {
   const workflow = program.command('workflow').description('start, inspect and control workflows');
@@ -60,6 +61,19 @@ export function registerWorkflows(program: Command): void {
       .argument('[data]', "the event's data, as with --data")
       .option('-d, --data <json>', "the event's data: JSON, @file, or - for stdin"),
     async () => (await module()).workflowSend,
+  );
+  withAction(
+    withRecordOptions(
+      workflow.command('export').description('write workflows with their histories, one JSON document per line'),
+    )
+      .option(
+        '--status <status>',
+        'only unfinished, running, waiting, paused, completed, failed or cancelled workflows; may be repeated',
+        collect,
+      )
+      .option('--last <count>', 'only this many of the newest')
+      .option('-o, --output <file>', 'write to this file instead of stdout; compressed if it ends with .gz'),
+    async () => (await import('./export.js')).workflowExport,
   );
   withAction(workflow.command('cancel').argument('<workflow-id>', id), async () => (await module()).workflowCancel);
   withAction(

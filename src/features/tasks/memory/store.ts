@@ -447,6 +447,10 @@ class MemoryTaskStore implements TaskStore {
     return holder === id ? undefined : holder;
   }
 
+  async effects(id: string): Promise<ReadonlyMap<string, string>> {
+    return new Map(this.#model.tasks.get(id)?.effects ?? []);
+  }
+
   async question(id: string, approval: string): Promise<string | undefined> {
     const asked = this.#model.tasks.get(id)?.effects?.get(QUESTION + approval);
     return asked === undefined ? undefined : JSON.parse(asked);

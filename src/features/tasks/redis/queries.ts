@@ -5,6 +5,7 @@ import { batched } from '../../../base/async/batch.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readHash } from '../../../base/redis/fields.js';
+import { scanHash } from '../../../base/redis/scan-members.js';
 import { runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
@@ -90,6 +91,10 @@ export class TaskQueries {
       const asked = await this.redis.hget(this.keys.once(id), QUESTION + approval);
       return asked === null ? undefined : JSON.parse(asked);
     });
+  }
+
+  effects(id: string): Promise<ReadonlyMap<string, string>> {
+    return scanHash(this.redis, this.keys.once(id));
   }
 
   body(id: string): Promise<string | undefined> {
