@@ -62,7 +62,8 @@ export function durableEmbeddingModel(steps: Steps, given: EmbeddingModel, optio
       const call = { context, models: model, options, request: { ...request, abortSignal }, receipts, send: generate };
       return toExact(await callModel(call).catch((error) => Promise.reject(withoutRequest(error))));
     };
-    const begin = (guard: Guard) => steps.effect(step, () => guard(act), { ...steps.policy, ...options.retry });
+    const begin = (guard: Guard) =>
+      steps.effect(step, () => guard(act), { of: 'model' }, { ...steps.policy, ...options.retry });
     const failed = (error: unknown) => Promise.reject(forCaller(steps, modelId, error));
     const { answer } = fromExact(await underSignal(steps, step, request, false, begin).catch(failed));
     receipts?.discard();

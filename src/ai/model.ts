@@ -134,7 +134,8 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       if (needsAnswer && !isAbort(error)) session.failedStreams.set(step, { modelId, error });
       throw forCaller(steps, modelId, error);
     };
-    const begin = (guard: Guard) => steps.effect(step, () => act(guard), retry);
+    const begin = (guard: Guard) =>
+      steps.effect(step, () => act(guard), { of: 'model', request: digests.request }, retry);
     const record = fromExact(await underSignal(steps, step, request, needsAnswer, begin).catch(failed));
     receipts?.discard();
     const { answer, prompt: recorded } = record;

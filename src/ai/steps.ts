@@ -4,7 +4,7 @@ import type { Context } from '../agent/attempt/context.js';
 import type { OwnSubtaskOptions } from '../agent/durable/context-steps.js';
 import type { Execution, Rules } from '../agent/durable/execution.js';
 import { runWithRetries } from '../agent/durable/run-code.js';
-import { beginExposed, pastStep } from '../agent/durable/step.js';
+import { type AiRole, beginExposed, pastStep } from '../agent/durable/step.js';
 import { decodeValue } from '../agent/durable/values.js';
 import type { Decision, DecisionOptions, Named } from '../agent/durable/waits.js';
 import type { Flow } from '../agent/workflow/flow.js';
@@ -60,9 +60,10 @@ export interface Steps {
   pass(): object | undefined;
   /** Whether that execution belonged to a node and has not failed. If the node runs again, interrupt() has stopped it. */
   wasInterrupted(pass: object | undefined): boolean;
-  code<T>(name: string, act: (idempotencyKey: string) => Promise<T>, retry?: RetryPolicy): Promise<T>;
+  /** A step that keeps the books of a call. */
+  code<T>(name: string, act: (idempotencyKey: string) => Promise<T>): Promise<T>;
   /** code() for a model call or tool call: its start is recorded too, so the timeline shows an interrupted call. */
-  effect: Steps['code'];
+  effect<T>(name: string, act: (idempotencyKey: string) => Promise<T>, role: AiRole, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: OwnSubtaskOptions): Promise<unknown>;
   /** See Attempt.reportToolError. A request only logs it. */
@@ -76,6 +77,8 @@ export interface Steps {
   /** Fails the attempt, even if the caller catches the error. */
   abort(error: unknown): Promise<never>;
 }
+
+const BOOKKEEPING: AiRole = { of: 'bookkeeping' };
 
 export const isFlow = (target: Flow | Context): target is Flow => 'context' in target;
 
@@ -140,10 +143,14 @@ export function stepsOf(target: Flow | Context): Steps {
     return {
       ...common,
       recorded: async () => progress().steps,
-      code: (name, act, retry) =>
-        (target as RunningFlow).code(name, inSameCall(context, act), { retry }) as Promise<never>,
-      effect: (name, act, retry) =>
-        (target as RunningFlow).code(name, inSameCall(context, act), { retry, recordsStart: true }) as Promise<never>,
+      code: (name, act) =>
+        (target as RunningFlow).code(name, inSameCall(context, act), { role: BOOKKEEPING }) as Promise<never>,
+      effect: (name, act, role, retry) =>
+        (target as RunningFlow).code(name, inSameCall(context, act), {
+          retry,
+          role,
+          recordsStart: true,
+        }) as Promise<never>,
       recall: (name) => (target as RunningFlow).recall(ended(name)!),
       decision: target.decision,
       task: target.task as Steps['task'],
@@ -153,18 +160,16 @@ export function stepsOf(target: Flow | Context): Steps {
     execution.rules = rules;
     return execution;
   };
-  const code =
-    (recordsStart: boolean): Steps['code'] =>
-    async (name, given, retry) => {
-      const act = inSameCall(context, given);
-      const read = decodeValue as () => never;
-      return beginExposed(await open(), () => ({ kind: 'step', name, act, retry, recordsStart, read }));
-    };
+  const effect: Steps['effect'] = async (name, given, role, retry) => {
+    const act = inSameCall(context, given);
+    const [read, recordsStart] = [decodeValue as () => never, role !== BOOKKEEPING];
+    return beginExposed(await open(), () => ({ kind: 'step', name, act, retry, recordsStart, read }));
+  };
   return {
     ...common,
     recorded: async () => (await open()).progress.steps,
-    code: code(false),
-    effect: code(true),
+    code: (name, act) => effect(name, act, BOOKKEEPING),
+    effect,
     recall: async (name) => beginExposed(await open(), () => pastStep(ended(name)!)),
     decision: context.decision,
     task: context.subtask as Steps['task'],
@@ -174,7 +179,7 @@ export function stepsOf(target: Flow | Context): Steps {
 /** A request is not stored and has one attempt, so its code simply runs. */
 function unrecorded(context: Context): Steps {
   let failure: { readonly error: unknown } | undefined;
-  const code: Steps['code'] = async (name, act, retry) => {
+  const effect: Steps['effect'] = async (name, act, _, retry) => {
     if (failure !== undefined) throw failure.error;
     const ran = await runWithRetries(context, retry, () => act(`${context.id}/${name}`));
     if ('error' in ran) throw ran.error;
@@ -200,8 +205,8 @@ function unrecorded(context: Context): Steps {
     scope: () => undefined,
     pass: () => undefined,
     wasInterrupted: () => false,
-    code,
-    effect: code,
+    code: (name, act) => effect(name, act, BOOKKEEPING),
+    effect,
     decision: (name, options) => context.decision(name, options),
     task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
     reportToolError: (tool, error) => context.log.warn(toolErrorLine(tool, error), error),

@@ -261,8 +261,10 @@ export class ToolRun {
     await this.#relink(step);
     if (recorded === undefined ? task === undefined : recorded.kind === 'step')
       return fromExact(
-        await steps.effect(step, (key) =>
-          outsidePipes(() => this.#runCode(tool, input, { ...options, idempotencyKey: key })).catch(failed),
+        await steps.effect(
+          step,
+          (key) => outsidePipes(() => this.#runCode(tool, input, { ...options, idempotencyKey: key })).catch(failed),
+          { of: 'tool' },
         ),
       );
     const output =

@@ -64,7 +64,7 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
   answer: Answering<Message, Data>,
   options: ChatOptions = {},
 ): Workflow<TurnInput, unknown> {
-  const own = { window: true, version: true, previous: true, errors: true } as const;
+  const own = { window: true, version: true, previous: true, errors: true, strict: true } as const;
   checkOptions('chat', options, {
     ...own,
     description: true,
@@ -73,7 +73,7 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     breaker: true,
     limits: true,
   });
-  const { window: given, version, previous, errors, ...described } = options;
+  const { window: given, version, previous, errors, strict, ...described } = options;
   const window = validate(windowTurns, given, `The window of chat '${name}'`);
 
   async function run({ conversation, user, tenant, data }: TurnInput, flow: Flow): Promise<unknown> {
@@ -90,15 +90,16 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     await flow.step('save answer', () => save(flow.context as Attempt, conversation, turn!));
     return text;
   }
-  return workflow(capability(name, { ...described, input: turnInput }), run, { version, previous, errors });
+  return workflow(capability(name, { ...described, input: turnInput }), run, { version, previous, errors, strict });
 }
 
 /**
  * Runs before every replay, since a dead letter may be replayed after the conversation has moved on. Undefined only
- * during compensation, in which no step runs.
+ * during compensation, a check or a rehearsal, in which the steps that need it do not run.
  */
 async function admit({ ports }: Instance, id: string, task: string): Promise<Turn | undefined> {
-  const { conversations } = ports;
+  const { conversations, trials } = ports;
+  if (trials !== undefined) return undefined;
   const turn = await conversations.turnOf(id, task);
   if (turn !== undefined && !turn.replaced && (turn.state === 'open' || turn.state === 'completed')) return turn;
   const [stored] = await ports.tasks.findTreeTasks([task]);

@@ -72,6 +72,8 @@ export interface Ports extends Stores {
   readonly lostSpans?: () => number;
   /** Bytes in use, by store; undefined in memory. */
   readonly storageUse?: () => Promise<Record<string, number>>;
+  /** Set in the private world of a check or rehearsal: by task, its Trial (agent/durable/trial.ts). */
+  readonly trials?: ReadonlyMap<string, object>;
   close(): Promise<void>;
 }
 

@@ -8,7 +8,7 @@ import type { History } from './history.js';
 
 /** A step that runs for this long is shown without waiting for the next write. */
 const SHOW_AFTER_MS = 250;
-const MAX_NAMED = 100;
+export const MAX_NAMED = 100;
 const MAX_AGENTS = 100;
 
 export class Activity {

@@ -92,6 +92,7 @@ export class ContextSteps {
     return {
       kind: 'task',
       name,
+      submits: { capability: named.name, input },
       target: { key: `${id}/${name}`, create: submission(client, named, input, options) },
       end: (outcome) => taskEnd(outcome, named, (failed) => taskFailure(failed, options.step)),
       read: (entry) => taskResult(entry, named),

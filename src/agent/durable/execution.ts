@@ -21,11 +21,13 @@ import { resumeTarget, versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
 import { dropCancelledWaits } from './cancelled-subtasks.js';
+import { CodeChanges } from './code-changes.js';
 import { CodeRunner } from './code-runner.js';
 import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
 import { shortKey } from './context-steps.js';
 import { Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
+import type { Fit } from './fit.js';
 import { HandOver } from './hand-over.js';
 import { History, lose } from './history.js';
 import { recordHolder } from './holder.js';
@@ -56,12 +58,15 @@ import {
 import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
 import { TaskView } from './task-view.js';
+import { type Trial, trialOf } from './trial.js';
 import { ErrorClasses } from './values.js';
 import { WaitRunner } from './wait-runner.js';
 
 /** What sets a workflow apart from a plain handler that waits. */
 export interface WorkflowTraits {
   readonly version: string;
+  /** Set if the engine sees every step that the code reaches. */
+  readonly changes?: { readonly isStrict: boolean };
   readonly errors: ErrorClasses;
   /** Called before a step with `undo` begins. */
   readonly beforeUndoable: () => Promise<void>;
@@ -163,6 +168,8 @@ export class Execution implements Engine {
   #lastDelivered: Numbered<StepEntry> | undefined;
   readonly #overtaking: Overtaking;
   readonly #replay: ReplayTracker | undefined;
+  readonly #trial: Trial | undefined;
+  readonly #changes: CodeChanges | undefined;
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
   readonly #outside = new Set<OutsideWait>();
@@ -186,6 +193,7 @@ export class Execution implements Engine {
     this.#ownSince = ownSince;
     this.#workflow = workflow;
     this.#beganAt = beganAt;
+    this.#trial = trialOf(host);
     this.#replay = workflow && new ReplayTracker(history, host.capability);
     this.interrupted = new Promise((_, reject) => {
       this.#reject = reject;
@@ -203,6 +211,17 @@ export class Execution implements Engine {
       hold: () => this.hold(),
       fail: (doubt) => void this.abort(doubt).catch(() => undefined),
     });
+    this.#changes =
+      workflow?.changes &&
+      new CodeChanges({
+        host,
+        history,
+        ...workflow.changes,
+        trial: this.#trial,
+        hold: () => this.hold(),
+        fail: (error) => void this.abort(error),
+        onError: this.#interrupt,
+      });
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.#activity = new Activity(instance, history, this.#interrupt);
     this.#code = new CodeRunner({
@@ -234,6 +253,7 @@ export class Execution implements Engine {
       start: (step) => {
         if (this.#interruption === undefined) this.#start(step);
       },
+      onWithheld: ({ name }) => this.#activity.began(name, this.now()),
     });
     const observer = new Observer(host, history, view);
     this.#sequencer = new Sequencer({
@@ -278,12 +298,14 @@ export class Execution implements Engine {
       onStep: (step) => this.#onRecorded(step),
       onRefreshed: () => this.#onRefreshed(),
       fields: () => this.#fields(),
+      isNested: (name) => this.#nested.around(name).length > 0,
     };
     this.#offs.push(
       instance.outcomes.onNotice(host.id, this.#sequencer.poke),
       onAbort(host.stopping, () => this.#suspender.update()),
     );
     onAbort(host.signal, this.#interrupt);
+    this.#trial?.attach(this);
   }
 
   /** Unix time in ms, by the clock of the task store. */
@@ -312,6 +334,23 @@ export class Execution implements Engine {
     return this.#failures.expose(promise, steps);
   }
 
+  /** The code of a step is not replayed, so it is always at the end of the history. */
+  patched(name: string): boolean {
+    return this.#enclosingStep() !== undefined || this.#changes!.patches.applies(name);
+  }
+
+  get fit(): Fit | undefined {
+    return this.#changes?.fit;
+  }
+
+  /** Call before a handoff is requested. */
+  async beforeHandOff(to: string): Promise<void> {
+    this.#trial?.onHandOff(to);
+    if (this.#trial !== undefined) return never();
+    if (this.#workflow === undefined || this.progress.isShared) return;
+    await this.#history.append([{ kind: 'final', steps: [], handsOff: true }]);
+  }
+
   /**
    * The task is not suspended until the returned function is called. For work that the engine cannot see. With
    * `covers`, the task is still suspended for any other wait, or if the agent cannot lend its slot to the tasks it
@@ -338,7 +377,8 @@ export class Execution implements Engine {
 
   /** Whether the calling code is workflow code, outside steps, that an earlier attempt has already run. */
   get isReplaying(): boolean {
-    return this.#replay?.isReplaying === true && !this.#isOver && this.#workflow!.enclosingStep() === undefined;
+    if (this.#replay?.isReplaying !== true || this.#changes?.isReporting) return false;
+    return !this.#isOver && this.#workflow!.enclosingStep() === undefined;
   }
 
   /** Whether another capability began the history, and handed the task off. */
@@ -370,6 +410,7 @@ export class Execution implements Engine {
    */
   skipReplay(): void {
     this.#host.files?.reach();
+    this.#changes?.fit.stop();
     this.#deliveries.skipUnasked();
   }
 
@@ -424,6 +465,7 @@ export class Execution implements Engine {
       this.#sequencer.waits.delete(name);
       this.#deliveries.skip(name);
       this.probation.onReached(name);
+      this.#changes?.onAsked(name);
       const wait = progress.waits.get(name);
       if (wait !== undefined) this.#registrar.release(wait);
     }
@@ -455,7 +497,15 @@ export class Execution implements Engine {
     this.#activity.stop();
     this.#registrar.stop();
     this.probation.stop();
+    this.#changes?.fit.stop();
     for (const off of this.#offs) off();
+  }
+
+  /** Call when the code of a workflow has returned or thrown, before end(). It may abort the attempt. */
+  onCodeEnded(hasReturned: boolean): void {
+    if (this.probation.doubt !== undefined) return;
+    if (hasReturned) this.fit?.conclude(true);
+    else this.fit?.convictSuspects();
   }
 
   /** The code has returned. Steps that it began still start, but nothing waits for them to end. */
@@ -463,6 +513,7 @@ export class Execution implements Engine {
     if (this.#aborted !== undefined) throw this.#aborted.error;
     const broken = this.probation.doubt ?? this.rules?.completion();
     if (broken !== undefined) throw broken;
+    this.#trial?.onEnded();
     this.end();
     await this.#allStarted();
     if (this.#host.signal.aborted) return;
@@ -484,6 +535,7 @@ export class Execution implements Engine {
    */
   async threw(thrown: unknown, reported?: ReportedFailures): Promise<unknown> {
     const { error } = this.#aborted ?? { error: this.probation.doubt ?? thrown };
+    if (!this.#host.signal.aborted) this.#trial?.onEnded({ error });
     this.end();
     if (this.#host.signal.aborted) return error;
     await this.#allStarted();
@@ -552,6 +604,9 @@ export class Execution implements Engine {
     this.rules?.onBegun();
     if (within !== undefined || this.#host.calls.run !== undefined) this.#enclosed.add(step.name);
     this.#code.onAsked(step.name);
+    this.#trial?.onAsked(step);
+    this.#changes?.onAsked(step.name);
+    if (this.#changes !== undefined && this.#isOver) return this.#halt();
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures(within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const delivered = this.#deliveries.ask(step.name);
@@ -565,11 +620,14 @@ export class Execution implements Engine {
       this.#resume(step, wait);
     // Neither a pause nor a probation holds back a running step.
     else if (within !== undefined || runningSince(step) !== undefined) this.#admit(step);
-    else
-      this.probation.admit(step.name, () =>
-        this.#history.workflow.isPaused ? this.#deferWhilePaused(step) : this.#admit(step),
-      );
+    else this.probation.admit(step.name, () => this.#admitIfFits(step));
     return ended;
+  }
+
+  #admitIfFits(step: Step): void {
+    const admit = (): void => (this.#history.workflow.isPaused ? this.#deferWhilePaused(step) : this.#admit(step));
+    if (this.fit === undefined || (step.kind === 'step' && step.isBookkeeping)) admit();
+    else this.fit.admit(step.name, admit);
   }
 
   #askAfterEnd(given: Step): Promise<StepEntry> {
@@ -622,6 +680,7 @@ export class Execution implements Engine {
   }
 
   #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
+    if (this.#trial !== undefined && this.#isAnswered(step, true)) return;
     this.#measureReplay();
     this.#overtaking.onBegan(step.name);
     this.#waits.resume(step, entry);
@@ -637,7 +696,16 @@ export class Execution implements Engine {
     return this.#host.stop !== undefined && !this.#enclosed.has(name);
   }
 
+  /** Whether a trial takes the place of the step. */
+  #isAnswered(step: Step, isResumed: boolean): boolean {
+    const beganAt = this.now();
+    const answer = this.#trial!.answer(step, isResumed);
+    answer?.then((end) => (this.#isOver ? undefined : this.#finish(step, end, beganAt))).catch(this.#interrupt);
+    return answer !== undefined;
+  }
+
   #start(step: Step): void {
+    if (this.#trial !== undefined && this.#isAnswered(step, false)) return;
     this.#replay?.onStarted(step.name);
     this.#measureReplay();
     this.#overtaking.onBegan(step.name, runningSince(step));
@@ -739,6 +807,7 @@ export class Execution implements Engine {
   #onRecorded(step: Numbered<StepEntry>): void {
     this.#deliveries.offer(step);
     this.#nested.onRecorded(step);
+    this.#trial?.onRecorded(step);
     const { name, kind, error, ms = 0 } = step;
     if (error !== undefined || this.#workflow === undefined) return;
     if (!this.#hasProgressed && this.progress.isAdvance(step)) {
@@ -757,6 +826,7 @@ export class Execution implements Engine {
     this.#host.files?.reach(step);
     this.#replay?.onDelivered(step);
     this.probation.onReached(step.name);
+    this.#changes?.onDelivered(step);
     this.#time.onDelivered(step);
     this.#overtaking.onDelivered(step);
     if (canOutrun(step.kind)) this.#code.onOutrun();
@@ -772,8 +842,9 @@ export class Execution implements Engine {
 
   #fields(): NonNullable<Change['set']> {
     const { workflow } = this.#history;
+    const activity = this.#activity.fields();
     return {
-      ...this.#activity.fields(),
+      ...(this.#changes?.keepsDoing ? undefined : activity),
       ...(this.#workflow !== undefined && versionFields(workflow, this.#host.capability, this.#workflow.version)),
       ...(workflow.isUnread === true && { isUnread: null }),
     };
@@ -840,6 +911,7 @@ export class Execution implements Engine {
   #isBusy(): boolean {
     if (this.#sequencer.isBusy || this.#deliveries.isBusy || this.#host.effects.isBusy) return true;
     this.#activity.flush();
+    if (!this.#handOver.isDue && !this.#host.stopping.aborted && this.#outside.size === 0) this.fit?.conclude(false);
     return this.#history.isBusy || (this.#workflow !== undefined && this.#host.waitsWithClient);
   }
 

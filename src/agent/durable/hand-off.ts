@@ -47,7 +47,10 @@ export class HandOffs {
     this.#calls.set(caller, calls);
     const countCall = (receiver: string): number => calls.set(receiver, (calls.get(receiver) ?? 0) + 1).get(receiver)!;
     const [now, { rules }] = [this.#execution.now(), this.#execution];
-    const answer = await requestHandOff(this.#host, to, options, now, countCall, rules).finally(release);
+    const answer = await this.#execution
+      .beforeHandOff((to as Named)?.name ?? to)
+      .then(() => requestHandOff(this.#host, to, options, now, countCall, rules))
+      .finally(release);
     return 'target' in answer ? this.#execution.suspendFor(answer) : answer;
   }
 }

@@ -38,6 +38,7 @@ export interface HandOverDeps {
   /** No completion is recorded, and the task is not suspended, until the decision has been made. */
   readonly deciding: (decision: Promise<void>) => void;
   readonly start: (step: Step) => void;
+  readonly onWithheld: (step: Step) => void;
 }
 
 export class HandOver {
@@ -75,7 +76,8 @@ export class HandOver {
   async #decide(steps: readonly Step[]): Promise<void> {
     await new Promise<void>(afterMicrotasks);
     this.#undecided = undefined;
-    if (steps.some(({ kind }) => kind === 'step') && (await this.withholds())) this.#withheld.push(...steps);
-    else for (const step of steps) this.#deps.start(step);
+    const isWithheld = steps.some(({ kind }) => kind === 'step') && (await this.withholds());
+    if (isWithheld) this.#withheld.push(...steps);
+    for (const step of steps) (isWithheld ? this.#deps.onWithheld : this.#deps.start)(step);
   }
 }

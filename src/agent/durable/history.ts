@@ -31,6 +31,8 @@ export interface HistoryListener {
   onRefreshed(): void;
   /** Fields to store with the next write. */
   fields(): Fields;
+  /** Whether the code of another step has begun this one. */
+  isNested(step: string): boolean;
 }
 
 interface Append {
@@ -201,7 +203,10 @@ export class History {
   async #write(given: readonly Entry[], set: Fields, version?: number): Promise<boolean> {
     const { id } = this.workflow;
     const { values } = this.#host.client.instance;
-    const entries = [...given];
+    const entries = given.map(
+      (entry): Entry =>
+        entry.kind === 'wait' && this.listener?.isNested(entry.step) ? { ...entry, nested: true } : entry,
+    );
     const { untrusted } = this.#host;
     const isFirstMarked = untrusted !== undefined && this.progress.untrusted === undefined && entries.length > 0;
     if (isFirstMarked) entries[0] = Object.assign({ untrusted }, entries[0]);

@@ -23,6 +23,8 @@ interface BaseStep<T> {
   readonly refusal?: () => unknown;
 }
 
+export type AiRole = { readonly of: 'model'; readonly request?: string } | { readonly of: 'tool' | 'bookkeeping' };
+
 export interface CodeStep<T> extends BaseStep<T> {
   readonly kind: 'step';
   act(idempotencyKey: string): unknown;
@@ -37,6 +39,8 @@ export interface CodeStep<T> extends BaseStep<T> {
   readonly isBookkeeping?: true;
   /** The step begins while an error propagates, and does not make that failure final. */
   readonly passesErrorOn?: true;
+  /** Set by `muster/ai`, for a rehearsal. `request`: the digest of a model's request. */
+  readonly role?: AiRole | undefined;
 }
 
 export interface UpdateStep<T> extends BaseStep<T> {
@@ -79,6 +83,8 @@ export interface TaskStep<T> extends TimedStep<T> {
   readonly target: Target;
   /** Steps of one group are awaited together, so the code cannot react between two of them. */
   readonly group?: object | undefined;
+  /** For a rehearsal. */
+  readonly submits?: { readonly capability: string; readonly input: unknown };
   end(outcome: TaskOutcome): StepEnd;
 }
 
@@ -114,6 +120,8 @@ export interface Engine {
    * Every promise that user code gets passes through here. `steps`: the names of the steps whose results it carries.
    */
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T>;
+  /** See Flow.patched. */
+  patched(name: string): boolean;
 }
 
 /** Begins a step for user code. Invalid arguments reject the promise. */

@@ -155,4 +155,9 @@ export interface Flow {
    * current state.
    */
   update<S extends StateData = StateData>(name: string, change: (state: S) => StateData): Promise<StateData>;
+  /**
+   * Marks a change of the code that applies only from now on. Returns false wherever this workflow had already passed
+   * the call before the change was deployed, and true everywhere else, including later rounds of a loop.
+   */
+  patched(name: string): boolean;
 }

@@ -41,7 +41,7 @@ export async function runTask(versions: Versions, input: unknown, attempt: Attem
 }
 
 async function runCode(
-  { version, errors, run }: WorkflowCode,
+  { version, errors, isStrict, run }: WorkflowCode,
   input: unknown,
   attempt: Attempt,
   opened: Opened,
@@ -51,6 +51,7 @@ async function runCode(
   const execution: Execution = new Execution(attempt.steps.host, opened, {
     version,
     errors,
+    changes: { isStrict },
     beforeUndoable: () => undoTask.get(),
     scoped: (step) => sections.scoped(step),
     enclosingStep: () => sections.enclosingStep,
@@ -63,7 +64,12 @@ async function runCode(
   attempt.flow = flow;
   try {
     attempt.signal.throwIfAborted();
-    return await Promise.race([execution.interrupted, run(input, flow)]);
+    const result = await Promise.race([execution.interrupted, run(input, flow)]);
+    execution.onCodeEnded(true);
+    return result;
+  } catch (error) {
+    execution.onCodeEnded(false);
+    throw error;
   } finally {
     execution.end();
   }

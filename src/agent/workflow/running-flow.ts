@@ -71,9 +71,9 @@ export class RunningFlow implements Flow {
   code<T>(
     name: string,
     act: (idempotencyKey: string) => T | Promise<T>,
-    { retry, recordsStart }: Pick<CodeStep<T>, 'retry' | 'recordsStart'>,
+    { retry, ...traits }: Pick<CodeStep<T>, 'retry' | 'recordsStart' | 'role'>,
   ): Promise<Stored<T>> {
-    return beginExposed(this.#engine, () => this.#checked({ ...this.#codeStep(name, act, { retry }), recordsStart }));
+    return beginExposed(this.#engine, () => this.#checked({ ...this.#codeStep(name, act, { retry }), ...traits }));
   }
 
   #codeStep<T>(
@@ -119,6 +119,7 @@ export class RunningFlow implements Flow {
       kind: 'task',
       name,
       undo,
+      submits: { capability: named.name, input },
       target: { create: submission(this.context.client, named, input, withStep(options, name)) },
       // A task that completed has taken effect, even if its result does not fit.
       end: (outcome) => ({ ...taskEnd(outcome, named), ...(undo && outcome.status === 'completed' && { undo: true }) }),
@@ -201,6 +202,11 @@ export class RunningFlow implements Flow {
       },
       read: ({ state }) => decodeValue({ output: state }) as StateData,
     }))) as Flow['update'];
+
+  readonly patched = (name: string): boolean => {
+    checkName(name, 'a patch');
+    return this.#engine.patched(name);
+  };
 
   #begin<T>(make: () => Step<T>): Promise<T> {
     return beginExposed(this.#engine, () => this.#own(this.#checked(make())));

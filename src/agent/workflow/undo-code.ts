@@ -18,7 +18,7 @@ export function undoCode(attempt: Attempt, codeOf: (history: History) => Workflo
     const code = codeOf(history);
     const run: typeof code.run = (...args) => attempt.calls.replaying(id, undefined, () => code.run(...args));
     const steps = await findSteps(
-      { id, input, code: { ...code, run }, progress: history.progress, context: attempt },
+      { id, input, code: { ...code, run }, progress: history.progress, workflow: history.workflow, context: attempt },
       names,
     );
     await attempt.files.prepare(history.progress, id);

@@ -5,13 +5,16 @@ import { NotSupported } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
+import type { StoredWorkflow } from '../../features/workflows/store.js';
 import { mutedWhile } from '../../telemetry/handler-log.js';
 import type { Attempt } from '../attempt/attempt.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { ContextSteps } from '../durable/context-steps.js';
 import { Deliveries } from '../durable/deliveries.js';
 import { errorOf, Failures } from '../durable/failures.js';
+import { landmarksOf, recordedPauseMs } from '../durable/frontier.js';
 import { LockSections } from '../durable/lock-sections.js';
+import { Patches } from '../durable/patches.js';
 import type { Engine, Step } from '../durable/step.js';
 import { RunningFlow } from './running-flow.js';
 import type { WorkflowCode } from './workflow.js';
@@ -27,6 +30,7 @@ export interface UndoReplay {
   readonly input: unknown;
   readonly code: WorkflowCode;
   readonly progress: Progress;
+  readonly workflow: Pick<StoredWorkflow, 'type' | 'doing'>;
   /** The attempt of the compensation task. */
   readonly context: Attempt;
 }
@@ -55,6 +59,7 @@ class Replayer implements Engine {
   readonly #clock: Clock;
   readonly #found: Map<string, Step>;
   readonly #deliveries: Deliveries;
+  readonly #patches: Patches;
   readonly #failures = new Failures();
   readonly #asked = new Map<string, Promise<StepEntry>>();
   /** Steps that have not ended. */
@@ -71,7 +76,15 @@ class Replayer implements Engine {
     this.#replay = replay;
     this.#found = found;
     this.#clock = replay.context.client.instance.ports.clock;
-    this.#deliveries = new Deliveries(replay.progress, this.#clock);
+    const { progress, workflow, context } = replay;
+    const { capability } = context;
+    const landmarks = landmarksOf(progress, capability, workflow.type);
+    this.#patches = new Patches({ progress, capability, landmarks, doing: workflow.doing, record: () => undefined });
+    this.#deliveries = new Deliveries(progress, this.#clock, {
+      barrier: () => Number.POSITIVE_INFINITY,
+      onHeld: () => undefined,
+      onDelivered: (step) => this.#patches.onDelivered(step),
+    });
   }
 
   get progress(): Progress {
@@ -82,6 +95,7 @@ class Replayer implements Engine {
     if (this.#isOver) return this.#block();
     const { progress, code } = this.#replay;
     const { name, kind } = step;
+    this.#patches.onAsked(name);
     const recorded = progress.steps.get(name);
     const isSame = (recorded?.kind ?? progress.waits.get(name)?.for) === kind;
     if (isSame && step.undo !== undefined && !this.#found.has(name)) this.#found.set(name, step);
@@ -102,6 +116,10 @@ class Replayer implements Engine {
 
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
     return this.#failures.expose(promise, steps);
+  }
+
+  patched(name: string): boolean {
+    return this.#isOver || this.#patches.applies(name);
   }
 
   async run(standIn: unknown, isComplete: () => boolean): Promise<void> {
@@ -131,27 +149,13 @@ class Replayer implements Engine {
   /** Resolves to whether the code reached a step or ended in time. */
   #activity(): Promise<boolean> {
     return new Promise((resolve) => {
-      const cancel = this.#clock.after(Math.min(MAX_AWAIT_MS, AWAIT_MS + 2 * this.#recordedPauseMs()), () =>
-        resolve(false),
-      );
+      const pauseMs = recordedPauseMs(this.progress, (name) => this.#asked.has(name));
+      const cancel = this.#clock.after(Math.min(MAX_AWAIT_MS, AWAIT_MS + 2 * pauseMs), () => resolve(false));
       this.#onActivity = () => {
         cancel();
         resolve(true);
       };
     });
-  }
-
-  /** The time between the last step that the code has reached and the next, such as that of a paced stream. */
-  #recordedPauseMs(): number {
-    const { steps, waits } = this.progress;
-    let [reached, next] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
-    for (const [name, { at, ms = 0, within }] of steps) {
-      if (at === undefined || within !== undefined) continue;
-      if (this.#asked.has(name)) reached = Math.max(reached, at);
-      else next = Math.min(next, at - ms);
-    }
-    for (const [name, { at }] of waits) if (!this.#asked.has(name)) next = Math.min(next, at);
-    return Number.isFinite(next - reached) ? Math.max(0, next - reached) : 0;
   }
 
   #block<T>(): Promise<T> {

@@ -1,4 +1,5 @@
 // workflow(): a capability whose handler consists of steps that are recorded in a history.
+import { z } from 'zod';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { name as nameSchema } from '../../base/names.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -28,12 +29,18 @@ export interface WorkflowOptions {
   readonly previous?: readonly Offer[];
   /** The error classes that steps throw and the workflow catches, so that `instanceof` works on every agent. */
   readonly errors?: readonly ErrorClass[];
+  /**
+   * If changed code would run a new step before steps that have already run, such as a renamed one, the workflow is
+   * held until the code fits again. Default: false, so the step runs and is reported.
+   */
+  readonly strict?: boolean;
 }
 
 /** One version of a workflow. */
 export interface WorkflowCode {
   readonly version: string;
   readonly errors: ErrorClasses;
+  readonly isStrict: boolean;
   /** Validates the input, runs the code, and validates its result. */
   run(input: unknown, flow: Flow): Promise<unknown>;
 }
@@ -56,7 +63,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
   run: (input: Handled, flow: Flow) => Returned | Promise<Returned>,
   options: WorkflowOptions = {},
 ): Workflow<In, Out, Handled, Returned, Chunk> {
-  checkOptions('workflow', options, { version: true, previous: true, errors: true });
+  checkOptions('workflow', options, { version: true, previous: true, errors: true, strict: true });
   const defined = (typeof of === 'string' ? capability(of) : of) as Capability<In, Out, Handled, Returned>;
   const { name } = defined;
   const flows = new WeakMap<Context, Flow>();
@@ -64,6 +71,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
   const current: WorkflowCode = {
     version: validate(nameSchema, options.version ?? FIRST_VERSION, `The version of workflow '${name}'`),
     errors: new ErrorClasses(options.errors),
+    isStrict: validate(z.boolean().default(false), options.strict, `The option 'strict' of workflow '${name}'`),
     run(input, flow) {
       flows.set(flow.context, flow);
       return offer.invoke(input, flow.context);
@@ -87,7 +95,11 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
   return {
     ...offer,
     options: defined.options,
-    record: { ...offer.record, tags: [...new Set([...offer.record.tags, WORKFLOW_TAG])] },
+    record: {
+      ...offer.record,
+      tags: [...new Set([...offer.record.tags, WORKFLOW_TAG])],
+      versions: versions.map(({ version }) => version),
+    },
     invoke,
   } as Workflow<In, Out, Handled, Returned, Chunk>;
 }

@@ -1,5 +1,6 @@
 // Errors of workflows.
 import { defineError } from '../../base/errors/muster-error.js';
+import { shownStep } from './mismatch.js';
 
 export const WorkflowNotFound = defineError(
   'WORKFLOW_NOT_FOUND',
@@ -18,6 +19,12 @@ export const WorkflowChanged = defineError(
   { status: 409, retryable: false },
   (type: string, step: string, was: string, is: string) =>
     `The code of workflow '${type}' has changed: its step '${step}' was ${was}, but is now ${is}. Rename the new step, or restore the workflow to an earlier step.`,
+);
+export const WorkflowHeld = defineError(
+  'WORKFLOW_HELD',
+  { status: 409, retryable: true },
+  (type: string, step: string, next?: string) =>
+    `The code of workflow '${type}' has changed: step '${shownStep(step)}' is new, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${shownStep(next)}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.`,
 );
 export const StepInterrupted = defineError(
   'STEP_INTERRUPTED',

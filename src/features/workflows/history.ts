@@ -7,6 +7,7 @@ import type { ErrorRecord } from '../../base/errors/record.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { ValueRef } from '../values/contract.js';
 import type { RecordedDecision, StateData, StepKind } from './contract.js';
+import type { Mismatch } from './mismatch.js';
 import { isAiStep } from './model-steps.js';
 import type { SavedFiles } from './saved-files.js';
 import { StepOwners } from './step-owners.js';
@@ -97,6 +98,8 @@ export interface WaitEntry {
   readonly question?: CallerQuestion;
   readonly asked?: Asked;
   readonly undo?: true | undefined;
+  /** The code of another step began it. */
+  readonly nested?: true;
 }
 
 /** A caller has sent an event, or posted a message to an inbox. */
@@ -145,6 +148,31 @@ export interface NodeEntry {
   readonly error?: Pick<ErrorRecord, 'code' | 'message'>;
 }
 
+/** flow.patched() was true for the first time, after `skips` calls that were false. */
+export interface Patch {
+  readonly name: string;
+  readonly capability: string;
+  readonly skips: number;
+}
+
+/**
+ * The code has acted on the failures of `steps`, so they are not repeated. It carries other notes too, since earlier
+ * releases would take an entry of a new kind for the end of a step.
+ */
+export interface FinalEntry {
+  readonly kind: 'final';
+  readonly steps: readonly string[];
+  /** Another workflow continues the history from here (step-owners.ts). */
+  readonly holder?: string;
+  /** The workflow offers its task to another capability, which may add steps of its own. */
+  readonly handsOff?: true;
+  readonly patch?: Patch;
+  /** They have been reported. */
+  readonly mismatches?: readonly Mismatch[];
+  /** A strict workflow is held before this step. */
+  readonly heldAt?: string;
+}
+
 /** An attempt whose code has thrown, and how often its task had died before. */
 export interface FailingAttempt {
   readonly attempt: number;
@@ -162,11 +190,7 @@ export type Entry =
   | MessageEntry
   | AnswerEntry
   | NodeEntry
-  /**
-   * The code has acted on the failures of these steps, so they are not repeated. `holder`: another workflow continues the
-   * history from here (step-owners.ts). Earlier releases would take an entry of a new kind for the end of a step.
-   */
-  | { readonly kind: 'final'; readonly steps: readonly string[]; readonly holder?: string }
+  | FinalEntry
   | RetryEntry
   /** An operator has ended a pause. */
   | { readonly kind: 'resume' }
@@ -250,6 +274,15 @@ export class Progress {
   /** Approvals that have been requested before, by key. */
   readonly requested = new Set<string>();
   readonly owners = new StepOwners();
+  /** Whether the task may have been handed off. */
+  isShared = false;
+  patches: readonly Numbered<Patch>[] = [];
+  /** By step. */
+  readonly mismatches = new Map<string, Mismatch['kind']>();
+  /** The step before which the workflow is held, until any step ends. */
+  heldAt: string | undefined;
+  /** Approvals that were requested again with another question after they had ended: their first ends. */
+  readonly askedAgain = new Map<string, { readonly place: number; readonly output: unknown }>();
   /** How many times steps were undone. */
   undone = 0;
   /** The position of the last `undo` entry. */
@@ -327,8 +360,7 @@ export class Progress {
         this.answers.set(entry.key, { ...entry, number });
         return undefined;
       case 'final':
-        for (const name of entry.steps) this.#final.add(name);
-        if (entry.holder !== undefined) this.owners.passTo(entry.holder);
+        this.#note(entry, number);
         return undefined;
       case 'begun':
         this.begun.set(entry.name, { output: entry.output, number });
@@ -341,7 +373,9 @@ export class Progress {
           if (entry.keepsKeys && !entry.outdated && this.steps.has(name) && this.steps.get(name)!.error === undefined)
             this.#discarded.add(name);
           if (entry.keepsPlaces) this.#keepPlace(name);
+          const first = entry.keepsPlaces ? undefined : this.#firstDecision(name);
           this.#drop(name, entry.keepsKeys === true);
+          if (first !== undefined) this.askedAgain.set(name, first);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
         if (entry.outdated) this.outdated = [];
@@ -474,6 +508,21 @@ export class Progress {
     return [...this.steps.values()].find(({ number }) => number === entry) ?? { number: entry };
   }
 
+  #note({ steps, holder, handsOff, patch, mismatches = [], heldAt }: FinalEntry, number: number): void {
+    for (const name of steps) this.#final.add(name);
+    if (holder !== undefined) this.owners.passTo(holder);
+    this.isShared ||= holder !== undefined || handsOff === true;
+    if (patch !== undefined) this.patches = [...this.patches, { ...patch, number }];
+    for (const { step, kind } of mismatches) this.mismatches.set(step, kind);
+    this.heldAt = heldAt ?? this.heldAt;
+  }
+
+  #firstDecision(name: string): { readonly place: number; readonly output: unknown } | undefined {
+    const step = this.steps.get(name);
+    if (step?.kind !== 'approval' || step.error !== undefined) return undefined;
+    return this.askedAgain.get(name) ?? { place: placeOf(step), output: step.output };
+  }
+
   #keepPlace(name: string): void {
     const step = this.steps.get(name);
     if (step?.at === undefined) return;
@@ -487,6 +536,7 @@ export class Progress {
     const step = place === undefined ? entry : { ...entry, place };
     this.places.delete(step.name);
     this.#changes(step.name);
+    this.heldAt = undefined;
     const wait = this.waits.get(step.name);
     if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
     this.waits.delete(step.name);
@@ -524,6 +574,7 @@ export class Progress {
     for (const wait of timers) if (wait.for === 'sleep' && wait.number <= last) this.waits.set(wait.step, wait);
     for (const [key, { number }] of this.begun) if (number > to) this.begun.delete(key);
     for (const name of events) this.events.delete(name);
+    this.patches = this.patches.filter(({ number }) => number <= to);
     // The dropped steps receive their messages again.
     const returned = dropped.flatMap(({ message }) => this.#posted.get(message ?? 0) ?? []);
     for (const topic of new Set(returned.map((message) => message.topic))) {
@@ -608,6 +659,8 @@ export class Progress {
     this.#mayBeOutdated.delete(name);
     this.#final.delete(name);
     this.failedTasks.delete(name);
+    this.mismatches.delete(name);
+    this.askedAgain.delete(name);
     this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);
     if (!keepsKey) this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
   }

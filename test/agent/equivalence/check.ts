@@ -5,7 +5,7 @@ import type { Recording, WorkRun } from './offers.js';
 import { type Scenario, type Simulated, simulate, type Tamper } from './simulate.js';
 
 export interface Violation {
-  readonly rule: 'result' | 'replay' | 'effect' | 'key' | 'undo' | 'time' | 'leftover' | 'gap' | 'order';
+  readonly rule: 'result' | 'replay' | 'effect' | 'key' | 'undo' | 'time' | 'leftover' | 'gap' | 'order' | 'mismatch';
   readonly text: string;
 }
 
@@ -25,10 +25,17 @@ export async function check(scenario: Scenario, tamper?: Tamper): Promise<Checke
     ...compareRuns(recording, expected, outcome),
     ...compareEffects(recording, expected, outcome),
     ...compareTimes(scenario, simulated, expected),
+    ...mismatchesIn(simulated),
     ...leftovers.map((text) => ({ rule: 'leftover', text }) as const),
   ];
   return { simulated, expected, violations: expected.isAmbiguous ? [] : violations };
 }
+
+/** The code never changes. */
+export const mismatchesIn = ({ history }: Simulated): Violation[] =>
+  history
+    .filter((entry) => 'mismatches' in entry || 'heldAt' in entry)
+    .map((entry) => ({ rule: 'mismatch', text: `it reported ${JSON.stringify(entry)}` }));
 
 export const hasFailed = ({ violations }: Checked): boolean => violations.length > 0;
 

@@ -103,7 +103,7 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
       const number = numberOf(input);
       return run(number, flow.context, performWithFlow(flow, number, subjects(number).recording, process));
     },
-    { errors: [Declined, Transient] },
+    { errors: [Declined, Transient], strict: true },
   );
   const asHandler = capability('handler').handle((input, context) =>
     run(numberOf(input), context, performWithContext(context, numberOf(input))),

@@ -17,6 +17,7 @@ export const DEFERRING_CODES: readonly unknown[] = [
   'DEADLOCK',
   'INPUT_UNAVAILABLE',
   'PROMPT_CHANGED',
+  'WORKFLOW_HELD',
   'WORKFLOW_VERSION_UNAVAILABLE',
 ];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */

@@ -1,0 +1,84 @@
+// What an attempt at a workflow does about code that has changed since its history began: it answers flow.patched(),
+// and reports or holds the steps that do not fit.
+import type { Cancel } from '../../base/time/clock.js';
+import type { Numbered, StepEntry } from '../../features/workflows/history.js';
+import type { Mismatch } from '../../features/workflows/mismatch.js';
+import { Fit } from './fit.js';
+import { landmarksOf } from './frontier.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+import { Mismatches } from './mismatches.js';
+import { Patches } from './patches.js';
+import type { Trial } from './trial.js';
+
+export interface CodeChangesDeps {
+  readonly host: Host;
+  readonly history: History;
+  readonly isStrict: boolean;
+  readonly trial: Trial | undefined;
+  /** Keeps the task from being suspended. */
+  readonly hold: () => Cancel;
+  /** Fails the attempt, whatever the code does. */
+  readonly fail: (error: Error) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+export class CodeChanges {
+  readonly fit: Fit;
+  readonly patches: Patches;
+  /** A line is being logged, which a replay must not mute. */
+  isReporting = false;
+  readonly #deps: CodeChangesDeps;
+  readonly #mismatches: Mismatches;
+  #isHeld = false;
+
+  constructor(deps: CodeChangesDeps) {
+    this.#deps = deps;
+    const { host, history, isStrict, trial, hold, onError } = deps;
+    const { progress, workflow } = history;
+    const { capability } = host;
+    const known = { progress, landmarks: landmarksOf(progress, capability, workflow.type), doing: workflow.doing };
+    this.#mismatches = new Mismatches({ host, history, onError, warn: (line) => this.#warn(line) });
+    this.fit = new Fit({
+      ...known,
+      clock: host.client.instance.ports.clock,
+      hold: isStrict || trial !== undefined ? hold : undefined,
+      stallMs: trial?.stallMs,
+      onFound: (found, isHeld) => this.#onFound(found, isHeld),
+    });
+    this.patches = new Patches({
+      ...known,
+      capability,
+      record: (patch) => void history.append([{ kind: 'final', steps: [], patch }]).catch(onError),
+    });
+  }
+
+  /** A held attempt must leave `doing` as it found it, or the earlier code would not recognize its interrupted steps. */
+  get keepsDoing(): boolean {
+    return this.#deps.isStrict && (!this.fit.hasCaughtUp || this.#isHeld);
+  }
+
+  onAsked(name: string): void {
+    this.patches.onAsked(name);
+    this.fit.onAsked(name);
+  }
+
+  onDelivered(step: Numbered<StepEntry>): void {
+    this.patches.onDelivered(step);
+    this.fit.onDelivered(step);
+  }
+
+  #onFound(found: readonly Mismatch[], isHeld: boolean): void {
+    const { isStrict, trial, fail } = this.#deps;
+    this.#isHeld ||= isHeld;
+    if (trial !== undefined) trial.onMismatches(found, isStrict);
+    else if (isHeld) fail(this.#mismatches.hold(found, this.fit.next()?.name));
+    else this.#mismatches.report(found);
+  }
+
+  #warn(line: string): void {
+    this.isReporting = true;
+    this.#deps.host.log.warn(line);
+    this.isReporting = false;
+  }
+}

@@ -1,0 +1,61 @@
+// Reports what fit.ts finds: once per step, in the history, in the task's log and to operators.
+import { WorkflowHeld } from '../../features/workflows/errors.js';
+import { type Mismatch, mismatchText } from '../../features/workflows/mismatch.js';
+import { reportMismatches } from '../../features/workflows/report-mismatch.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+
+/** A step that was added to a loop is behind in every past round. */
+const MAX_LINES = 20;
+
+const CONSEQUENCES = {
+  behind: 'It runs, and repeats the effect if it was only renamed. Put code for new work under flow.patched()',
+  unreached: 'If it was renamed, its effect is repeated under the new name',
+};
+
+export interface MismatchesDeps {
+  readonly host: Host;
+  readonly history: History;
+  /** Logs even during a replay. */
+  readonly warn: (line: string) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+export class Mismatches {
+  readonly #deps: MismatchesDeps;
+  #lines = 0;
+
+  constructor(deps: MismatchesDeps) {
+    this.#deps = deps;
+  }
+
+  report(found: readonly Mismatch[]): void {
+    const { history, warn, onError } = this.#deps;
+    history.append([{ kind: 'final', steps: [], mismatches: found }]).catch(onError);
+    for (const mismatch of found) {
+      this.#lines += 1;
+      if (this.#lines <= MAX_LINES)
+        warn(`The code has changed: ${mismatchText(mismatch)}. ${CONSEQUENCES[mismatch.kind]}.`);
+      else if (this.#lines === MAX_LINES + 1) warn('The code has changed in further steps, which are not logged.');
+    }
+    this.#announce(found, false);
+  }
+
+  /** Returns the error that defers a strict workflow. `next`: the recorded step that the code has not reached. */
+  hold(found: readonly Mismatch[], next: string | undefined): Error {
+    const { host, history, warn, onError } = this.#deps;
+    const { step } = found[0]!;
+    const error = WorkflowHeld(host.capability, step, next);
+    if (history.progress.heldAt !== step) {
+      history.append([{ kind: 'final', steps: [], heldAt: step }]).catch(onError);
+      warn(error.message);
+    }
+    this.#announce(found, true);
+    return error;
+  }
+
+  #announce(found: readonly Mismatch[], isHeld: boolean): void {
+    const { id: workflow, capability: workflow_type, client } = this.#deps.host;
+    reportMismatches(client.instance, { workflow, workflow_type }, found, isHeld);
+  }
+}

@@ -1,0 +1,60 @@
+// flow.patched(): whether a change of the code applies at this point of a workflow.
+//
+// Invariant: a call has the same result in every replay. It is false where an earlier attempt had continued without
+// the patch, which stays so because a history only grows. The first call that is true records how many were false.
+import type { Numbered, Patch, Progress, StepEntry } from '../../features/workflows/history.js';
+import { placeOf } from '../../features/workflows/history.js';
+import type { StoredWorkflow } from '../../features/workflows/store.js';
+import { Frontier, type Landmark } from './frontier.js';
+
+export interface PatchesDeps {
+  readonly progress: Progress;
+  readonly capability: string;
+  readonly landmarks: readonly Landmark[];
+  readonly doing: StoredWorkflow['doing'];
+  /** Appends the marker before any later entry. */
+  readonly record: (patch: Patch) => void;
+}
+
+export class Patches {
+  readonly #deps: PatchesDeps;
+  readonly #frontier: Frontier;
+  /** By patch. */
+  readonly #calls = new Map<string, number>();
+  readonly #applied = new Set<string>();
+  #place = 0;
+
+  constructor(deps: PatchesDeps) {
+    this.#deps = deps;
+    const { progress, landmarks, doing } = deps;
+    // Code that was interrupted has no entry. A restore drops it.
+    const interrupted = Object.entries(doing).flatMap(([name, beganAt]): Landmark[] =>
+      (progress.knows(name) && !progress.retries.has(name)) || beganAt < progress.continuedAt
+        ? []
+        : [{ name, kind: 'step', place: Number.MAX_SAFE_INTEGER, number: Infinity, beganAt, isOpen: true }],
+    );
+    this.#frontier = new Frontier([...landmarks, ...interrupted]);
+  }
+
+  onAsked(name: string): void {
+    this.#frontier.reach(name);
+  }
+
+  onDelivered(step: Numbered<StepEntry>): void {
+    const { mismatches, askedAgain } = this.#deps.progress;
+    if (step.within !== undefined || mismatches.get(step.name) === 'behind') return;
+    this.#place = Math.max(this.#place, askedAgain.get(step.name)?.place ?? placeOf(step));
+  }
+
+  applies(name: string): boolean {
+    if (this.#applied.has(name)) return true;
+    const { progress, capability, record } = this.#deps;
+    const skips = this.#calls.get(name) ?? 0;
+    this.#calls.set(name, skips + 1);
+    const marker = progress.patches.find((each) => each.name === name && each.capability === capability);
+    if (marker === undefined ? this.#frontier.extendsBeyond(this.#place) : skips < marker.skips) return false;
+    if (marker === undefined) record({ name, capability, skips });
+    this.#applied.add(name);
+    return true;
+  }
+}

@@ -1,0 +1,36 @@
+// A trial runs the engine on a copy of a history, in a private world, and answers the steps itself (src/changes/).
+//
+// Invariant: in such a world no step starts and no wait resumes unless its trial says so.
+import { NotSupported } from '../../base/errors/errors.js';
+import type { StepEntry } from '../../features/workflows/history.js';
+import type { Mismatch } from '../../features/workflows/mismatch.js';
+import type { Execution } from './execution.js';
+import type { Host } from './host.js';
+import type { Step, StepEnd } from './step.js';
+
+export interface Trial {
+  /** See FitDeps.stallMs. */
+  readonly stallMs?: number;
+  /** The code of an attempt is about to run. */
+  attach(execution: Execution): void;
+  /** The code has begun a step, or has reached one of the history. */
+  onAsked(step: Step): void;
+  /**
+   * Takes the place of the start of a step, or with `isResumed` of its open wait. Resolves to the end of the step, or
+   * never. undefined: the step starts.
+   */
+  answer(step: Step, isResumed: boolean): Promise<StepEnd> | undefined;
+  onRecorded(step: StepEntry): void;
+  /** Takes the place of their report. A step that is behind then gets its answer, even in a strict workflow. */
+  onMismatches(found: readonly Mismatch[], isStrict: boolean): void;
+  /** The code would hand the task off, and waits permanently. */
+  onHandOff(to: string): void;
+  onEnded(failure?: { readonly error: unknown }): void;
+}
+
+/** undefined outside a private world. Throws for a task that the code under trial has submitted there. */
+export function trialOf({ id, client }: Pick<Host, 'id' | 'client'>): Trial | undefined {
+  const { trials } = client.instance.ports;
+  if (trials === undefined || trials.has(id)) return trials?.get(id) as Trial | undefined;
+  throw NotSupported(`Task '${id}' cannot run in a check or rehearsal`, 'Submit it in a step');
+}
