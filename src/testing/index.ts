@@ -2,7 +2,15 @@
 // runs real managers, agents and clients on virtual time with seeded faults. See docs/guides/testing.md.
 
 export { ManualClock } from '../base/time/manual-clock.js';
+export type {
+  CheckedWorkflow,
+  CheckReport,
+  RehearsalReport,
+  RehearsedCase,
+  Score,
+} from '../changes/contract.js';
 export { MemoryWorld } from '../features/memory-stores.js';
+export { checkWorkflows, type Histories, rehearseWorkflows, type WorkflowCode } from './changes.js';
 export {
   type Script,
   type ScriptedModel,

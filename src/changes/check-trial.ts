@@ -1,0 +1,190 @@
+// Checks one workflow: follows its code through a copy of its history, and starts no step.
+//
+// A step that would run behind the history gets a placeholder for its result, so that the check finds the later ones too.
+import type { Execution } from '../agent/durable/execution.js';
+import { recordedPauseMs } from '../agent/durable/frontier.js';
+import type { Step, StepEnd } from '../agent/durable/step.js';
+import { errorMessage, propertyOf } from '../base/errors/record.js';
+import { type Cancel, systemClock } from '../base/time/clock.js';
+import { questionOf } from '../features/workflows/history.js';
+import { type Mismatch, mismatchText, shownStep } from '../features/workflows/mismatch.js';
+import type { WorkflowRecord } from '../features/workflows/record.js';
+import type { CheckedWorkflow, Finding, FindingKind } from './contract.js';
+import { endOf, never, shortened } from './entries.js';
+import type { Case } from './sandbox.js';
+
+/** How long the code may await something that is not a step: beside an open step, and otherwise. */
+const AWAIT_MS = { beside: 1500, alone: 10_000 };
+const MAX_PAUSE_MS = 30_000;
+/** How many placeholders in a row the code gets without returning to the history. It may be an endless loop. */
+const MAX_PLACEHOLDERS = 100;
+const KINDS: Readonly<Record<string, FindingKind>> = { WORKFLOW_CHANGED: 'kind', PROMPT_CHANGED: 'prompt' };
+
+export class CheckTrial implements Case {
+  readonly stallMs = 1000;
+  readonly record: WorkflowRecord;
+  readonly ended: Promise<CheckedWorkflow>;
+  readonly #findings: Finding[] = [];
+  readonly #starts: string[] = [];
+  readonly #asked = new Set<string>();
+  /** The recorded steps whose results have served as placeholders. */
+  readonly #lent = new Set<string>();
+  #execution: Execution | undefined;
+  #open = 0;
+  /** Code that was interrupted would run again, and might reach further waits of the history. */
+  #restartsCode = false;
+  #placeholders = 0;
+  #lastPlaceholder: string | undefined;
+  #activity = 0;
+  #cancelTimer: Cancel | undefined;
+  #resolve: ((checked: CheckedWorkflow) => void) | undefined;
+
+  constructor(record: WorkflowRecord) {
+    this.record = record;
+    this.ended = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+  }
+
+  attach(execution: Execution): void {
+    this.#execution = execution;
+    this.#onActivity();
+  }
+
+  onAsked({ name }: Step): void {
+    this.#asked.add(name);
+    if (this.#execution!.progress.knows(name)) this.#placeholders = 0;
+    this.#onActivity();
+  }
+
+  onRecorded(): void {
+    this.#onActivity();
+  }
+
+  answer(step: Step, isResumed: boolean): Promise<StepEnd> {
+    const end = isResumed || this.#resolve === undefined ? undefined : this.#wouldStart(step);
+    if (end === undefined) this.#open += 1;
+    this.#onActivity();
+    return end === undefined ? never() : Promise.resolve(end);
+  }
+
+  onMismatches(found: readonly Mismatch[], isStrict: boolean): void {
+    for (const mismatch of found) {
+      const { kind, step } = mismatch;
+      if (kind === 'unreached' && this.#restartsCode && this.#execution!.progress.waits.has(step)) continue;
+      const outcome = kind === 'unreached' ? '' : isStrict ? ', so the workflow would be held' : ', and would run';
+      this.#add({ kind, step, message: `${mismatchText(mismatch)}${outcome}` });
+    }
+  }
+
+  onHandOff(): void {
+    this.#open += 1;
+    this.#onActivity();
+  }
+
+  onEnded(failure?: { readonly error: unknown }): void {
+    if (failure !== undefined) this.#threw(failure.error);
+    this.#end();
+  }
+
+  /** Returns the placeholder of a step, if the check must continue beyond it. */
+  #wouldStart(step: Step): StepEnd | undefined {
+    const { progress, fit } = this.#execution!;
+    const { name, kind } = step;
+    const isOwn = kind === 'step' && (step.isBookkeeping === true || step.role?.of === 'bookkeeping');
+    if (!isOwn) this.#starts.push(name);
+    const earlier = progress.steps.get(name);
+    const asked = (earlier ?? progress.waits.get(name))?.asked;
+    if (kind === 'approval' && asked !== undefined) {
+      const [was, is] = [asked, step.asked].map((each) => `"${shortened(questionOf(each) ?? '', 200)}"`);
+      const change = was === is ? 'with another risk or wording' : `with ${is} instead of ${was}`;
+      this.#add({
+        kind: 'approval',
+        step: name,
+        message: `approval '${shownStep(name)}' would be requested again, ${change}`,
+      });
+      return earlier && !fit!.hasCaughtUp ? endOf(earlier) : undefined;
+    }
+    // Unchanged code begins nothing new while it waits.
+    const isAdded = this.record.phase === 'waiting' && !progress.knows(name) && !Object.hasOwn(this.record.doing, name);
+    const endsSection = kind === 'step' && step.isBookkeeping && !fit!.hasCaughtUp;
+    if (!fit!.isAstray(name) && !isAdded && !endsSection) {
+      this.#restartsCode ||= kind === 'step';
+      return undefined;
+    }
+    if (++this.#placeholders > MAX_PLACEHOLDERS) return undefined;
+    if (!isOwn) this.#lastPlaceholder = name;
+    return isOwn ? {} : this.#placeholder(step);
+  }
+
+  /** A renamed step most likely has the result of the step whose place it takes. */
+  #placeholder({ kind }: Step): StepEnd {
+    const { progress, fit } = this.#execution!;
+    const next = fit!.next(({ name }) => !this.#lent.has(name));
+    const recorded = next?.kind === kind ? progress.steps.get(next.name) : undefined;
+    if (recorded !== undefined) {
+      this.#lent.add(recorded.name);
+      return endOf(recorded);
+    }
+    if (kind === 'approval') return { output: true };
+    return kind === 'update' ? { state: this.record.state } : { output: {} };
+  }
+
+  #threw(error: unknown): void {
+    const execution = this.#execution;
+    const kind = KINDS[String(propertyOf(error, 'code'))];
+    const message = shortened(errorMessage(error), 600);
+    if (kind !== undefined) return void this.#add({ kind, message });
+    const isBehind = execution === undefined || execution.fit!.unreached.length > 0;
+    if (this.#lastPlaceholder !== undefined) {
+      const step = this.#lastPlaceholder;
+      const text = `the check cannot follow the code beyond step '${shownStep(step)}' without running it: ${message}`;
+      if (isBehind) this.#add({ kind: 'error', step, message: text });
+      return;
+    }
+    // A running workflow may be about to fail with unchanged code too.
+    const hasFailed = [...(execution?.progress.steps.values() ?? [])].some(
+      ({ name, error }) => error !== undefined && !execution!.progress.isFinal(name),
+    );
+    if (isBehind || (this.record.phase === 'waiting' && !hasFailed))
+      this.#add({ kind: 'error', message: `the code throws, so the workflow would fail: ${message}` });
+  }
+
+  #onActivity(): void {
+    this.#cancelTimer?.();
+    const activity = ++this.#activity;
+    // The engine has not finished its turn yet.
+    queueMicrotask(async () => {
+      if (activity === this.#activity) await this.#execution!.caughtUp();
+      if (activity === this.#activity && this.#resolve !== undefined) this.#onQuiet();
+    });
+  }
+
+  #onQuiet(): void {
+    const { fit, probation, progress } = this.#execution!;
+    const isSettled = fit!.unreached.length === 0 && probation.doubt === undefined;
+    const pauseMs = Math.min(MAX_PAUSE_MS, 2 * recordedPauseMs(progress, (name) => this.#asked.has(name)));
+    const ms = this.#open === 0 ? AWAIT_MS.alone + pauseMs : isSettled ? 1 : AWAIT_MS.beside + pauseMs;
+    this.#cancelTimer = systemClock.after(ms, () => this.#stalled());
+  }
+
+  #stalled(): void {
+    const { fit, probation } = this.#execution!;
+    if (fit!.hasSuspects) return void fit!.convictSuspects();
+    if (probation.doubt !== undefined) this.#threw(probation.doubt);
+    else if (this.#open > 0) fit!.conclude(false);
+    else if (fit!.unreached.length > 0 || this.record.phase === 'waiting')
+      this.#add({ kind: 'error', message: 'the code awaits something other than a step, and does not continue' });
+    this.#end();
+  }
+
+  #add(finding: Finding): void {
+    if (this.#resolve !== undefined) this.#findings.push(finding);
+  }
+
+  #end(): void {
+    this.#cancelTimer?.();
+    this.#resolve?.({ id: this.record.id, type: this.record.type, findings: this.#findings, starts: this.#starts });
+    this.#resolve = undefined;
+  }
+}

@@ -1,0 +1,152 @@
+// A private world in memory, in which the engine runs workflow code on copies of records.
+//
+// Invariant: nothing in it reaches a fleet. It has its own stores and queues, ignores the environment, and offers only
+// workflows, whose steps a trial answers (agent/durable/trial.ts).
+import type { Trial } from '../agent/durable/trial.js';
+import { loadConfig } from '../base/process/config.js';
+import { Client } from '../client/client.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import { openBudget } from '../features/budgets/open.js';
+import { Instance } from '../features/instance.js';
+import { MemoryWorld, portsOf } from '../features/memory-stores.js';
+import type { TaskMessage, TaskOutcome } from '../features/tasks/contract.js';
+import { withInputOffloaded } from '../features/tasks/large-input.js';
+import { oversize, prepareForeign } from '../features/tasks/prepare.js';
+import { WorkflowFull } from '../features/workflows/errors.js';
+import type { Entry } from '../features/workflows/history.js';
+import type { WorkflowRecord } from '../features/workflows/record.js';
+import { MAX_HISTORY } from '../features/workflows/store.js';
+import { startManager } from '../manager/manager.js';
+
+/** The root of all tasks, whose budget they share. */
+const ROOT = 'sandbox';
+const TRACEPARENT = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-00`;
+const MAX_MS = 7 * 86_400_000;
+const SETTINGS = { MUSTER_LOG_LEVEL: 'silent', MUSTER_HEALTH_POLL_MS: '0', MUSTER_DRAIN_MS: '5000' };
+
+/** The workflows under trial. */
+export interface Code {
+  /** By type: its versions, the current one first. */
+  readonly versions: ReadonlyMap<string, readonly string[]>;
+  /** Offers them in a sandbox, for this many tasks concurrently. */
+  start(sandbox: Sandbox, concurrency: number): Promise<{ stop(): Promise<unknown> }>;
+}
+
+export interface Case extends Trial {
+  readonly record: WorkflowRecord;
+  /** Resolves when the trial has its verdict. */
+  readonly ended: Promise<unknown>;
+  /** What the code has returned. */
+  output?: unknown;
+}
+
+export interface SandboxOptions {
+  readonly concurrency: number;
+  readonly budget?: Amounts;
+}
+
+export class Sandbox {
+  readonly client: Client;
+  /** By id: those that are running. */
+  readonly cases: Map<string, Case>;
+  readonly #budget: Amounts | undefined;
+
+  private constructor(client: Client, cases: Map<string, Case>, budget: Amounts | undefined) {
+    this.client = client;
+    this.cases = cases;
+    this.#budget = budget;
+  }
+
+  /** Opens a world for `work`, and discards it afterwards. Resolves to what its tasks have spent. */
+  static async use(code: Code, options: SandboxOptions, work: (sandbox: Sandbox) => Promise<void>): Promise<Amounts> {
+    const { concurrency, budget } = options;
+    const world = new MemoryWorld();
+    const config = loadConfig(SETTINGS, '/');
+    const cases = new Map<string, Case>();
+    const managerPorts = portsOf(world);
+    const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
+    const ports = { ...portsOf(world), trials: cases };
+    // The tasks that these results came from do not exist here.
+    ports.tasks.dependencies = async (id) => outcomesOf(cases.get(id)?.record.dependencies ?? {});
+    const instance = await Instance.open(ports, config, 'sandbox');
+    const sandbox = new Sandbox(new Client(instance, () => instance.close()), cases, budget);
+    try {
+      await openBudget(ports.budgets, ROOT, { budget });
+      const agent = await code.start(sandbox, concurrency);
+      await work(sandbox).finally(() => agent.stop());
+      return await sandbox.spent();
+    } finally {
+      await sandbox.client.close();
+      await ports.close();
+      await manager.stop();
+      world.broker.close();
+    }
+  }
+
+  async spent(): Promise<Amounts> {
+    return (await this.client.instance.ports.budgets.find(ROOT))?.spent ?? {};
+  }
+
+  /** Runs the code on a record, from its beginning or behind its whole history, until the trial has ended. */
+  async run(trial: Case, from: 'beginning' | 'history', signal?: AbortSignal): Promise<void> {
+    const { record } = trial;
+    const { client } = this;
+    const over = new AbortController();
+    const failed = (error: unknown): void => trial.onEnded({ error });
+    this.cases.set(record.id, trial);
+    try {
+      if (from === 'history') await this.#copyHistory(record);
+      await this.#submit(record);
+    } catch (error) {
+      failed(error);
+      this.cases.delete(record.id);
+      return;
+    }
+    // The task may die before its code runs, such as under a spent budget.
+    const died = client
+      .result(record.id, { signal: AbortSignal.any([over.signal, signal ?? []].flat()), timeoutMs: MAX_MS })
+      .catch(failed);
+    await trial.ended;
+    over.abort();
+    await died;
+    await client.cancel(record.id);
+    this.cases.delete(record.id);
+  }
+
+  /** Stores the calls that the code has made through its client, so that they have their recorded results. */
+  async restoreCalls(id: string, token: number): Promise<void> {
+    const { tasks } = this.client.instance.ports;
+    for (const [key, value] of Object.entries(this.cases.get(id)?.record.calls ?? {}))
+      await tasks.once(id, token, key, value);
+  }
+
+  async #copyHistory({ id, type, first_type, version, state, doing, entries }: WorkflowRecord): Promise<void> {
+    const versions =
+      first_type === undefined ? { codeVersion: version } : { laterVersions: [[type, version] as never] };
+    const { outcome } = await this.client.instance.ports.workflows.write(id, {
+      creates: { type: first_type ?? type, hasTask: true, ifExists: 'refuse' },
+      entries: entries.map(({ entry }) => JSON.stringify(withoutOutsideData(entry))),
+      set: { state, doing, isReplayed: true, ...(version !== undefined && versions) },
+    });
+    if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
+  }
+
+  /** Under the id of the record, since the code may have put it into a prompt or the name of a step. */
+  async #submit({ id, type, input, labels, tenant, untrusted }: WorkflowRecord): Promise<void> {
+    const { taskCommands, values, config } = this.client.instance;
+    const lineage = { root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
+    const message = { capability: type, parameters: input, labels, tenant, untrusted, ...lineage } as TaskMessage;
+    const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
+    let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY });
+    if (oversize(task, limits) !== undefined) task = await withInputOffloaded({ values, limits }, task, ROOT);
+    await taskCommands.resubmit(task, { traceparent: TRACEPARENT, root: ROOT, hops: 1 });
+  }
+}
+
+/** A record has neither the files of a workspace nor the chunks of a stream. */
+function withoutOutsideData(entry: Entry): Entry {
+  return 'files' in entry || 'emitted' in entry ? ({ ...entry, files: undefined, emitted: undefined } as never) : entry;
+}
+
+const outcomesOf = (results: Readonly<Record<string, unknown>>): Record<string, TaskOutcome> =>
+  Object.fromEntries(Object.entries(results).map(([key, output]) => [key, { status: 'completed', output } as never]));

@@ -1,0 +1,65 @@
+// `muster workflow check` and `muster workflow rehearse` as functions, for tests.
+import type { Offer } from '../agent/capability.js';
+import type { AgentDefinition } from '../agent/define.js';
+import { InvalidInput } from '../base/errors/errors.js';
+import { checkOptions } from '../base/validation/options.js';
+import { checkRecords } from '../changes/check.js';
+import { checkText } from '../changes/check-text.js';
+import type { CheckOptions, CheckReport, RehearsalOptions, RehearsalReport } from '../changes/contract.js';
+import { rehearsalText } from '../changes/rehearsal-text.js';
+import { rehearseRecords } from '../changes/rehearse.js';
+import type { Client } from '../client/client.js';
+import { fileRecords } from '../features/workflows/file-records.js';
+import type { RecordQuery, RecordSource } from '../features/workflows/record.js';
+import { storedRecords } from '../features/workflows/stored-records.js';
+
+/** Workflows, or agents that offer them. Other capabilities are ignored. */
+export type WorkflowCode = Offer | AgentDefinition | readonly (Offer | AgentDefinition)[];
+
+export interface Histories extends Pick<RecordQuery, 'types' | 'tenant' | 'ids' | 'last'> {
+  /** The path of what `muster workflow export` wrote, or a client whose stores have the workflows. */
+  readonly from: string | Client;
+}
+
+/** `text`: the summary that the command prints. */
+type Printable<Report> = Report & { readonly text: string };
+
+const SHARED = { from: true, types: true, tenant: true, ids: true, last: true, signal: true } as const;
+const DEFAULT_LAST = 100;
+
+/** Runs the code against the histories of unfinished workflows. No step starts, but the code between steps runs. */
+export async function checkWorkflows(
+  code: WorkflowCode,
+  options: Histories & CheckOptions,
+): Promise<Printable<CheckReport>> {
+  checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true }, 'strict');
+  const { from, types, tenant, ids, last, ...rest } = options;
+  const report = await checkRecords(offersOf(code), sourceOf(from), { ...rest, query: { types, tenant, ids, last } });
+  return { ...report, text: checkText(report) };
+}
+
+/** Runs the code on the `last` completed requests (default: 100). Changed model calls are live, and no tool runs. */
+export async function rehearseWorkflows(
+  code: WorkflowCode,
+  options: Histories & RehearsalOptions<WorkflowCode>,
+): Promise<Printable<RehearsalReport>> {
+  const own = { budget: true, baseline: true, score: true, ignore: true, concurrency: true, onCase: true } as const;
+  checkOptions('rehearseWorkflows', options, { ...SHARED, ...own }, 'strict');
+  const { from, types, tenant, ids, last = DEFAULT_LAST, baseline, ...rest } = options;
+  const report = await rehearseRecords(offersOf(code), sourceOf(from), {
+    ...rest,
+    baseline: baseline && offersOf(baseline),
+    query: { types, tenant, ids, last },
+  });
+  return { ...report, text: rehearsalText(report) };
+}
+
+const offersOf = (code: WorkflowCode): Offer[] =>
+  [code].flat().flatMap((each) => ('offers' in each ? each.offers : each));
+
+function sourceOf(from: Histories['from']): RecordSource {
+  if (typeof from === 'string') return fileRecords(from);
+  if (from?.instance === undefined)
+    throw InvalidInput("The option 'from'", 'it must be the path of an export, or a client');
+  return storedRecords(from.instance.ports, { config: from.instance.config });
+}
