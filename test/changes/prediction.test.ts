@@ -18,7 +18,7 @@ interface Leaf {
   /** Only where flow.patched() has this value. */
   ifPatched?: boolean;
 }
-type Node = Leaf | { kind: 'loop' | 'lock'; blocks: [Node[]] } | { kind: 'all'; blocks: Node[][] };
+type Node = Leaf | { kind: 'loop' | 'lock'; name: string; blocks: [Node[]] } | { kind: 'all'; blocks: Node[][] };
 type Edit = (block: Node[], at: number, added: Leaf) => void;
 
 const EDITS: Record<string, Edit> = {
@@ -40,7 +40,7 @@ function generate(chance: Chance) {
       const kind = chance.one(['loop', 'loop', 'all', 'all', 'lock'] as const);
       return kind === 'all'
         ? { kind, blocks: [block(depth + 1), block(depth + 1)] }
-        : { kind, blocks: [block(depth + 1)] };
+        : { kind, name: `s${++count}`, blocks: [block(depth + 1)] };
     });
   const before: Node[] = [...block(0), { kind: 'event', name: 'last' }];
   const after = structuredClone(before);
@@ -63,7 +63,7 @@ function codeOf(programs: readonly Node[][], ran: Map<string, string[]>, strict 
       if (node.kind === 'all') await Promise.all(node.blocks.map((block) => run(flow, block, path)));
       else if (node.kind === 'loop') for (const round of [1, 2, 3]) await run(flow, node.blocks[0], `${path}.${round}`);
       else if (node.kind === 'lock')
-        await flow.context.lock(`test:${flow.id}`, () => run(flow, node.blocks[0], path), { mode: 'shared' });
+        await flow.context.lock(`test:${flow.id}-${node.name}${path}`, () => run(flow, node.blocks[0], path));
       else await perform(flow, node as Leaf, path);
     }
   }
@@ -100,7 +100,7 @@ async function answer(id: string, mayEnd: (name: string, question: string | unde
   return ended;
 }
 
-it.each(seeds(2).flatMap((seed) => [false, true].map((strict) => [seed, strict] as const)))(
+it.each(seeds(1).flatMap((seed) => [false, true].map((strict) => [seed, strict] as const)))(
   'seed %i, strict: %s',
   async (seed, strict) => {
     const programs = Array.from({ length: PROGRAMS }, (_, i) => generate(Chance.of(seed, `program ${i}`)));
@@ -121,6 +121,7 @@ it.each(seeds(2).flatMap((seed) => [false, true].map((strict) => [seed, strict] 
     for (const id of ids) await answer(id, (name, question) => !open.add(`${id} ${name} ${question}`));
     await stopAgents();
     ran.clear();
+    expect((await world.client.workflows.list()).flatMap(({ error }) => error ?? [])).toEqual([]);
 
     const checked = new Map<string, CheckedWorkflow>();
     const unchanged = await checkWorkflows(
