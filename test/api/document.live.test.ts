@@ -701,6 +701,7 @@ describe('every operation', () => {
     const update = { state: { table: 2 }, step: 'copy', status: 'completed' };
     expect((await call('updateWorkflow', { path: own, body: update })).body).toMatchObject({ status: 'completed' });
     expect((await call('listWorkflows', { query: { type: 'migration' } })).body.items).toMatchObject([own]);
+    expect((await call('exportWorkflows', { query: { last: 1 } })).text).toContain('{"kind":"end","workflows":1}');
     await counter.stop();
   });
 

@@ -10,11 +10,13 @@ import { aclRules, type RedisUser, redisUsers } from '../../src/features/access/
 import type { RosterAgent } from '../../src/features/access/roster.js';
 import { audit } from '../../src/features/audit/run.js';
 import { Authority } from '../access/certificates.js';
-import { environmentOf, json } from '../cli/terminal.js';
+import { environmentOf, json, muster } from '../cli/terminal.js';
+import { OFFERS, settled } from '../features/workflows/recorded.js';
 import { drawn, play, report } from '../support/both-stores.js';
 import { eventually } from '../support/eventually.js';
 import { countingWork, expectAllCompletedOnce, figure, underLoad } from '../support/load.js';
 import { newPrefix } from '../support/prefixes.js';
+import { asReader, readerAcl } from '../support/read-only.js';
 import { RedisCluster } from '../support/redis-cluster.js';
 import type { Step } from '../support/task-commands.js';
 import { step, type World, world } from '../support/world.js';
@@ -221,6 +223,24 @@ describe('a fleet', () => {
       redis.call('ACL', 'DRYRUN', user.name, 'SET', `{${w.prefix}}:slot`, 1),
     );
     expect(own).toMatch(/no permissions/);
+  }, 120_000);
+
+  it('exports the workflows of all partitions with a user that may only read', async () => {
+    const spread = await world({ redisUrl: cluster.url(), settings: { MUSTER_PARTITIONS: 3, MUSTER_SPREAD: '*' } });
+    try {
+      await spread.join('ann', OFFERS, { concurrency: 10 });
+      const start = () => settled(spread.client, spread.client.submit('order', { end: 'wait' }));
+      const ids = await Promise.all(Array.from({ length: 20 }, start));
+      expect(new Set(ids.map(partitionOf)).size).toBeGreaterThan(1);
+      for (const port of cluster.ports)
+        await cluster.ask(port, (redis) => redis.call('ACL', ...readerAcl(spread.prefix, 'reader', true)));
+      const reader = { REDIS_URL: asReader(cluster.url(), 'reader'), MUSTER_PREFIX: spread.prefix };
+      const { out, err } = await muster(['workflow', 'export'], reader);
+      expect(err).toMatch(/^Exported 20 workflows/);
+      expect(out.match(/"subtasks":/g)).toHaveLength(20);
+    } finally {
+      await spread.close();
+    }
   }, 120_000);
 
   it('fails over when the node with all tasks is killed under load, and completes every task once', async () => {

@@ -158,6 +158,7 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
     await store.write('l3', { set: { status: 'running' } });
     const underway = await store.underway();
     expect([underway.get('listed'), underway.get('other')]).toEqual([1, 1]);
+    expect((await store.unfinished()).map(({ id }) => id)).toEqual(expect.arrayContaining(['l2', 'l3']));
     world.pass(60_000);
     const due = (await store.due(100)).map(({ id }) => id);
     expect(due).toEqual(expect.arrayContaining(['w', 'l1', 'l2', 'l3']));
@@ -247,6 +248,7 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
       expect((await store.list({ limit: 10 })).found).toEqual(isListed ? [kept!.workflow] : []);
       const isRunning = isListed && kept!.workflow.status === 'running';
       expect([...(await store.underway())]).toEqual(isRunning ? [[kept!.workflow.type, 1]] : []);
+      expect(await store.unfinished()).toEqual(isRunning ? [{ id, openedAt: kept!.workflow.startedAt }] : []);
       await store.delete(id, world.now() - 1);
       expect(await store.find(id)).toEqual(kept?.workflow);
       await store.delete(id, world.now());
