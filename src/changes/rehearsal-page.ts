@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { clip } from '../base/clip.js';
 import { type Html, html } from '../base/html.js';
+import { canonical } from '../base/json/digest.js';
 import { redactPayload } from '../base/telemetry/redact.js';
 import { count, list } from '../features/tasks/rules/why-snapshot.js';
 import { decisionText } from '../features/workflows/decision-text.js';
@@ -21,7 +22,6 @@ import {
   amountsText,
   GROUP_TITLES,
   headline,
-  refusedAction,
   summaryColumns,
   summaryNotes,
   summaryRows,
@@ -107,17 +107,16 @@ function caseOf(one: RehearsedCase, isOpen: boolean): Html {
       )}</div>`
     );
   };
-  const decision = rehearsed.group === 'refused' ? refusedAction(one)?.decision : undefined;
-  const reason = decision === undefined ? rehearsed.reason : decisionText(decision);
+  const { reason } = rehearsed;
   return html`<details class="case"${isOpen && html` open`}>
 <summary><span class="request">${clip(valueText(input), 200)}</span><code class="soft">${id}</code>${
-    reason !== '' && html`<span class="reason ${rehearsed.group}">${clip(reason, 300)}</span>`
+    reason !== '' && html`<span class="reason ${rehearsed.group}">${clip(reason, 500)}</span>`
   }</summary>
 <div class="body">
 <h3>Input <code>${type}</code></h3><pre>${valueText(input)}</pre>
 <div class="sides titles" aria-hidden="true">${takes.map(([name]) => html`<div>${name}</div>`)}</div>
 ${row('Outcome', (take) => outcome(take, take === recorded ? undefined : (take as typeof rehearsed).group))}
-${row('Actions', (take, other) => items(take.actions, (action) => actionOf(action, take, other)))}
+${row('Actions', actionsOf)}
 ${row('Model answers', ({ calls }, other) => items(calls, (call) => callOf(call, other !== rehearsed)))}
 ${row('Output', ({ output }, other) => output !== undefined && html`<pre>${marked(output, other.output)}</pre>`)}
 ${row('Instructions', ({ instructions }, other) => instructions !== undefined && html`<p class="text">${marked(instructions, other.instructions)}</p>`)}
@@ -143,14 +142,23 @@ function items<T>(all: readonly T[], show: (item: T) => Html): Html | false {
 
 const DIFFERENCES = { unrecorded: 'not in the record, not run', omitted: 'omitted' } as const;
 
-function actionOf(action: Action, take: Take, other: Take): Html {
-  const { kind, name, input, decision, difference } = action;
-  // An action whose input has changed is unrecorded, and the recorded one is omitted.
-  const counterpart =
-    difference &&
-    [...take.actions, ...other.actions].find(
-      (one) => one.name === name && one.difference !== undefined && one.difference !== difference,
-    );
+function actionsOf(take: Take, other: Take): Html | false {
+  const [own, others] = [unmatched(take, other), unmatched(other, take)];
+  return items(take.actions, (action) =>
+    actionOf(action, own.includes(action) ? others.find(({ name }) => name === action.name) : undefined),
+  );
+}
+
+/** The actions that only `take` took with that input. */
+function unmatched(take: Take, other: Take): Action[] {
+  const takenIn = ({ actions }: Take): Action[] => actions.filter(({ difference }) => difference !== 'omitted');
+  const keyOf = ({ name, input }: Action): string => canonical([name, input]);
+  const known = new Set(takenIn(other).map(keyOf));
+  return takenIn(take).filter((action) => !known.has(keyOf(action)));
+}
+
+/** `counterpart`: the same action on the other side, with another input. */
+function actionOf({ kind, name, input, decision, difference }: Action, counterpart: Action | undefined): Html {
   return html`<li class="${difference}"><b>${name}</b> <span class="soft">${kind}</span>${
     difference && html` <span class="tag">${DIFFERENCES[difference]}</span>`
   }${input !== undefined && html`<pre>${marked(input, counterpart?.input)}</pre>`}${

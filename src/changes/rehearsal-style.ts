@@ -68,7 +68,7 @@ li .soft, .tag { font-size: 13px }
 .omitted { border-left-style: dotted }
 .omitted > b { text-decoration: line-through }
 .decision { font-weight: 600 }
-.decision::first-letter, .reason::first-letter { text-transform: uppercase }
+.decision::first-letter { text-transform: uppercase }
 
 @media (width > 760px) {
   h4 { position: absolute; clip-path: inset(50%) }

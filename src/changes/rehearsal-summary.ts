@@ -3,14 +3,7 @@ import type { Amounts } from '../features/budgets/contract.js';
 import { amountOf, unitsOf } from '../features/costs/report.js';
 import { formatDuration } from '../features/tasks/rules/waterfall.js';
 import { count, list } from '../features/tasks/rules/why-snapshot.js';
-import {
-  type Action,
-  GROUPS,
-  type Group,
-  type RehearsalReport,
-  type RehearsalSummary,
-  type RehearsedCase,
-} from './contract.js';
+import { GROUPS, type Group, type RehearsalReport, type RehearsalSummary, type RehearsedCase } from './contract.js';
 import { costChange, costUnits } from './cost-change.js';
 import { numberText, verb } from './lines.js';
 import type { ThresholdResult } from './thresholds.js';
@@ -22,12 +15,6 @@ export const GROUP_TITLES: Readonly<Record<Group, string>> = {
   same: 'Same actions',
   skipped: 'Skipped for the budget',
 };
-
-/** The action that the new code proposed although a person had refused it. */
-export const refusedAction = ({ rehearsed, recorded }: RehearsedCase): Action | undefined =>
-  [...rehearsed.actions, ...recorded.actions].find(
-    ({ decision, difference }) => decision?.outcome === 'refused' && difference !== 'omitted',
-  );
 
 export function headline(report: RehearsalReport): string {
   const { cases, groups, types } = report;
@@ -45,12 +32,13 @@ export function headline(report: RehearsalReport): string {
   return `Of ${count(cases.length, 'request')}, ${list(clauses, GROUPS.length)}.${costSentence(report)}`;
 }
 
+/** Names the tool if all refusals concern the same one. */
 function refusedText(cases: readonly RehearsedCase[]): string {
-  const names = new Set(
-    cases.filter((one) => one.rehearsed.group === 'refused').map((one) => refusedAction(one)?.name),
-  );
-  const [name] = names;
-  return names.size === 1 && name !== undefined ? `a '${name}' that a person refused` : 'what a person refused';
+  const [first, ...others] = cases
+    .filter(({ rehearsed }) => rehearsed.group === 'refused')
+    .flatMap(({ recorded }) => recorded.actions.filter(({ decision }) => decision?.outcome === 'refused'));
+  const isOneTool = first?.kind === 'tool' && others.every(({ name }) => name === first.name);
+  return isOneTool ? `a call of '${first.name}' that a person refused` : 'what a person refused';
 }
 
 function costSentence(report: RehearsalReport): string {
@@ -87,7 +75,11 @@ export function summaryRows(report: RehearsalReport): SummaryRow[] {
     return `${amounts.join(' → ')} (${change === undefined ? 'not comparable' : percentText(change.percent)})`;
   };
   const scoreCell = ({ score }: RehearsalSummary): string =>
-    score === undefined ? 'none' : `${numberText(score.recorded)} → ${numberText(score.rehearsed)}`;
+    score === undefined
+      ? 'none'
+      : [score.recorded, score.rehearsed]
+          .map((mean) => (Number.isFinite(mean) ? numberText(mean) : 'none'))
+          .join(' → ');
   return [
     ...GROUPS.filter(isShown).map((group) => ({
       ...row(GROUP_TITLES[group], ({ groups }) => numberText(groups[group])),

@@ -1,14 +1,12 @@
 // The report of a rehearsal as text, for the terminal and for the failure of a test.
 import { clip } from '../base/clip.js';
 import { redactPayload } from '../base/telemetry/redact.js';
-import { count, endSentence } from '../features/tasks/rules/why-snapshot.js';
-import { decisionText } from '../features/workflows/decision-text.js';
+import { count } from '../features/tasks/rules/why-snapshot.js';
 import type { Group, RehearsalReport, RehearsedCase } from './contract.js';
 import { aligned, joined, numberText, paragraph } from './lines.js';
 import {
   GROUP_TITLES,
   headline,
-  refusedAction,
   summaryColumns,
   summaryNotes,
   summaryRows,
@@ -18,7 +16,7 @@ import { hasOutcome, judgeRehearsal, type Verdict } from './thresholds.js';
 
 const MAX_REFUSED = 10;
 const MAX_REASONS = 5;
-const MAX_TEXT = 280;
+const MAX_TEXT = 500;
 
 export function rehearsalText(given: RehearsalReport, verdict: Verdict = judgeRehearsal(given)): string {
   // Before any text is shortened, which could make a secret unrecognizable.
@@ -40,33 +38,33 @@ export function rehearsalText(given: RehearsalReport, verdict: Verdict = judgeRe
   ]);
 }
 
-function refusedLines(cases: readonly RehearsedCase[]): string[] {
-  const lines = cases.slice(0, MAX_REFUSED).flatMap((one) => {
-    const action = refusedAction(one);
-    const proposed = `${action?.name} ${JSON.stringify(action?.input) ?? ''}`;
-    const details = action?.decision === undefined ? [one.rehearsed.reason] : [proposed, decisionText(action.decision)];
-    return [
-      ...paragraph(`${one.id}${one.baseline?.group === 'refused' ? ' (also in the baseline)' : ''}`, 2),
-      ...details.flatMap((text) => paragraph(clip(text, MAX_TEXT), 4, 6)),
-    ];
-  });
-  return [...lines, ...more(cases.length - MAX_REFUSED)];
-}
+const caseLines = ({ id, rehearsed }: RehearsedCase, note: string): string[] => [
+  ...paragraph(`${id} ${note}`, 2),
+  ...paragraph(clip(rehearsed.reason, MAX_TEXT), 4),
+];
 
-/** The most frequent reasons, each with one of its cases. */
+const refusedLines = (cases: readonly RehearsedCase[]): string[] => [
+  ...cases
+    .slice(0, MAX_REFUSED)
+    .flatMap((one) => caseLines(one, one.baseline?.group === 'refused' ? '(also in the baseline)' : '')),
+  ...more(cases.length - MAX_REFUSED),
+];
+
+/** One case for each of the most frequent reasons. Cases that first differ at the same action have the same reason. */
 function reasonLines(cases: readonly RehearsedCase[]): string[] {
-  const ids = new Map<string, string[]>();
-  for (const { id, rehearsed } of cases) {
-    const others = ids.get(rehearsed.reason);
-    if (others === undefined) ids.set(rehearsed.reason, [id]);
-    else others.push(id);
+  const alike = new Map<string, { readonly example: RehearsedCase; size: number }>();
+  for (const example of cases) {
+    const { actions, reason } = example.rehearsed;
+    const first = actions.find(({ difference }) => difference !== undefined);
+    const key = first === undefined ? reason : `${first.difference} ${first.name}`;
+    if (!alike.has(key)) alike.set(key, { example, size: 0 });
+    alike.get(key)!.size += 1;
   }
-  const shown = [...ids].sort(([, a], [, b]) => b.length - a.length).slice(0, MAX_REASONS);
-  const lines = shown.flatMap(([reason, [id, ...others]]) => [
-    ...paragraph(others.length === 0 ? `${id}` : `${id} and ${numberText(others.length)} more`, 2),
-    ...paragraph(endSentence(clip(reason, MAX_TEXT)), 4),
-  ]);
-  return [...lines, ...more(cases.length - shown.flatMap(([, some]) => some).length)];
+  const shown = [...alike.values()].sort((a, b) => b.size - a.size).slice(0, MAX_REASONS);
+  return [
+    ...shown.flatMap(({ example, size }) => caseLines(example, size > 1 ? `and ${numberText(size - 1)} like it` : '')),
+    ...more(shown.reduce((rest, { size }) => rest - size, cases.length)),
+  ];
 }
 
 const more = (cases: number): string[] => (cases > 0 ? [`  and ${count(cases, 'more case')}`] : []);

@@ -72,17 +72,25 @@ function measureGroup({ groups, cases }: RehearsalReport, group: Group, limit: S
   return { passed, reason: `${numberText(found)} of ${count(cases.length, 'case')}` };
 }
 
+/** A case that diverges has neither a whole cost nor a score. */
+const basisOf = ({ compared, cases }: RehearsalReport): string =>
+  `in ${numberText(compared)} of ${count(cases.length, 'case')}`;
+
 function measureCost(report: RehearsalReport, limit: number): Measured {
   const change = costChange(report);
   if (change === undefined) return failure('the costs cannot be compared');
   const { unit, percent } = change;
   return {
     passed: percent <= limit,
-    reason: `the cost in ${unit} changes by ${percent > 0 ? '+' : ''}${numberText(percent)} %`,
+    reason: `the cost in ${unit} changes by ${percent > 0 ? '+' : ''}${numberText(percent)} % ${basisOf(report)}`,
   };
 }
 
-function measureScore({ score }: RehearsalReport, limit: number): Measured {
+function measureScore(report: RehearsalReport, limit: number): Measured {
+  const { score } = report;
   if (score === undefined || !Number.isFinite(score.rehearsed)) return failure('no case has a score');
-  return { passed: score.rehearsed >= limit, reason: `the mean score is ${numberText(score.rehearsed)}` };
+  return {
+    passed: score.rehearsed >= limit,
+    reason: `the mean score is ${numberText(score.rehearsed)} ${basisOf(report)}`,
+  };
 }

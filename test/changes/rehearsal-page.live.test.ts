@@ -45,7 +45,7 @@ describeInBrowser('in a browser', () => {
       'Same actions 2',
       'Skipped for the budget 1',
     ]);
-    expect(await page.locator('#refused summary').innerText()).toContain('by maria: The item was used.');
+    expect(await page.locator('#refused summary').innerText()).toContain('maria refused: "The item was used."');
     const actions = page.locator('#different h3:text("Actions") + div > div');
     const boxes = await Promise.all((await actions.all()).map((side) => side.boundingBox()));
     expect(boxes.map((box) => box!.y)).toEqual(Array(3).fill(boxes[0]!.y));

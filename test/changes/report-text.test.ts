@@ -75,8 +75,8 @@ describe('a rehearsal', () => {
       score: { recorded: 0.91, rehearsed: 0.88 },
     });
     expect(rehearsalText(report, judgeRehearsal(report, { maxRefused: 0, maxDifferent: '5%' })).split('\n')).toEqual([
-      "Of 200 requests, 189 take the same actions, 9 differ and 2 propose a 'refund' that a person refused.",
-      'The new code costs 31 % less.',
+      "Of 200 requests, 189 take the same actions, 9 differ and 2 propose a call of 'refund' that a person",
+      'refused. The new code costs 31 % less.',
       '',
       '                                 New code                    Baseline',
       'Proposes what a person refused   2                           1',
@@ -88,15 +88,13 @@ describe('a rehearsal', () => {
       '',
       'Proposes what a person refused:',
       '  refused-1 (also in the baseline)',
-      '    refund {"order":"A-17","amount":90}',
-      '    refused by maria: The item was used.',
+      '    Proposes refund(), which maria refused: "The item was used."',
       '  refused-2',
-      '    refund {"order":"A-17","amount":90}',
-      '    refused by maria: The item was used.',
+      '    Proposes refund(), which maria refused: "The item was used."',
       '',
       'Different actions:',
-      '  different-1 and 8 more',
-      "    It calls 'refund' with another input.",
+      '  different-1 and 8 like it',
+      '    Diverges at refund().',
       '',
       'Amounts are recorded → rehearsed, for the 191 cases that ran to the end (baseline: 200).',
       "The baseline is the old code, run again. It shows the model's own variation.",
@@ -130,9 +128,11 @@ describe('a rehearsal', () => {
       rehearsed: { ...one.rehearsed, reason: `${one.id} ${'and so on '.repeat(500)}` },
     }));
     const lines = rehearsalText(aReport(cases)).split('\n');
-    expect(lines.length).toBeLessThan(100);
+    expect(lines.length).toBeLessThan(150);
     expect(lines.filter(({ length }) => length > 100)).toEqual([]);
-    expect(lines).toEqual(expect.arrayContaining(['  and 390 more cases', '  and 295 more cases']));
+    expect(lines).toEqual(
+      expect.arrayContaining(['  and 390 more cases', '  different-1 and 299 like it', '  and 295 more cases']),
+    );
   });
 
   it('lets no text control the terminal, forge a line or reveal a secret', () => {

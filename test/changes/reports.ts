@@ -28,11 +28,15 @@ const take = (actions: readonly Action[], cost: Amounts, instructions: string, t
 
 const ACTIONS: Record<Group, { recorded: Action[]; rehearsed: Action[]; reason: string }> = {
   same: { recorded: [lookup], rehearsed: [lookup], reason: '' },
-  refused: { recorded: [lookup, refused], rehearsed: [lookup, refused], reason: "It proposes 'refund' again." },
+  refused: {
+    recorded: [lookup, refused],
+    rehearsed: [lookup, refused],
+    reason: 'Proposes refund(), which maria refused: "The item was used."',
+  },
   different: {
-    recorded: [lookup, { ...refund, difference: 'omitted' }],
+    recorded: [lookup, refund],
     rehearsed: [lookup, { ...refund, input: { order: 'A-17', amount: 120 }, difference: 'unrecorded' }],
-    reason: "It calls 'refund' with another input.",
+    reason: 'Diverges at refund().',
   },
   failed: { recorded: [lookup], rehearsed: [], reason: 'The model is unavailable.' },
   skipped: { recorded: [lookup], rehearsed: [], reason: 'The budget was spent.' },
@@ -94,7 +98,6 @@ export const withBaseline = (one: RehearsedCase): RehearsedCase => ({
   ...one,
   baseline: {
     ...one.recorded,
-    actions: one.recorded.actions.map(({ difference: _, ...action }) => action),
     group: one.id === 'refused-1' ? 'refused' : 'same',
     diverged: false,
     reason: '',

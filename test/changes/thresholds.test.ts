@@ -12,8 +12,12 @@ it.each<[Thresholds, Thresholds, string]>([
   [{ maxRefused: 3 }, { maxRefused: 2 }, 'max-refused: 3 of 100 cases'],
   [{ maxRefused: '3%' }, { maxRefused: '2.9%' }, 'max-refused: 3 of 100 cases'],
   [{ maxDifferent: '7%' }, { maxDifferent: 0 }, 'max-different: 7 of 100 cases'],
-  [{ maxCostChange: -31 }, { maxCostChange: -31.1 }, 'max-cost-change: the cost in usd changes by -31 %'],
-  [{ minScore: 0.8 }, { minScore: 0.81 }, 'min-score: the mean score is 0.8'],
+  [
+    { maxCostChange: -31 },
+    { maxCostChange: -31.1 },
+    'max-cost-change: the cost in usd changes by -31 % in 93 of 100 cases',
+  ],
+  [{ minScore: 0.8 }, { minScore: 0.81 }, 'min-score: the mean score is 0.8 in 93 of 100 cases'],
 ])('passes at %j and fails at %j', (reached, exceeded, failure) => {
   expect(judgeRehearsal(usual, reached).passed).toBe(true);
   expect(judgeRehearsal(usual, exceeded).passed).toBe(false);

@@ -41,6 +41,8 @@ const ALONE: Readonly<Record<string, string>> = {
   open: 'starts a browser on the machine it runs on',
   doctor: 'looks at the settings and servers of the machine it runs on',
   'pattern check': 'reads a file of the machine it runs on',
+  'workflow check': 'runs a file of the machine it runs on',
+  'workflow rehearse': 'runs a file of the machine it runs on',
   'topology apply': 'declares what the machines it runs on may; as `up`',
   'audit verify': 'asks the store itself: an API that was taken over would say that all is well',
   'audit export': 'as audit verify',

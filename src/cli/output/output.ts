@@ -63,9 +63,9 @@ export function progressBar(done: number, of: number, words: string): string {
 
 /**
  * Writes synchronously, because the process may exit right afterwards. Clears any progress line first. If a pipe's
- * reader has closed it (`| head`), the process exits successfully.
+ * reader has closed it (`| head`), the process exits: successfully, unless the command has set `process.exitCode`.
  */
-export function write(stream: 1 | 2, text: string): void {
+export function write(stream: 1 | 2 | 3, text: string): void {
   const clearsProgress = hasProgressLine && (stream === 2 || process.stdout.isTTY === true);
   if (clearsProgress) hasProgressLine = false;
   const bytes = Buffer.from(clearsProgress ? `\r\u001b[2K${text}` : text);
@@ -74,7 +74,7 @@ export function write(stream: 1 | 2, text: string): void {
       at += writeSync(stream, bytes, at);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      if (code === 'EPIPE') process.exit(0);
+      if (code === 'EPIPE') process.exit();
       // The pipe is full: wait 5 ms for its reader.
       if (code === 'EAGAIN') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
       else throw error;

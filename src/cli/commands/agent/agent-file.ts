@@ -1,4 +1,4 @@
-// Loads the file for `muster agent run` and finds its agents. Bare capability handlers are combined into one agent.
+// Loads an agent file and finds its agents. Bare capability handlers are combined into one agent.
 import { basename, dirname, extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Offer } from '../../../agent/capability.js';
@@ -9,7 +9,7 @@ import { manifestOf } from './report-imports.js';
 
 /** `id`: the agent id, if the file exports only handlers. Throws FILE_NOT_RUN with advice on fixing the file. */
 export async function agentsOf(file: string, id: string | undefined): Promise<readonly AgentDefinition[]> {
-  const loaded = await load(file);
+  const loaded = await loadModule(file);
   const found = exportsOf(loaded);
   const agents = found.filter(isAgent);
   if (agents.length > 0) {
@@ -35,7 +35,8 @@ export async function agentsOf(file: string, id: string | undefined): Promise<re
 /** Wrapped in a string, because the build would rewrite import() to require(), which cannot load ES modules. */
 const importModule = new Function('url', 'return import(url)') as (url: string) => Promise<Record<string, unknown>>;
 
-async function load(file: string): Promise<Record<string, unknown>> {
+/** Throws FILE_NOT_RUN. A CommonJS module is the default export. */
+export async function loadModule(file: string): Promise<Record<string, unknown>> {
   try {
     // ts-node and swc register their TypeScript loaders for require(), and import() does not use those.
     const isRequired =

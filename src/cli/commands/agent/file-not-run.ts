@@ -1,4 +1,4 @@
-// The FILE_NOT_RUN error of `muster agent run`: the file is missing or invalid. The exit code is 2.
+// The FILE_NOT_RUN error of commands that load an agent file: the file is missing or invalid. The exit code is 2.
 import { MusterError } from '../../../base/errors/muster-error.js';
 
 export const FILE_NOT_RUN = 'FILE_NOT_RUN';
@@ -11,3 +11,6 @@ export function fileNotRun(file: string, why: string, next: string, cause?: unkn
     cause === undefined ? {} : { cause },
   );
 }
+
+export const exitedWhileLoading = (file: string): MusterError =>
+  fileNotRun(file, 'its process exited while loading it; see the output above', 'correct the file');

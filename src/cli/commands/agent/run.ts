@@ -2,12 +2,10 @@
 // the file in a new process. If that succeeds, the old process finishes or releases its tasks and the new one takes
 // over.
 import { type ChildProcess, fork } from 'node:child_process';
-import { existsSync, readdirSync, statSync } from 'node:fs';
-import { basename, dirname, relative, resolve } from 'node:path';
+import { dirname, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { similarNames } from '../../../base/validation/closest.js';
 import type { ChildMessage, ParentMessage, StartedAgent } from '../../agent-process.js';
 import { readName } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
@@ -15,7 +13,8 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
 import { checkServers, retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
-import { FILE_NOT_RUN, fileNotRun } from './file-not-run.js';
+import { exitedWhileLoading, FILE_NOT_RUN } from './file-not-run.js';
+import { findFile } from './find-file.js';
 import { IMPORTS_FD, type ImportReport } from './report-imports.js';
 import { typescriptFlags } from './typescript-flags.js';
 import { type Imports, Watch } from './watch.js';
@@ -51,25 +50,6 @@ export async function agentRun(
   await runner.stop();
   if (!isRequested) return EXITS.failed.code;
   return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;
-}
-
-/** The file's absolute path. Throws FILE_NOT_RUN if it does not exist, suggesting a similar name if possible. */
-function findFile(given: string): string {
-  const file = resolve(given);
-  const stats = statSync(file, { throwIfNoEntry: false });
-  if (stats === undefined) {
-    const others = existsSync(dirname(file))
-      ? readdirSync(dirname(file)).filter((name) => /\.[cm]?[jt]s$/.test(name))
-      : [];
-    const [meant] = similarNames(basename(file), others);
-    throw fileNotRun(
-      file,
-      'it does not exist',
-      meant === undefined ? 'correct the path' : `check whether you meant ${meant}`,
-    );
-  }
-  if (!stats.isFile()) throw fileNotRun(file, 'it is not a file', 'specify the file that exports the agent');
-  return file;
 }
 
 /** Manages the child process that runs the agents, and replaces it when the file changes. */
@@ -223,8 +203,7 @@ class AgentProcess {
       const found = this.#messages.find((one) => one.kind === kind || one.kind === 'failed');
       if (found?.kind === kind) return found as Extract<ChildMessage, { kind: K }>;
       if (found?.kind === 'failed') throw failed(found.code, found.message);
-      if (this.#hasExited)
-        throw fileNotRun(this.#file, 'its process exited while loading it; see the output above', 'correct the file');
+      if (this.#hasExited) throw exitedWhileLoading(this.#file);
       await new Promise<void>((resolve) => {
         this.#onMessage = resolve;
       });

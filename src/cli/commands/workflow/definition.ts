@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { collect, withAction } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
+import { registerChanges } from './change-definitions.js';
 import { withRecordOptions } from './record-options.js';
 
 export function registerWorkflows(program: Command): void {
@@ -86,4 +87,5 @@ export function registerWorkflows(program: Command): void {
       ),
     async () => (await module()).workflowRestore,
   );
+  registerChanges(workflow);
 }

@@ -1,0 +1,34 @@
+// `muster workflow check FILE`: reports whether the file's code can continue the unfinished workflows.
+import { redactPayload } from '../../../base/telemetry/redact.js';
+import { checkText, workflowText } from '../../../changes/check-text.js';
+import { numberText } from '../../../changes/lines.js';
+import { count } from '../../../features/tasks/rules/why-snapshot.js';
+import type { Output } from '../../output/output.js';
+import { progressOf } from '../../output/progress.js';
+import type { Options } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { findFile } from '../agent/find-file.js';
+import { runJob } from './run-job.js';
+
+export async function workflowCheck(
+  output: Output,
+  [file = '']: readonly (string | undefined)[],
+  options: Options,
+): Promise<number> {
+  const isListing = options.list === true;
+  const show = progressOf(output);
+  let [checked, unsafe] = [0, 0];
+  const report = await runJob({ kind: 'check', file: findFile(file), options }, (workflow) => {
+    checked += 1;
+    if (workflow.findings.length > 0) {
+      unsafe += 1;
+      if (isListing) output.item(redactPayload(workflow), () => workflowText(workflow));
+    }
+    show(() => `Checked ${count(checked, 'workflow')}, ${numberText(unsafe)} with a finding`);
+  });
+  const { code } = report.safe ? EXITS.ok : EXITS.failed;
+  process.exitCode = code;
+  if (isListing) output.item(redactPayload(report), () => `${unsafe > 0 ? '\n' : ''}${checkText(report)}`);
+  else output.redactedResult(report, checkText);
+  return code;
+}
