@@ -18,8 +18,10 @@ export async function runJob<Kind extends Job['kind']>(
 ): Promise<JobResults[Kind]['report']> {
   // If the reader of stdout closes it before the verdict, as `| head` does, the command must not succeed.
   process.exitCode = EXITS.failed.code;
-  const files = [job.file, ...(job.kind === 'rehearse' ? [job.baseline, job.score] : [])];
-  const flags = files.map((file) => typescriptFlags(file ?? '')).find(({ length }) => length > 0) ?? [];
+  const flags =
+    filesOf(job)
+      .map(typescriptFlags)
+      .find(({ length }) => length > 0) ?? [];
   const interruption = listenForInterrupt();
   const child = fork(require.resolve('./job-process.js'), {
     execArgv: [...process.execArgv, ...flags],
@@ -49,6 +51,9 @@ export async function runJob<Kind extends Job['kind']>(
   };
   return exitOnInterrupt(interruption, receive(), () => undefined);
 }
+
+const filesOf = (job: Job): string[] =>
+  job.kind === 'check' ? [job.file] : [job.file, job.baseline ?? [], job.score ?? []].flat();
 
 const failure = ({
   code,
