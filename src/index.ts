@@ -95,7 +95,14 @@ export type {
 } from './features/threads/client.js';
 export type { VoteOptions, Votes } from './features/votes/client.js';
 export type { BallotSpec, Vote } from './features/votes/contract.js';
-export type { Conversation, NewWorkflow, PostOptions, StateChange, Workflows } from './features/workflows/client.js';
+export type {
+  Conversation,
+  ForkOptions,
+  NewWorkflow,
+  PostOptions,
+  StateChange,
+  Workflows,
+} from './features/workflows/client.js';
 export type { WorkflowState, WorkflowStep } from './features/workflows/contract.js';
 export type { Manager } from './manager/manager.js';
 export { type PlannerOptions, type PlanResult, planner } from './planner/index.js';

@@ -242,6 +242,7 @@ export class Client {
         ...this.#participant,
         submit: (capability, input, options) => this.submit(capability, input, options),
         marks: this.marks,
+        origin: this.#origin,
       });
     }
     return this.#workflows;

@@ -1,4 +1,4 @@
-// Operations on workflows: start, list, show, pause, resume, send events and messages, and restore earlier states.
+// Operations on workflows: start, list, show, pause, resume, send events and messages, restore and fork.
 
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
@@ -10,6 +10,7 @@ import { priorityInput } from '../base/priority.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
 import { tenantWithin } from '../features/access/rules.js';
+import { budgetFields } from '../features/budgets/contract.js';
 import { schemaChecks } from '../features/dead-letters/schema.js';
 import { rootOptions } from '../features/tasks/client.js';
 import { keyOfTenant } from '../features/tasks/confine.js';
@@ -21,6 +22,7 @@ import {
   entryNumber,
   stateData,
   stepName,
+  stepOrPosition,
   workflow,
   workflowStep,
 } from '../features/workflows/contract.js';
@@ -35,6 +37,7 @@ import { cancelledTree, placeOfTask } from './tasks.js';
 
 const stored = gives('Workflow', workflow);
 const storedStep = gives('WorkflowStep', workflowStep);
+const started = gives('StartedWorkflow', z.strictObject({ workflow_id: taskId }));
 const params = z.strictObject({ workflow_id: taskId });
 const ended = ['WORKFLOW_NOT_FOUND', 'WORKFLOW_ENDED'] as const;
 
@@ -65,7 +68,7 @@ export const startWorkflow = operation({
       ...rootFields,
     }),
   ),
-  output: gives('StartedWorkflow', z.strictObject({ workflow_id: taskId })),
+  output: started,
   answer: 'The id of the workflow.',
   creates: { location: '/api/v1/workflows/{workflow_id}', locationMeans: 'The path of the workflow.' },
   idempotency: 'Repeating a request with the same key returns the same workflow.',
@@ -362,19 +365,42 @@ export const restoreWorkflow = operation({
   summary: 'Restore a workflow to an earlier step; later steps run again',
   description: 'The effects of later steps are not undone. Failed workflows can be restored too.',
   params,
-  input: takes(
-    'WorkflowRestore',
-    z.strictObject({
-      step: z
-        .union([stepName, z.int().min(0)])
-        .meta({ description: 'The name of a step or checkpoint, or its number in the timeline; 0: the beginning.' }),
-    }),
-  ),
+  input: takes('WorkflowRestore', z.strictObject({ step: stepOrPosition })),
   output: stored,
   answer: 'The workflow.',
   errors: [...ended, 'STEP_NOT_FOUND', 'BROKER_UNAVAILABLE', 'NOT_SUPPORTED'],
   changes: changeOf('restore'),
   run: ({ client }, { workflow_id: id, step }) => client.workflows.restoreCheckpoint(id, step),
+});
+
+export const forkWorkflow = operation({
+  id: 'forkWorkflow',
+  path: 'POST /api/v1/workflows/{workflow_id}/forks',
+  command: 'workflow fork',
+  role: 'operator',
+  scope: ofWorkflow(),
+  summary: 'Start a new workflow from a step of another; later steps run again for real',
+  description:
+    "The original is not changed, and may have ended. Without `budget`, the fork gets the limits of the original's budget.",
+  params,
+  input: takes(
+    'WorkflowFork',
+    z.strictObject({
+      step: stepOrPosition,
+      version: name.optional().meta({ description: 'The version of the code. Default: the current one.' }),
+      ...budgetFields,
+    }),
+  ),
+  output: started,
+  answer: 'The id of the fork.',
+  creates: { location: '/api/v1/workflows/{workflow_id}', locationMeans: 'The path of the fork.' },
+  idempotency: 'Repeating a request with the same key returns the same fork.',
+  errors: ['WORKFLOW_NOT_FOUND', 'STEP_NOT_FOUND', 'CANNOT_FORK', 'IDEMPOTENCY_CONFLICT', ...VALUE_ERRORS],
+  changes: changeOf('fork'),
+  async run({ client, idempotencyKey, origin }, { workflow_id: id, step, on_budget_spent: onBudgetSpent, ...rest }) {
+    const { workflows } = origin === undefined ? client : client.onBehalfOf(origin);
+    return { workflow_id: String(await workflows.fork(id, step, { ...rest, onBudgetSpent, idempotencyKey })) };
+  },
 });
 
 const createWorkflow = operation({
@@ -449,6 +475,7 @@ export const operations = [
   postWorkflowMessage,
   postOrStartWorkflow,
   restoreWorkflow,
+  forkWorkflow,
   createWorkflow,
   updateWorkflow,
   checkpointWorkflow,

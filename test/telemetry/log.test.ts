@@ -323,6 +323,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'vote.ended',
       'vote.opened',
       'workflow.ended',
+      'workflow.forked',
       'workflow.restored',
       'workflow.started',
     ],

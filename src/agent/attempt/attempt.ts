@@ -172,6 +172,7 @@ export class Attempt implements Context, Host {
       emitter,
       isOver: () => this.#lifetime.isAborted,
       suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : undefined),
+      reachedStep: () => this.#resources.steps?.workflow?.execution.reachedStep,
       storeOutput: () => {
         this.#resources.log?.send();
         return this.#resources.chunks?.stored();

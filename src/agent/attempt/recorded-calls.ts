@@ -35,6 +35,8 @@ export interface RecordedCallsDeps {
   /** The SUSPENDED error, once the task is being suspended. */
   readonly suspension: () => unknown;
   readonly storeOutput: () => Promise<unknown> | undefined;
+  /** For a workflow: the step whose end its code has received last. A fork decides by it which calls it inherits. */
+  readonly reachedStep?: () => string | undefined;
 }
 
 /** One execution of the code of a scope. A retry has the same key, but is another object. */
@@ -180,6 +182,7 @@ export class RecordedCalls implements Calls {
   ): Promise<T> {
     const { id, token, tasks, clock, emitter, isOver } = this.#deps;
     const resultRecord = `${record}:result`;
+    const after = this.#deps.reachedStep?.();
     const original = of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
     const [originalIntent, originalResult] = original?.outcome === 'seen' ? original.values : [];
     if (originalResult !== undefined) return resultOf<T>(originalResult);
@@ -190,7 +193,7 @@ export class RecordedCalls implements Calls {
       originalIntent === undefined
         ? { by: spec.by, key: `${id}/${digestOf([record, token])}` }
         : JSON.parse(originalIntent);
-    const begun = await this.#record(record, intent);
+    const begun = await this.#record(record, { ...intent, after });
     if (begun.outcome === 'stale') return this.#afterAttempt(spec, write);
     if (begun.outcome === 'full')
       throw NotSupported(

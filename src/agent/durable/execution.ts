@@ -28,6 +28,7 @@ import { shortKey } from './context-steps.js';
 import { Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import type { Fit } from './fit.js';
+import { prepareFork } from './forked.js';
 import { HandOver } from './hand-over.js';
 import { History, lose } from './history.js';
 import { recordHolder } from './holder.js';
@@ -121,6 +122,7 @@ export async function openHistory(host: Host, isWorkflow: boolean, isFirst = tru
   if (history.progress.untrusted !== undefined) await host.readUntrusted(history.progress.untrusted);
   const opened = { history, view, beganAt, ownSince: host.grantedAt ?? task.now };
   if (!isFirst) return opened;
+  if (isWorkflow) await prepareFork(host, view, history);
   if (isWorkflow) await recordHolder(host, history);
   if (isWorkflow && task.hasLostAgents) await creditLostProgress(host, view, history);
   await reinstateLostFailure(host, view, history);
@@ -373,6 +375,11 @@ export class Execution implements Engine {
   /** The position in the history of the end that the code has received last. */
   get reached(): number {
     return this.#lastDelivered?.number ?? 0;
+  }
+
+  /** The name of that step. */
+  get reachedStep(): string | undefined {
+    return this.#lastDelivered?.name;
   }
 
   /** Whether the calling code is workflow code, outside steps, that an earlier attempt has already run. */

@@ -50,7 +50,7 @@ export interface Host {
   readonly capability: string;
   readonly message: Pick<
     TaskMessage,
-    'assigned_to' | 'budgeted' | 'labels' | 'limits' | 'parent' | 'priority' | 'retry' | 'tenant'
+    'assigned_to' | 'budgeted' | 'fork_of' | 'labels' | 'limits' | 'parent' | 'priority' | 'retry' | 'tenant'
   >;
   /** The trace context of the task's submission. */
   readonly traceparent: string;

@@ -77,7 +77,10 @@ async function runCode(
 
 export function announceWorkflow({ id, capability, agent, attempt, client, untrusted }: Host, history: History): void {
   // A workflow that was recovered has a first attempt again. One that was held for approval starts in a later attempt.
-  if ((attempt === 1 || untrusted !== undefined) && history.workflow.codeVersion === undefined)
+  const { codeVersion, fork, firstOwner } = history.workflow;
+  // A fork may have been given its version.
+  const isNew = codeVersion === undefined || (fork !== undefined && attempt === 1 && firstOwner === undefined);
+  if ((attempt === 1 || untrusted !== undefined) && isNew)
     client.instance.emitter.emit('workflow.started', { workflow: id, workflow_type: capability, agent });
 }
 
@@ -90,6 +93,7 @@ export function codeFor<Code extends { readonly version: string }>(
   // Format 1 records no version. The steps of a handler that handed the task over have times, and belong to no version.
   const hasBegun = (): boolean =>
     capability === workflow.type &&
+    workflow.fork === undefined &&
     (progress.begun.size + Object.keys(workflow.doing).length > 0 ||
       [...progress.steps.values()].some(({ at }) => at === undefined));
   const version = versionOf(workflow, capability) ?? (hasBegun() ? FIRST_VERSION : versions[0]!.version);

@@ -100,9 +100,16 @@ export async function runScript(redis: Redis, script: Script, args: readonly Arg
   }
 }
 
+/** A function call with many more arguments overflows the stack. */
+const MAX_SPREAD = 50_000;
+
 async function evalScript(redis: Redis, script: Script, args: readonly Argument[]): Promise<Reply> {
   const slot = slotKey(args[0]);
   const keys = slot === undefined ? [] : [slot];
+  if (args.length > MAX_SPREAD) {
+    const all = [script.source, keys.length, ...keys, ...args];
+    return withStoreErrors(() => redis.call('eval', all) as Promise<Reply>, script.name);
+  }
   try {
     return (await redis.evalsha(script.digest, keys.length, ...keys, ...args)) as Reply;
   } catch (error) {

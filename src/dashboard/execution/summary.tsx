@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { Budget } from '../../features/budgets/contract.js';
 import type { Execution } from '../../features/executions/contract.js';
+import { FORK_LABEL } from '../../features/workflows/fork-label.js';
 import { save } from '../api.js';
 import { recount } from '../approvals/count.js';
 import { Action, Ago, Mark, post } from '../components.js';
@@ -12,6 +13,7 @@ import { useLoad } from '../load.js';
 import { at } from '../router.js';
 import { saved } from '../saved.js';
 import { type Fold, titleOfFold } from './folds.js';
+import { Forks } from './forks.js';
 import { amountIn, mainUnit, mostExpensive, openApprovals, rootCause } from './highlights.js';
 import { linkTo } from './links.js';
 import { countsText, overallStatus } from './status.js';
@@ -55,11 +57,17 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
           )}
           started <Ago at={startedAt} />
         </span>
-        {Object.entries(labels).map(([label, value]) => (
-          <a key={label} class="chip" href={at(['work'], { label: `${label}=${value}` })}>
-            {label}: {value}
-          </a>
-        ))}
+        {saved === undefined && (
+          <Forks id={root} original={labels[FORK_LABEL]} isWorkflow={tree.byId.get(root)?.node.kind === 'workflow'} />
+        )}
+        {Object.entries(labels).map(
+          ([label, value]) =>
+            (label !== FORK_LABEL || saved !== undefined) && (
+              <a key={label} class="chip" href={at(['work'], { label: `${label}=${value}` })}>
+                {label}: {value}
+              </a>
+            ),
+        )}
         <div class="actions">
           {labels.conversation !== undefined && <ConversationLink id={labels.conversation} />}
           {live && !tree.byId.has(root) && (

@@ -3,17 +3,18 @@ import { call, mayOperate } from '../api.js';
 import { commandOf, type Request } from '../approvals/answer.js';
 import { Action, ask, Code } from '../components.js';
 import { requireReplayed } from '../replayed.js';
-import { at } from '../router.js';
+import { at, go } from '../router.js';
 import type { Offer } from './offers.js';
 
 export function Actions({ offers, reload }: { readonly offers: readonly Offer[]; readonly reload: () => void }) {
   if (!mayOperate() || offers.length === 0) return null;
-  const perform = async ({ path, body, prompt, letter }: Offer): Promise<void> => {
+  const perform = async ({ path, body, prompt, letter, startsWorkflow }: Offer): Promise<void> => {
     const answer = prompt === undefined ? '' : await ask(prompt.text, prompt);
     if (answer === undefined) return;
     const response = await call<never>('POST', path, body?.(answer) ?? {});
     if (letter !== undefined) requireReplayed(response);
-    reload();
+    if (startsWorkflow) go(at(['runs', (response as { workflow_id: string }).workflow_id]));
+    else reload();
   };
   const { letter, filters } = offers.find((offer) => offer.letter !== undefined) ?? {};
   return (

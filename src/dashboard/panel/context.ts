@@ -10,7 +10,15 @@ export interface Context {
   /** The task or step at which its failure began, if that is another one. */
   readonly cause: ExecutionNode | undefined;
   /** Where the workflow can be restored to, and the names of the steps that then run again. */
-  readonly restore: { readonly workflow: string; readonly step: number; readonly again: readonly string[] } | undefined;
+  readonly restore: Point | undefined;
+  /** The same for a fork, which is also possible after the workflow has ended. */
+  readonly fork: Point | undefined;
+}
+
+export interface Point {
+  readonly workflow: string;
+  readonly step: number;
+  readonly again: readonly string[];
 }
 
 export function contextOf({ nodes }: Pick<Execution, 'nodes'>, node: ExecutionNode): Context {
@@ -27,18 +35,16 @@ export function contextOf({ nodes }: Pick<Execution, 'nodes'>, node: ExecutionNo
   // A handler may have caught other failures before the one that it passed on.
   const cause = origins.findLast(({ error }) => error!.message === node.error!.message) ?? origins.at(-1);
   const workflow = ancestors.findLast(({ task }) => task === undefined);
+  const ownSteps = (each: ExecutionNode) => (each === workflow || each.task ? below(each) : []);
+  const point = workflow && pointOf(node, workflow, reachable(workflow, ownSteps));
+  const isOver = workflow?.state === 'completed' || workflow?.state === 'cancelled';
   return {
     node,
     ancestors,
     descendants: reachable(node, below),
     cause,
-    restore:
-      workflow &&
-      restoreOf(
-        node,
-        workflow,
-        reachable(workflow, (each) => (each === workflow || each.task ? below(each) : [])),
-      ),
+    restore: isOver || (point?.again.length === 0 && node.kind !== 'checkpoint') ? undefined : point,
+    fork: point,
   };
 }
 
@@ -51,19 +57,15 @@ function reachable(from: ExecutionNode, next: (node: ExecutionNode) => readonly 
 
 const numberOf = ({ step, parent_step }: ExecutionNode): number | undefined => step ?? parent_step;
 
-function restoreOf(node: ExecutionNode, workflow: ExecutionNode, steps: readonly ExecutionNode[]): Context['restore'] {
+function pointOf(node: ExecutionNode, workflow: ExecutionNode, steps: readonly ExecutionNode[]): Point | undefined {
   const step = numberOf(node);
-  const mayRestore =
-    workflow.kind === 'workflow' &&
-    workflow.state !== 'completed' &&
-    workflow.state !== 'cancelled' &&
-    node.kind !== 'restore';
-  if (!mayRestore || step === undefined || node.state !== 'completed' || node.undone) return undefined;
+  const isStep = workflow.kind === 'workflow' && node.kind !== 'restore';
+  if (!isStep || step === undefined || node.state !== 'completed' || node.undone) return undefined;
   const later = steps.filter(
     (each) => each.kind !== 'undo' && !isMark(each) && (each.state !== 'completed' || (numberOf(each) ?? 0) > step),
   );
   const again = [...new Set(later.map(({ name }) => name))].filter((name) => name !== node.name);
-  return again.length === 0 && node.kind !== 'checkpoint' ? undefined : { workflow: workflow.id, step, again };
+  return { workflow: workflow.id, step, again };
 }
 
 /** The time in segments of these kinds. */

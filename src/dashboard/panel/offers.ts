@@ -16,6 +16,8 @@ export interface Offer {
   readonly body?: (answer: string) => object;
   readonly prompt?: { readonly text: string; readonly kind: 'line' | 'json' | 'sure'; readonly ok: string };
   readonly isMain?: boolean;
+  /** It starts a workflow, whose page opens next. */
+  readonly startsWorkflow?: boolean;
   /** The dead letter that it replays. */
   readonly letter?: string;
   /** The filters that the credentials need to select that dead letter. */
@@ -44,13 +46,14 @@ export function taskOffers(details: TaskDetails, context: Context | undefined, s
     ...awaitedEvents(task).map((event) => send(task.id, event)),
     ...(workflow === undefined || isEnded(task) ? [] : [pause]),
     ...restore(context),
+    ...fork(context),
     ...cancel(details, context),
   ];
 }
 
 export function stepOffers({ task }: TaskDetails, context: Context, name: string): Offer[] {
   const isAwaited = context.node.state === 'suspended' && awaitedEvents(task).includes(name);
-  return [...(isAwaited ? [send(task.id, name)] : []), ...restore(context)];
+  return [...(isAwaited ? [send(task.id, name)] : []), ...restore(context), ...fork(context)];
 }
 
 /** Excludes internal events, which start with '#'. */
@@ -86,14 +89,16 @@ function cancel({ task, workflow }: TaskDetails, context: Context | undefined): 
 
 const MAX_NAMES = 10;
 
+function listed(names: readonly string[]): string {
+  const shown = names.slice(0, MAX_NAMES).map((name) => `'${name}'`);
+  return shown.join(', ') + (names.length > MAX_NAMES ? ` and ${count(names.length - MAX_NAMES, 'more step')}` : '');
+}
+
 function restore(context: Context | undefined): Offer[] {
   if (context?.restore === undefined) return [];
   const { workflow, step, again } = context.restore;
-  const shown = again.slice(0, MAX_NAMES).map((name) => `'${name}'`);
-  const others = again.length > MAX_NAMES ? ` and ${count(again.length - MAX_NAMES, 'more step')}` : '';
   const isCheckpoint = context.node.kind === 'checkpoint';
-  const then =
-    again.length === 0 ? '' : ` Then ${shown.join(', ')}${others} ${again.length === 1 ? 'runs' : 'run'} again.`;
+  const then = again.length === 0 ? '' : ` Then ${listed(again)} ${again.length === 1 ? 'runs' : 'run'} again.`;
   const text = `Restore the workflow to its state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'?${then} Earlier effects are not undone.`;
   return [
     {
@@ -102,6 +107,24 @@ function restore(context: Context | undefined): Offer[] {
       path: pathOf('workflows', workflow, 'restore'),
       body: () => ({ step }),
       prompt: { text, kind: 'sure', ok: 'Restore' },
+    },
+  ];
+}
+
+function fork(context: Context | undefined): Offer[] {
+  if (context?.fork === undefined) return [];
+  const { workflow, step, again } = context.fork;
+  const isCheckpoint = context.node.kind === 'checkpoint';
+  const which = again.length === 0 ? '' : `: ${listed(again)}`;
+  const text = `Start a new workflow on the current code, from the state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'? All later steps run again for real, and repeat their effects${which}. This workflow is not changed.`;
+  return [
+    {
+      label: isCheckpoint ? 'Fork at this checkpoint…' : 'Fork after this step…',
+      command: `muster workflow fork ${workflow} ${step}`,
+      path: pathOf('workflows', workflow, 'forks'),
+      body: () => ({ step }),
+      prompt: { text, kind: 'sure', ok: 'Fork' },
+      startsWorkflow: true,
     },
   ];
 }

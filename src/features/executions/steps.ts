@@ -28,7 +28,7 @@ export class StepLog {
         for (const name of entry.names) invalidate(this.steps.get(name), storedAt);
         return;
       case 'restore':
-        this.#restore(entry.to, storedAt);
+        this.#restore(entry.to, storedAt, entry.fork_of !== undefined);
         return;
       case 'checkpoint':
         this.#mark('checkpoint', entry.name ?? '', storedAt);
@@ -50,7 +50,7 @@ export class StepLog {
     }
   }
 
-  #restore(to: number, at: number): void {
+  #restore(to: number, at: number, isFork: boolean): void {
     let point = to === 0 ? 'the beginning' : `step ${to}`;
     for (const step of this.steps.values()) {
       if (step.kind === 'restore' || step.kind === 'node') continue;
@@ -59,7 +59,7 @@ export class StepLog {
       // A timer that began before the point of the restore continues.
       if (isAfter || (step.since !== undefined && step.kind !== 'sleep')) invalidate(step, at);
     }
-    this.#mark('restore', `restored to ${point}`, at);
+    this.#mark('restore', isFork ? `forked ${to === 0 ? 'at' : 'after'} ${point}` : `restored to ${point}`, at);
   }
 
   #mark(kind: 'checkpoint' | 'restore', name: string, at: number): void {

@@ -248,6 +248,7 @@ export const taskMessage = z.looseObject({
   }),
   submitted_by: z.string().optional().meta({ description: 'The agent that submitted the task over HTTP or MCP.' }),
   event_source: z.string().optional().meta({ description: 'The source of the CloudEvent that submitted the task.' }),
+  fork_of: taskId.optional().meta({ description: 'The workflow of which this task is a fork.' }),
   parent: taskId.optional().meta({ description: 'The task whose handler submitted this task.' }),
   root: runId.optional().meta({ description: 'With `parent`: the root of the tree.' }),
   hops: z.int().min(1).optional().meta({ description: 'With `parent`: the number of submissions since the root.' }),

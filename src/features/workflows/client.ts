@@ -9,14 +9,16 @@ import type { Participant } from '../../base/participant.js';
 import { sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import { type Amounts, budgetFields, type OnBudgetSpent } from '../budgets/contract.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { requireTrusted } from '../tasks/untrusted/operator-actions.js';
 import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
-import { conversationKey, entryNumber, messageKey, STATUSES, stepName } from './contract.js';
+import { conversationKey, entryNumber, messageKey, STATUSES, stepName, stepOrPosition } from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
+import { type Forker, fork } from './fork.js';
 import type { Entry } from './history.js';
 import { type Interrupted, whichInterrupted } from './interrupted.js';
 import { tenantWorkflows } from './list.js';
@@ -53,6 +55,17 @@ export interface PostOptions {
   readonly idempotencyKey?: string | undefined;
 }
 
+export interface ForkOptions {
+  /** The version of the code that runs the fork. Default: the current version of the agent that starts it. */
+  readonly version?: string | undefined;
+  /** The budget of the fork. Default: the limits of the original's budget, with nothing spent. */
+  readonly budget?: Amounts | undefined;
+  /** With `budget`: what happens once it is spent, as for submit(). */
+  readonly onBudgetSpent?: OnBudgetSpent | undefined;
+  /** Repeating the call with this key returns the same fork. */
+  readonly idempotencyKey?: string | undefined;
+}
+
 /** The workflow of a conversation. */
 export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'unique' | 'after'> {
   /** The workflow, or its name. */
@@ -66,6 +79,8 @@ export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'un
 export interface WorkflowsDeps extends Participant {
   readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
   readonly marks: CallerMark;
+  /** Set for an HTTP caller. */
+  readonly origin?: Omit<Forker, 'identity'> | undefined;
 }
 
 /** A workflow, or its task. */
@@ -83,15 +98,17 @@ export class Workflows {
   readonly #tenant: string | undefined;
   readonly #submit: WorkflowsDeps['submit'];
   readonly #marks: CallerMark;
+  readonly #origin: WorkflowsDeps['origin'];
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, isAgent, tenant, submit, marks }: WorkflowsDeps) {
+  constructor(instance: Instance, { identity, isAgent, tenant, submit, marks, origin }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;
     this.#tenant = tenant;
     this.#submit = submit;
     this.#marks = marks;
+    this.#origin = origin;
   }
 
   /**
@@ -246,6 +263,26 @@ export class Workflows {
     const restored = await restore(this.#instance, { workflow: before, step, by: this.#identity, write });
     this.#emitDecision(restored, 'restored');
     return this.#view(restored);
+  }
+
+  /**
+   * Starts a new workflow that keeps the steps of another up to and including `step`, given as for restoreCheckpoint().
+   * All later steps run again for real, on the current code. The original is not changed, and may have ended. Rejects
+   * with WORKFLOW_NOT_FOUND, STEP_NOT_FOUND or CANNOT_FORK.
+   */
+  async fork(workflow: WorkflowRef, step: string | number, options: ForkOptions = {}): Promise<TaskHandle> {
+    requireTrusted(this.#marks.mark, 'workflows.fork');
+    checkOptions('workflows.fork', options, { version: true, budget: true, onBudgetSpent: true, idempotencyKey: true });
+    const request = {
+      workflow: idOf(workflow),
+      step: validate(stepOrPosition, step, 'The step'),
+      version: validate(nameSchema.optional(), options.version, 'The version'),
+      budget: validate(budgetFields.budget, options.budget, 'The budget'),
+      on_budget_spent: validate(budgetFields.on_budget_spent, options.onBudgetSpent, "The option 'onBudgetSpent'"),
+      idempotencyKey: validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key'),
+    };
+    const { caller, scope } = this.#origin ?? {};
+    return fork(this.#instance, request, { identity: this.#identity, caller, scope });
   }
 
   /** Pauses a workflow before its next step, until it is resumed. Steps in progress continue. */

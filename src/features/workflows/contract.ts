@@ -21,6 +21,9 @@ const OTHER_KINDS = ['checkpoint', 'change', 'restore', 'repeat', 'undo'] as con
 export type StepKind = (typeof STEP_KINDS)[number];
 
 export const stepName = z.string().min(1).max(100);
+export const stepOrPosition = z
+  .union([stepName, z.int().min(0)])
+  .meta({ description: 'The name of a step or checkpoint, or its number in the timeline; 0: the beginning.' });
 export const messageKey = z.string().min(1).max(256);
 export const conversationKey = z.string().min(1).max(240);
 export const stateData = z.record(z.string(), json);
@@ -59,6 +62,14 @@ export const workflow = z.strictObject({
       'waiting: every step in progress is a wait, including approvals. paused: an operator paused it. cancelled: its task was cancelled.',
   }),
   code_version: z.string().optional().meta({ description: 'The version of the code that runs it.' }),
+  forked_from: z
+    .strictObject({
+      workflow_id: taskId,
+      number: z.int().min(0).meta({ description: 'The position in the timeline of the original; 0: the beginning.' }),
+      step: z.string().optional().meta({ description: 'The name of the step or checkpoint at that position.' }),
+    })
+    .optional()
+    .meta({ description: 'For a fork: its original, and the point up to which it was copied.' }),
   paused: z
     .boolean()
     .meta({ description: 'Whether it was paused. A paused workflow starts no step until it is resumed.' }),
@@ -105,6 +116,9 @@ export const workflowStep = z.strictObject({
     .int()
     .optional()
     .meta({ description: 'For a restore: all steps between this number and this entry are invalidated.' }),
+  fork_of: taskId
+    .optional()
+    .meta({ description: 'For a restore: the earlier entries were copied from this workflow.' }),
 });
 export type WorkflowStep = z.infer<typeof workflowStep>;
 

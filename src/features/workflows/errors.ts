@@ -50,6 +50,17 @@ export const WorkflowEnded = defineError(
   (id: string, status: string) =>
     `Workflow '${id}' has ended (${status}), so nothing was changed. To run it again, submit a new workflow.`,
 );
+export const CannotFork = defineError(
+  'CANNOT_FORK',
+  { status: 409, retryable: false },
+  (id: string, why: string, next: string) => `Workflow '${id}' cannot be forked, because ${why}. ${next}.`,
+);
+export const ForkLost = defineError(
+  'FORK_LOST',
+  { status: 410, retryable: false },
+  (id: string, original: string) =>
+    `Workflow '${id}' is a fork of '${original}', but the steps that it copied are no longer stored. It was stopped, so that it does not repeat them. Fork the original again.`,
+);
 export const StepNotFound = defineError(
   'STEP_NOT_FOUND',
   { status: 404, retryable: false },

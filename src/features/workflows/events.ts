@@ -53,6 +53,10 @@ export const workflowEvents = {
     level: 'warn',
     message: (e) => `workflow ${e.workflow} (${e.workflow_type})${e.held ? ' is held' : ''}: ${mismatchText(e)}`,
   }),
+  'workflow.forked': event<OfWorkflow & { readonly original: string; readonly step: string; readonly by: string }>({
+    level: 'info',
+    message: (e) => `${e.by} forked workflow ${e.original} after '${e.step}' as ${e.workflow}`,
+  }),
   'workflow.restored': event<OfWorkflow & { readonly step: string; readonly by: string }>({
     level: 'info',
     message: (e) => `${e.by} restored workflow ${e.workflow} to the state after '${e.step}'`,

@@ -215,6 +215,10 @@ export type Entry =
       readonly state?: StateData;
       /** They run again because this attempt is about to be settled as failed. */
       readonly after?: FailingAttempt;
+      /** They are the steps of the original after the point of a fork. The timeline omits this entry. */
+      readonly isOfFork?: true;
+      /** With `isOfFork`: see Progress.inheritedCalls. */
+      readonly calls?: Readonly<Record<string, string>> | undefined;
     })
   /** The attempt of the last `repeat` with `after` was not settled as failed, so that entry is revoked. */
   | { readonly kind: 'reinstate' }
@@ -227,6 +231,8 @@ export type Entry =
       readonly renews?: true;
       /** Events that are invalidated, and may be sent again. */
       readonly events?: readonly string[];
+      /** The entries before it were copied from this workflow. */
+      readonly fork_of?: string;
       readonly agent: string;
       readonly state: StateData;
     }
@@ -304,6 +310,8 @@ export class Progress {
   hasLocks = false;
   /** The mark of the task. The history has a copy, since it may outlast the task store. */
   untrusted: Untrusted | undefined;
+  /** For a fork: the records of the calls that its original made through `context.client` before the point, by key. */
+  inheritedCalls: Readonly<Record<string, string>> = {};
   /** How many entries were read. */
   length = 0;
   /** By step: how many times it was dropped. Each new run of the step gets a new task. */
@@ -379,6 +387,7 @@ export class Progress {
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
         if (entry.outdated) this.outdated = [];
+        if (entry.calls !== undefined) this.inheritedCalls = entry.calls;
         if (revocable !== undefined) this.#revocable = revocable;
         return undefined;
       }

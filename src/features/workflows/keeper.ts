@@ -90,7 +90,9 @@ async function check(instance: Instance, workflow: StoredWorkflow, retention: nu
     if (hasTask && !isOver(status) && workflow.isHidden !== true && canOutliveTask(instance, id))
       emitter.emit('workflow.stranded', { workflow: id, workflow_type: workflow.type });
     if (await hasDeadLetter(instance, workflow)) return keep(Math.max(MIN_CHECK_MS, retention));
-    const left = hasTask && !canOutliveTask(instance, id) ? 0 : expiresAt(workflow, retention) - now;
+    // The request for this fork failed before it had submitted the task.
+    const isAbandoned = workflow.fork !== undefined && workflow.owner === undefined;
+    const left = isAbandoned || (hasTask && !canOutliveTask(instance, id)) ? 0 : expiresAt(workflow, retention) - now;
     return left > 0 ? keep(left) : ports.workflows.delete(id, startedAt);
   }
   if (workflow.isSaved === true) await completeRecovery(instance, workflow, task);

@@ -204,6 +204,7 @@ const DETAIL_FIELDS = {
   isHeld: 'held',
   initialState: 'initial_state',
   untrusted: 'untrusted',
+  fork: 'fork',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 
 /** The fields that write.lua stores without interpreting them, as name-value pairs. The value '' deletes a field. */

@@ -8,7 +8,7 @@ import { QUESTION, REQUESTED, RISK } from '../tasks/rules/approvals.js';
 import { APPROVAL, EVENT, REFUSAL } from '../tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { StepNotFound, WorkflowEnded } from './errors.js';
-import { type Entry, isInternal, type Progress } from './history.js';
+import { type Entry, isInternal, type Numbered, type Progress, type StepEntry } from './history.js';
 import { readableName } from './model-steps.js';
 import { eventKey } from './outside.js';
 import { readProgress } from './read-progress.js';
@@ -37,7 +37,7 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
       `Workflow '${id}' cannot be restored, since its task has expired`,
       `Run 'muster dlq replay ${id}' first, which recreates the task`,
     );
-  const { to, state, progress } = await findStep(instance, workflow, step);
+  const { to, state, progress } = await findStep(instance, workflow, step, 'The restore point');
   const dropped = progress.after(to).map(({ name }) => name);
   // Format 1 records no waits. A step stays in `doing` after its end, until another one begins.
   const unrecorded = Object.keys(hasTask ? workflow.doing : {}).filter(
@@ -83,50 +83,61 @@ export async function restore(instance: Instance, { workflow, step, by, write }:
   return restored;
 }
 
-/** The position after which everything is dropped, the state at that time, and the whole history. */
-async function findStep(
+export interface RestorePoint {
+  /** The position after which everything is dropped. */
+  readonly to: number;
+  /** The state at that time. */
+  readonly state: StateData;
+  /** The whole history. */
+  readonly progress: Progress;
+  /** The steps that were ever undone. */
+  readonly undone: readonly Numbered<StepEntry>[];
+}
+
+/** `what`: the subject of an error message. */
+export async function findStep(
   { ports }: Instance,
   workflow: StoredWorkflow,
   step: string | number,
-): Promise<{ readonly to: number; readonly state: StateData; readonly progress: Progress }> {
+  what: string,
+): Promise<RestorePoint> {
   const { id, entries, initialState = {} } = workflow;
   const states: [number, StateData][] = [[0, initialState]];
   const checkpoints = new Map<string, number>();
   /** Positions whose state includes the work of a step that a restore has dropped since. */
   const abandoned: { readonly from: number; readonly until: number }[] = [];
+  const undone: Numbered<StepEntry>[] = [];
   const progress = await readProgress(ports.workflows, workflow, (entry, before) => {
     const number = before.length + 1;
     const [dropped] = entry.kind === 'restore' ? before.after(entry.to) : [];
     if (dropped !== undefined) abandoned.push({ from: dropped.number, until: number });
     if ('state' in entry && entry.state !== undefined) states.push([number, entry.state]);
     if (entry.kind === 'checkpoint') checkpoints.set(entry.name!, number);
+    if (entry.kind === 'undo') undone.push(...entry.names.flatMap((name) => before.steps.get(name) ?? []));
   });
   const to =
     typeof step === 'number'
       ? step
-      : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? numberOfReadable(progress, step));
+      : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? numberOfReadable(progress, step, what));
   if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
   if (abandoned.some(({ from, until }) => from <= to && to < until) && !('kind' in progress.pointAt(to)))
     throw InvalidInput(
-      `The restore point '${step}'`,
+      `${what} '${step}'`,
       `an earlier restore dropped steps that led to it. Choose another from 'muster workflow steps ${id}'`,
     );
   // Not by `to` alone: the updates after a repeated step kept their results, so they precede it in the history.
   const [first] = progress.after(to).filter(({ number, state }) => number < to && state !== undefined);
   const until = first === undefined ? to : first.number - 1;
-  return { to, state: states.findLast(([number]) => number <= until)![1], progress };
+  return { to, state: states.findLast(([number]) => number <= until)![1], progress, undone };
 }
 
 /** The position of the step that the CLI and the dashboard show under this name, or -1. */
-function numberOfReadable({ steps }: Progress, name: string): number {
+function numberOfReadable({ steps }: Progress, name: string, what: string): number {
   const numbers = [...steps].flatMap(([stored, { number }]) =>
     !isInternal(stored) && readableName(stored) === name ? number : [],
   );
   if (numbers.length > 1)
-    throw InvalidInput(
-      `The restore point '${name}'`,
-      `several steps have this name. Use a number: ${numbers.join(', ')}`,
-    );
+    throw InvalidInput(`${what} '${name}'`, `several steps have this name. Use a number: ${numbers.join(', ')}`);
   return numbers[0] ?? -1;
 }
 

@@ -46,6 +46,8 @@ export interface Details {
   readonly initialState?: StateData;
   /** Untrusted work has written to its state or timeline. */
   readonly untrusted?: Untrusted;
+  /** It began as a copy of the workflow `of`, up to position `to`. `request`: a digest of the request for it. */
+  readonly fork?: { readonly of: string; readonly to: number; readonly name?: string; readonly request: string };
 }
 export const DETAILS = [
   'owner',
@@ -61,6 +63,7 @@ export const DETAILS = [
   'isHeld',
   'initialState',
   'untrusted',
+  'fork',
 ] as const;
 
 /** Times are Unix times in ms, by the clock of the store. */

@@ -28,7 +28,7 @@ export async function findWorkflow(store: WorkflowStore, id: string): Promise<St
 
 /** `task`: the task that runs the workflow. undefined: it has none, or the task is deleted or lost. */
 export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): WorkflowState {
-  const { id, type, state, version, codeVersion, agents, entries, startedAt, updatedAt } = stored;
+  const { id, type, state, version, codeVersion, agents, entries, startedAt, updatedAt, fork } = stored;
   const status = statusOf(stored, task);
   const endedAt = task?.finished_at ?? (isOver(status) ? isoTime(stored.ended?.at ?? updatedAt) : undefined);
   const [current, ...others] = Object.keys(stored.doing);
@@ -44,6 +44,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     phase: phaseOf(stored, task, doing),
     paused: stored.isPaused,
     ...(codeVersion !== undefined && { code_version: codeVersion }),
+    ...(fork && { forked_from: { workflow_id: fork.of, number: fork.to, ...(fork.name && { step: fork.name }) } }),
     doing,
     ...(current !== undefined && {
       current_step: others.length === 0 ? current : `${current} and ${others.length} more`,
@@ -177,6 +178,7 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
       return undefined;
     case 'repeat':
     case 'undo': {
+      if (entry.kind === 'repeat' && entry.isOfFork) return undefined;
       const names = entry.names.filter((name) => !isInternal(name));
       const error = entry.kind === 'undo' ? entry.error : undefined;
       if (names.length === 0 && error === undefined) return undefined;

@@ -1,4 +1,4 @@
-"""client.workflows: reads running workflows, and posts to their inboxes."""
+"""client.workflows: reads, pauses and forks workflows, and posts to their inboxes."""
 
 from __future__ import annotations
 
@@ -125,6 +125,21 @@ class Workflows:
         posted = await self._transport.call("POST", "/api/v1/conversations", body, headers=idempotent(idempotency_key))
         return str(posted["workflow_id"])
 
+    async def fork(
+        self,
+        workflow: str,
+        step: str | int,
+        *,
+        version: str | None = None,
+        budget: Mapping[str, float] | None = None,
+        on_budget_spent: Literal["fail", "ask"] | None = None,
+        idempotency_key: str | None = None,
+    ) -> str:
+        """Starts a new workflow that keeps the steps up to `step`, and runs the later ones again. Returns its id."""
+        body = present(step=step, version=version, budget=budget, on_budget_spent=on_budget_spent)
+        path, headers = _path(workflow, "/forks"), idempotent(idempotency_key)
+        return str((await self._transport.call("POST", path, body, headers=headers))["workflow_id"])
+
     async def pause(self, workflow: str) -> WorkflowStatus:
         """Pauses a workflow before its next step."""
         return _status_of(await self._transport.call("POST", _path(workflow, "/pause")))
@@ -138,5 +153,6 @@ class SyncWorkflows(Blocking[Workflows]):
     steps = blocking(Workflows.steps)
     post = blocking(Workflows.post)
     post_or_start = blocking(Workflows.post_or_start)
+    fork = blocking(Workflows.fork)
     pause = blocking(Workflows.pause)
     resume = blocking(Workflows.resume)

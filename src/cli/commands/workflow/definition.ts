@@ -9,6 +9,7 @@ export function registerWorkflows(program: Command): void {
   const workflow = program.command('workflow').description('start, inspect and control workflows');
   const module = () => import('./workflow.js');
   const id = 'the id of the workflow';
+  const step = "a step, a checkpoint or an entry number, as 'muster workflow steps' shows them; 0 is the beginning";
   withAction(
     withRootOptions(
       workflow
@@ -78,14 +79,25 @@ export function registerWorkflows(program: Command): void {
   );
   withAction(workflow.command('cancel').argument('<workflow-id>', id), async () => (await module()).workflowCancel);
   withAction(
-    workflow
-      .command('restore')
-      .argument('<workflow-id>', id)
-      .argument(
-        '<step>',
-        "a step, a checkpoint or an entry number, as 'muster workflow steps' shows them; 0 is the beginning",
-      ),
+    workflow.command('restore').argument('<workflow-id>', id).argument('<step>', step),
     async () => (await module()).workflowRestore,
+  );
+  withAction(
+    workflow
+      .command('fork')
+      .argument('<workflow-id>', 'the id of the original, which is not changed')
+      .argument('<step>', `the last step to keep: ${step}`)
+      .option('--version <version>', 'the version of the code that runs the fork (default: the current one)')
+      .option(
+        '--budget <unit=amount>',
+        "a budget for the fork, such as usd=5; may be repeated (default: the original's limits)",
+        collect,
+      )
+      .option('--on-budget-spent <policy>', 'fail (default): tasks die; ask: they wait for an approval of more')
+      .option('--idempotency-key <key>', 'repeating the command with this key returns the same fork')
+      .option('-w, --wait', 'wait for the result and show progress; exit 1 if the fork failed')
+      .option('--wait-timeout <duration>', 'how long to wait (default: 1h)'),
+    async () => (await module()).workflowFork,
   );
   registerChanges(workflow);
 }

@@ -36,7 +36,7 @@ export function stepLines({ workflow, steps, isLastPage, showsBookkeeping = fals
     return [
       String(number),
       kind === 'checkpoint' ? (name ?? '') : named.join(', '),
-      kind,
+      step.fork_of === undefined ? kind : 'fork',
       ms === undefined ? '' : durationSince(new Date(0).toISOString(), ms),
       `${agent}${attempts > 1 ? `, attempt ${attempts}` : ''}`,
       shorten(resultOf(step)),
@@ -67,7 +67,17 @@ export function stepLines({ workflow, steps, isLastPage, showsBookkeeping = fals
 const onlyResemblesModelCall = ({ name = '', output }: WorkflowStep): boolean =>
   parseAiStep(name)?.kind === 'model' && output !== undefined && modelResultOf(name, output) === undefined;
 
-function resultOf({ kind, name, output, output_blob, error, state, decision }: WorkflowStep): string | undefined {
+function resultOf({
+  kind,
+  name,
+  output,
+  output_blob,
+  error,
+  state,
+  decision,
+  fork_of,
+}: WorkflowStep): string | undefined {
+  if (fork_of !== undefined) return 'the entries above are copies';
   if (error !== undefined) return `failed: ${abbreviateDigests(error.message)}`;
   if (decision !== undefined) return decisionText(decision);
   if (output_blob !== undefined) return blobText(output_blob);

@@ -1,4 +1,4 @@
-// `muster workflow start|list|show|steps|send|cancel|restore`.
+// `muster workflow start|list|show|steps|send|cancel|restore|fork`.
 
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import type { Client } from '../../../client/client.js';
@@ -6,11 +6,13 @@ import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { durationSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { readPaths } from '../../../features/tasks/tree-view/paths.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
-import { currentStep } from '../../../features/workflows/model-steps.js';
+import { FORK_LABEL } from '../../../features/workflows/fork-label.js';
+import { currentStep, readableName } from '../../../features/workflows/model-steps.js';
 import { startable } from '../../../features/workflows/rules.js';
 import { checked, perform } from '../../../operations/operation.js';
 import {
   cancelWorkflow,
+  forkWorkflow,
   listWorkflowSteps,
   listWorkflows,
   restoreWorkflow,
@@ -144,8 +146,9 @@ export async function workflowShow(output: Output, [word]: Args): Promise<number
     const nowMs = await stores.now();
     const steps = redactPayload(items.slice(-MAX_SHOWN)) as WorkflowStep[];
     const path = (await readPaths(stores.tasks, [id])).get(id);
+    const forks = await stores.tasks.runs({ labels: { [FORK_LABEL]: id }, roots: true, limit: 1 });
     output.redactedResult(state, (shown) => [
-      ...factsOf(shown, path, nowMs),
+      ...factsOf(shown, path, forks.runs.length > 0, nowMs),
       '',
       ...stepLines({ workflow: shown, steps, isLastPage: true }),
     ]);
@@ -189,11 +192,7 @@ export async function workflowSend(output: Output, [id, event, argument]: Args, 
 }
 
 export async function workflowRestore(output: Output, [id, step = '']: Args): Promise<number> {
-  const given = checked(
-    restoreWorkflow,
-    { workflow_id: id, step: /^\d+$/.test(step) ? Number(step) : step },
-    'The step',
-  );
+  const given = checked(restoreWorkflow, { workflow_id: id, step: readStep(step) }, 'The step');
   return withClient(async (client) => {
     const state = await perform(restoreWorkflow, cliCaller(client), given);
     output.redactedResult(state, () =>
@@ -205,6 +204,24 @@ export async function workflowRestore(output: Output, [id, step = '']: Args): Pr
   });
 }
 
+export async function workflowFork(output: Output, [id, step = '']: Args, options: Options): Promise<number> {
+  const body = { step: readStep(step), version: text(options, 'version'), ...readRootOptions(options) };
+  const given = checked(forkWorkflow, { workflow_id: id, ...body }, 'The fork');
+  const idempotencyKey = text(options, 'idempotencyKey');
+  const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
+  return withClient(async (client) => {
+    const caller = { ...cliCaller(client), ...(idempotencyKey && { idempotencyKey }) };
+    const started = await perform(forkWorkflow, caller, given);
+    const task = await client.task(started.workflow_id);
+    await warnIfNoAgent(output, client, task === undefined ? [] : [task.capability]);
+    if (options.wait === true) return follow(output, client, started.workflow_id, timeoutMs);
+    output.result(started, () => started.workflow_id);
+    return EXITS.ok.code;
+  });
+}
+
+const readStep = (word: string): string | number => (/^\d+$/.test(word) ? Number(word) : word);
+
 const pageOf = (options: Options, max: number) => ({
   limit: readCount(text(options, 'limit') ?? '50', '--limit', max),
   cursor: text(options, 'cursor'),
@@ -214,7 +231,12 @@ function noteMore(output: Output, next: string | undefined): void {
   if (next !== undefined && !output.json) output.note(`There may be more: --cursor ${next}`);
 }
 
-function factsOf(found: WorkflowState, path: string | undefined, nowMs: number): string[] {
+function originText({ workflow_id: id, number, step }: NonNullable<WorkflowState['forked_from']>): string {
+  const point = step === undefined ? `entry ${number}` : `'${readableName(step)}'`;
+  return `${id}, ${number === 0 ? 'at the beginning' : `after ${point}`} (muster workflow show ${id})`;
+}
+
+function factsOf(found: WorkflowState, path: string | undefined, hasForks: boolean, nowMs: number): string[] {
   const { workflow_id: id, type, status, state, agents, started_at, completed_at, error } = found;
   const isOver = status === 'completed' || status === 'failed';
   return pairs([
@@ -222,6 +244,7 @@ function factsOf(found: WorkflowState, path: string | undefined, nowMs: number):
     ['name', path],
     ['status', painted(found.phase ?? status)],
     ['version', found.code_version],
+    ['forked from', found.forked_from && originText(found.forked_from)],
     [isOver ? 'last step' : 'now', currentStep(found)],
     ['started', `${durationSince(started_at, nowMs)} ago`],
     ['ended', completed_at && `${durationSince(completed_at, nowMs)} ago`],
@@ -229,6 +252,7 @@ function factsOf(found: WorkflowState, path: string | undefined, nowMs: number):
     ['state', Object.keys(state).length === 0 ? undefined : JSON.stringify(state)],
     ['error', error?.message],
     ['tasks', `muster task tree ${id}`],
+    ['forks', hasForks ? `muster search label:${FORK_LABEL}=${id}` : undefined],
     ['more', isOver ? undefined : `muster task why ${id}`],
   ]);
 }
