@@ -347,6 +347,21 @@ describe('a tree', () => {
     expect((await ask('backend', `GET /api/v1/tasks/${id}/result?wait=20`)).body.output).toBe(7);
   });
 
+  it('is forked only within its scope, and for its tenant', async () => {
+    const { id } = await fleet.client.submit('chat', {}, { tenant: 'bits' });
+    await reaches(id, 'suspended');
+    const fork = (who: Who) => ask(who, `POST /api/v1/workflows/${id}/forks`, { step: 0 });
+    for (const who of ['acme', 'team'] as const) expect((await fork(who)).status).toBe(404);
+    expect((await fork('backend')).status).toBe(403);
+    const { workflow_id: forked } = (await fork('bits')).body;
+    expect((await ask('bits', `GET /api/v1/tasks/${forked}`)).body).toMatchObject({ tenant: 'bits' });
+    const { id: parent } = await fleet.client.submit('delegate', {});
+    const { id: child } = await fleet.client.submit('chat', {}, { parent });
+    await reaches(child, 'suspended');
+    expect((await ask('team', `GET /api/v1/workflows/${child}`)).status).toBe(200);
+    expect((await ask('team', `POST /api/v1/workflows/${child}/forks`, { step: 0 })).status).toBe(403);
+  });
+
   it('is open to the scope of the capability that began it', async () => {
     const { id } = await submit('team', { capability: 'delegate' });
     await ask('team', `POST /api/v1/workflows/${id}/events`, { event: 'go' });

@@ -10,7 +10,19 @@ import type { MemoryBlobStore } from '../../src/features/blobs/memory-store.js';
 import { submitTask } from '../../src/features/tasks/client.js';
 import { scripted, toolOf } from '../ai/scripted.js';
 import { eventually } from '../support/eventually.js';
-import { DAY, delay, final, HOUR, offer, outcome, result, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
+import {
+  DAY,
+  delay,
+  final,
+  HOUR,
+  offer,
+  outcome,
+  result,
+  start,
+  stopAgents,
+  useManualWorld,
+  world,
+} from './manual-workflows.js';
 
 useManualWorld();
 
@@ -189,7 +201,8 @@ describe('the history of a fork', () => {
     );
     const id = await start('tell');
     const thread = (await result(id)) as string;
-    const sent = async () => (await (await world.client.threads.get(thread))!.messages()).map(({ text }) => text).slice(3);
+    const sent = async () =>
+      (await (await world.client.threads.get(thread))!.messages()).map(({ text }) => text).slice(3);
     const forked = await fork(id, 'b');
     expect([await result(forked), ran, await sent()]).toEqual([thread, ['c'], ['before c']]);
     expect(await result(await fork(forked, 'a'))).toBe(thread);

@@ -686,6 +686,10 @@ describe('every operation', () => {
     expect((await call('sendWorkflowEvent', { path, body: { event: 'go', data: 'ü' } })).body).toEqual({ sent: true });
     expect(await fleet.client.result(started.workflow_id)).toBe('ü');
     expect((await call('cancelWorkflow', { path })).body).toMatchObject({ cancelled: false, state: 'completed' });
+    const { body: forked } = await call('forkWorkflow', { path, body: { step: 'go' } });
+    expect(await fleet.client.result(forked.workflow_id)).toBe('ü');
+    expect((await call('showWorkflow', { path: forked })).body.forked_from).toMatchObject({ ...path, step: 'go' });
+    expect((await call('listWorkflowSteps', { path: forked })).body.items.at(-1).fork_of).toBe(path.workflow_id);
     expect((await call('showWorkflow', { path })).body.status).toBe('completed');
     expect((await call('listWorkflowSteps', { path, query: { limit: 1 } })).body).toMatchObject({
       items: [{ kind: 'step', name: 'one', output: 1, agent: 'counter' }],
@@ -1132,6 +1136,7 @@ describe('every error', () => {
     updateWorkflow: { state: { a: 1 } },
     checkpointWorkflow: { name: 'a' },
     restoreWorkflow: { step: 'a' },
+    forkWorkflow: { step: 'a' },
     sendWorkflowEvent: { event: 'a' },
     postWorkflowMessage: { inbox: 'a' },
     postOrStartWorkflow: { type: 'mill', key: 'a', inbox: 'a' },
@@ -1288,6 +1293,7 @@ describe('every error', () => {
     await call('createWorkflow', { path, body: VALID.createWorkflow });
     await refuses('createWorkflow', 'WORKFLOW_EXISTS');
     await refuses('restoreWorkflow', 'STEP_NOT_FOUND');
+    await refuses('forkWorkflow', 'CANNOT_FORK');
     await refuses('updateWorkflow', 'WORKFLOW_STATE_CHANGED', { state: {}, version: 7 });
     await fleet.redis.hset(keysFor(fleet.prefix).workflow('own'), WORKFLOW.bytes.stored, MAX_BYTES);
     await refuses('checkpointWorkflow', 'WORKFLOW_FULL');

@@ -8,6 +8,7 @@ import { capability } from '../../src/agent/capability.js';
 import { patterns } from '../../src/agent/workflow/patterns.js';
 import { workflow } from '../../src/agent/workflow/workflow.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../support/browser.js';
+import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
 
@@ -46,6 +47,33 @@ describeInBrowser('workflows on the dashboard', () => {
     const panel = page.getByRole('complementary');
     return { page, faults, panel, step: (text: string) => steps.filter({ hasText: text }) };
   };
+
+  it('forks a workflow that has ended after a confirmation, and links the two', async () => {
+    const { id } = await fleet.client.submit(ship, { pr: 9 });
+    await fleet.client.workflows.send(id, 'door opens', { door: 1 });
+    await fleet.until('task.suspended', { task: id });
+    await eventually(() => fleet.client.approve(id), Boolean);
+    await fleet.client.result(id);
+    const { page, faults, panel, step } = await open(`runs/${id}`);
+    await step('book a server').click();
+    await panel.getByRole('button', { name: 'Fork after this step…' }).waitFor();
+    await page.screenshot({ path: '/tmp/fork-1.png' });
+    await panel.getByRole('button', { name: 'Fork after this step…' }).click();
+    await page.getByText(/later steps run again for real.*'release', 'door opens', 'drive'/).waitFor();
+    await page.screenshot({ path: '/tmp/fork-2.png' });
+    await page.getByRole('button', { name: 'Fork', exact: true }).click();
+    await step("forked after 'book a server'").waitFor();
+    await step('release').getByText('awaiting approval').waitFor();
+    await page.screenshot({ path: '/tmp/fork-3.png' });
+    expect(await inaccessible(page)).toEqual([]);
+    await page.getByRole('link', { name: id, exact: true }).click();
+    await page.getByRole('link', { name: '1 fork' }).waitFor();
+    await page.screenshot({ path: '/tmp/fork-4.png' });
+    await page.getByRole('link', { name: '1 fork' }).click();
+    await page.getByRole('row').filter({ hasText: 'ship' }).waitFor();
+    await page.screenshot({ path: '/tmp/fork-5.png' });
+    expect(faults).toEqual([]);
+  });
 
   it('starts a workflow, follows its steps, approves, restores a step, and sends the awaited event', async () => {
     const { page, faults, panel, step } = await open('submit');

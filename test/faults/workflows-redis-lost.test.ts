@@ -59,6 +59,28 @@ describeWithPostgres('after Redis has lost everything', () => {
       (found) => found?.status === status,
     );
 
+  it('a fork continues, even if it had not started, and its original can be forked again', async () => {
+    await open(await postgresUrl());
+    const { effects, offers } = trips();
+    await w.manager();
+    const ann = await w.join('ann', offers);
+    const original = await submit('original', 'event', { budget: { usd: 2 } });
+    await w.client.workflows.send(original, 'paid', 1);
+    await w.client.result(original);
+    await ann.stop();
+    const before = await w.client.workflows.fork(original, 'book');
+    await w.redis.flushall();
+    await w.until('workflow.recovered', { workflow: before.id });
+    const after = await w.client.workflows.fork(original, 'book');
+    await w.join('bob', offers);
+    for (const fork of [before, after]) {
+      await w.client.workflows.send(fork, 'paid', 2);
+      expect(await w.client.result(fork)).toBe(2);
+      expect((await w.client.instance.ports.budgets.find(fork.id))!.limits).toEqual({ usd: 2 });
+    }
+    expect(effects).toEqual({ original: ['book'] });
+  });
+
   it('a debounced workflow is restored with its latest input', async () => {
     await open(await postgresUrl());
     const { effects, offers } = trips();

@@ -54,6 +54,10 @@ def test_a_conversation_and_its_state(muster_world: World, client: Client) -> No
     steps = client.workflows.steps(id)
     assert [step.output for step in steps if step.kind == "event"] == ["one", "two", "three", "bye"]
     assert [step.output for step in steps if step.name == "archive"] == [("x" * 2_000_000, HOUR)]
+    fork = client.workflows.fork(id, "said #1", idempotency_key="again")
+    assert client.workflows.fork(id, "said #1", idempotency_key="again") == fork
+    client.workflows.post(fork, "said", "bye")
+    assert client.result(fork) == ["hi", "one"]
 
 
 def test_lists_span_pages(client: Client) -> None:

@@ -138,10 +138,12 @@ export class ForkHistory {
       case 'repeat':
         // If the original is a fork too, its task has these records.
         return { ...entry, calls: undefined };
+      case 'final':
+        // The fork may run other code, which is not held.
+        return { ...entry, heldAt: undefined };
       case 'begun':
       case 'change':
       case 'checkpoint':
-      case 'final':
       case 'node':
       case 'overtake':
       case 'reinstate':

@@ -42,7 +42,10 @@ it.each(seeds(12))(
       (event) => mismatches.push(event),
       (name) => name === 'workflow.mismatch',
     );
-    await offer(...programOffers(() => subject, process), workerOffer(() => subject, process));
+    await offer(
+      ...programOffers(() => subject, process),
+      workerOffer(() => subject, process),
+    );
     const { id } = await client.submit('workflow', { subject: 0 }, { retry: { max_attempts: 20, base_ms: 100 } });
     const outcome = await finish(id, operations);
     const original = subject.recording;

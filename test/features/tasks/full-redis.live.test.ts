@@ -248,7 +248,7 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('purge', { before: 'now' });
   expect(await statusOf(refused)).toBeUndefined();
   const missed = all.filter(({ id, role }) => ['operator', 'admin'].includes(role) && !called.has(id));
-  expect(missed.map(({ id }) => id)).toEqual(['runSchedule']);
+  expect(missed.map(({ id }) => id)).toEqual(['runSchedule', 'forkWorkflow']);
 });
 
 it('keeps published tasks, runs, events and schedules waiting, without blocking accepted work', async () => {

@@ -242,6 +242,16 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     expect(await result(flow)).toEqual(['a', 'go', 'b', 'end']);
   });
 
+  it('a fork keeps the steps up to its point, takes its own lock, and runs the later ones', async () => {
+    const { workflows } = client();
+    const flow = await start(seq(step('a'), lock('fork:one', seq(event('go'), step('b'))), task('t')));
+    await workflows.send(flow, 'go', 'go');
+    const original = await result(flow);
+    const forked = await workflows.fork(flow, 'go');
+    expect(await result(forked)).toEqual(original);
+    await stage.hasReported(forked, 'run', ['b']);
+  });
+
   it('a handler hands off its task, or continues if that is declined', async () => {
     expect(await result(await handle({ op: 'handoff', name: 'echo' }))).toEqual({ op: 'handoff', name: 'echo' });
     const expert = await stage.world.join(
