@@ -163,6 +163,19 @@ describe('the history of a fork', () => {
     expect(await result(forked)).toBe('in time');
   });
 
+  it('knows the code that was running at its point, so that a strict workflow is not held', async () => {
+    const code = async (_: unknown, flow: Flow) => {
+      const slow = flow.step('slow', () => delay(900).then(() => ran.push('slow')));
+      await flow.sleep('pause', 100);
+      await step(flow, 'a');
+      await step(flow, 'b');
+      await slow;
+    };
+    await offer(workflow('both', code, { strict: true }));
+    const forked = await fork(await start('both'), 'a');
+    expect([ran, (await taskOf(forked)).status]).toEqual([['b', 'slow'], 'completed']);
+  });
+
   it('leaves the subtasks and dead letters of the original alone', async () => {
     let isBroken = true;
     await offer(

@@ -57,21 +57,16 @@ describeInBrowser('workflows on the dashboard', () => {
     const { page, faults, panel, step } = await open(`runs/${id}`);
     await step('book a server').click();
     await panel.getByRole('button', { name: 'Fork after this step…' }).waitFor();
-    await page.screenshot({ path: '/tmp/fork-1.png' });
     await panel.getByRole('button', { name: 'Fork after this step…' }).click();
     await page.getByText(/later steps run again for real.*'release', 'door opens', 'drive'/).waitFor();
-    await page.screenshot({ path: '/tmp/fork-2.png' });
     await page.getByRole('button', { name: 'Fork', exact: true }).click();
     await step("forked after 'book a server'").waitFor();
     await step('release').getByText('awaiting approval').waitFor();
-    await page.screenshot({ path: '/tmp/fork-3.png' });
     expect(await inaccessible(page)).toEqual([]);
     await page.getByRole('link', { name: id, exact: true }).click();
     await page.getByRole('link', { name: '1 fork' }).waitFor();
-    await page.screenshot({ path: '/tmp/fork-4.png' });
     await page.getByRole('link', { name: '1 fork' }).click();
     await page.getByRole('row').filter({ hasText: 'ship' }).waitFor();
-    await page.screenshot({ path: '/tmp/fork-5.png' });
     expect(faults).toEqual([]);
   });
 

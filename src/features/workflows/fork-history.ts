@@ -136,7 +136,7 @@ export class ForkHistory {
       case 'retry':
         return this.#kept.has(entry.step) ? entry : BLANK;
       case 'repeat':
-        // If the original is a fork too, its task has these records.
+        // If the original is a fork too, #calls() selects among these records.
         return { ...entry, calls: undefined };
       case 'final':
         // The fork may run other code, which is not held.
@@ -215,7 +215,8 @@ export class ForkHistory {
   async #calls(): Promise<Record<string, string> | undefined> {
     const { original, point } = this.#source;
     if (point.to === 0) return undefined;
-    const effects = await this.#instance.ports.tasks.effects(original.id);
+    const own = await this.#instance.ports.tasks.effects(original.id);
+    const effects = new Map([...Object.entries(point.progress.inheritedCalls), ...own]);
     const earlier = [...effects].filter(([key]) => {
       const intent = effects.get(CALL_RECORD.exec(key)?.[1] ?? '');
       if (intent === undefined) return false;

@@ -58,13 +58,12 @@ describe('with histories in Redis', () => {
     expect([waited.code, JSON.parse(waited.out), ran]).toEqual([0, [thread, 'second'], ['label 1']]);
     expect((await w.client.instance.ports.budgets.find(forked))!.limits).toEqual({ usd: 1 });
     const shown = (await muster(['workflow', 'show', forked], environment)).out;
-    console.log(shown);
     expect(shown).toMatch(new RegExp(`forked from +${id}, after 'pack'`));
     expect(shown).not.toMatch(/^forks/m);
     const [, search] = /^forks +muster (.*)$/m.exec((await muster(['workflow', 'show', id], environment)).out)!;
     expect((await muster(search!.split(' '), environment)).out).toContain(forked);
-    const { items } = (await json(['journal'], environment)).document;
-    expect(items).toContainEqual(expect.objectContaining({ action: 'workflow.fork', object: id }));
+    const { document: journal } = await json(['journal'], environment);
+    expect(journal).toContainEqual(expect.objectContaining({ action: 'workflow.fork', object: id }));
   });
 
   it('forks a history of 160,000 entries', forksLongHistory);
