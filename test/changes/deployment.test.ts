@@ -300,6 +300,19 @@ describe('a strict workflow', () => {
   });
 });
 
+it('does not take the steps of a handler that handed its task over for those of the workflow', async () => {
+  await offer(
+    order((_, step) => step('refund'), { strict: true }),
+    capability('triage').handle(async (_, context) => {
+      await context.sleep('think', 100);
+      return context.handOff('order', { reason: 'a refund' });
+    }),
+  );
+  const id = await start('triage');
+  expect(await result(id)).toBe('result of refund');
+  expect(await logOf(id)).toEqual([]);
+});
+
 describe('the check', () => {
   it('names a missing version, a changed kind, and code that throws', async () => {
     await begin(charging('debit'));

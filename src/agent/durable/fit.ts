@@ -218,13 +218,13 @@ export class Fit {
 
 /**
  * A repeated step may have another result, so the code need not reach what followed its first end. `muster/ai` has its
- * own rules for calls that have not ended, and for the steps that keep its books.
+ * own rules for calls without a result, and for the steps that keep its books.
  */
 function owed(landmarks: readonly Landmark[]): Landmark[] {
   let optionalUntil = 0;
-  return landmarks.filter(({ name, kind, place, number, isOpen }) => {
+  return landmarks.filter(({ name, kind, place, number, hasResult }) => {
     const isOwed = number >= optionalUntil && number !== Infinity;
     if (number !== place) optionalUntil = Math.max(optionalUntil, number);
-    return isOwed && !isBookkeeping(name) && !(isOpen && kind === 'step' && isAiStep(name));
+    return isOwed && !isBookkeeping(name) && !(!hasResult && kind === 'step' && isAiStep(name));
   });
 }

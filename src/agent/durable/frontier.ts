@@ -13,7 +13,7 @@ export interface Landmark {
   /** The position of its entry. Infinity: it is repeated, and has not ended again. */
   readonly number: number;
   readonly beganAt: number;
-  readonly isOpen: boolean;
+  readonly hasResult: boolean;
 }
 
 /** In the order of their places. After a handoff, only those that belong to `capability` for certain. */
@@ -21,16 +21,23 @@ export function landmarksOf(progress: Progress, capability: string, firstType: s
   const { steps, waits, places, askedAgain, owners } = progress;
   const found = new Map<string, Landmark>();
   for (const step of steps.values()) {
-    const { name, kind, number, within, at = 0, ms = 0 } = step;
+    const { name, kind, number, within, error, at = 0, ms = 0 } = step;
     if (within === undefined)
-      found.set(name, { name, kind, place: placeOf(step), number, beganAt: at - ms, isOpen: false });
+      found.set(name, { name, kind, place: placeOf(step), number, beganAt: at - ms, hasResult: error === undefined });
   }
   for (const { step: name, for: kind, number, at, nested } of waits.values())
-    if (!nested) found.set(name, { name, kind, place: number, number, beganAt: at, isOpen: true });
+    if (!nested) found.set(name, { name, kind, place: number, number, beganAt: at, hasResult: false });
   for (const [name, { place }] of askedAgain)
     if (found.has(name)) found.set(name, { ...found.get(name)!, place, number: place });
   for (const [name, { place, beganAt }] of places)
-    found.set(name, { name, kind: found.get(name)?.kind ?? 'step', place, number: Infinity, beganAt, isOpen: true });
+    found.set(name, {
+      name,
+      kind: found.get(name)?.kind ?? 'step',
+      place,
+      number: Infinity,
+      beganAt,
+      hasResult: false,
+    });
   const isOwn = ({ name, kind }: Landmark): boolean =>
     !['event', 'approval'].includes(kind) &&
     !isInternal(name) &&

@@ -31,7 +31,7 @@ export class Patches {
     const interrupted = Object.entries(doing).flatMap(([name, beganAt]): Landmark[] =>
       (progress.knows(name) && !progress.retries.has(name)) || beganAt < progress.continuedAt
         ? []
-        : [{ name, kind: 'step', place: Number.MAX_SAFE_INTEGER, number: Infinity, beganAt, isOpen: true }],
+        : [{ name, kind: 'step', place: Number.MAX_SAFE_INTEGER, number: Infinity, beganAt, hasResult: false }],
     );
     this.#frontier = new Frontier([...landmarks, ...interrupted]);
   }

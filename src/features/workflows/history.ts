@@ -164,7 +164,7 @@ export interface FinalEntry {
   readonly steps: readonly string[];
   /** Another workflow continues the history from here (step-owners.ts). */
   readonly holder?: string;
-  /** The workflow offers its task to another capability, which may add steps of its own. */
+  /** The task has been offered to another capability, so the history may have the steps of other code. */
   readonly handsOff?: true;
   readonly patch?: Patch;
   /** They have been reported. */
