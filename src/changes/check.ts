@@ -18,6 +18,8 @@ const BATCH_SIZE = 500;
 const MAX_GROUPS = 200;
 const MAX_EXAMPLES = 5;
 
+const REDACTED = 'the API has hidden secrets in this history, which may be the cause';
+
 const NEXT: Readonly<Record<FindingKind, string>> = {
   behind: 'If the step was renamed, keep its old name. If it was added, put it under flow.patched().',
   unreached: 'Keep the step under its name, or remove it only where flow.patched() is true.',
@@ -78,7 +80,10 @@ async function checkOne(
     return found('version', `the code lacks version '${version}', so the workflow would wait for an agent that has it`);
   const trial = new CheckTrial(record);
   await sandbox.run(trial, 'history', signal);
-  return trial.ended;
+  const checked = await trial.ended;
+  if (!record.redacted) return checked;
+  const findings = checked.findings.map((each) => ({ ...each, message: `${each.message} (${REDACTED})` }));
+  return { ...checked, findings };
 }
 
 class Summary {

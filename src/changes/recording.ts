@@ -55,7 +55,10 @@ export class Recording {
   constructor(record: WorkflowRecord, ignored: readonly string[]) {
     this.#ignored = ignored;
     const { progress } = this;
-    for (const { entry, at } of record.entries) progress.add(entry, at);
+    // The failure of a workflow drops the steps that a replay would repeat, but they have happened.
+    const last = record.entries.findLastIndex(({ entry }) => 'ms' in entry);
+    for (const [i, { entry, at }] of record.entries.entries())
+      if (i < last || (entry.kind !== 'repeat' && entry.kind !== 'undo')) progress.add(entry, at);
     const steps = [...progress.steps.values()].filter(({ within }) => within === undefined).sort(byPlace);
     const calls = new Map<string, RecordedAction>();
     for (const step of steps) {

@@ -51,7 +51,7 @@ export async function rehearseRecords(
   if (baseline !== undefined) typesOf(baseline, { types }, 'The baseline');
   const rehearsal = new Rehearsal(options);
   const cases: RehearsedCase[] = [];
-  const records = source({ ...query, types, phases: query.phases ?? ['completed'] });
+  const records = requestsOf(source, { ...query, types });
   for await (const batch of batchesOf(records, BATCHES_PER_SLOT * rehearsal.settings.concurrency)) {
     const before = new Map<ExportedWorkflow, RehearsedTake>();
     const done = new Map<ExportedWorkflow, RehearsedCase>();
@@ -67,8 +67,7 @@ export async function rehearseRecords(
   return {
     types,
     ...summaryOf(cases, ({ rehearsed }) => rehearsed),
-    refusals: cases.filter(({ recorded }) => recorded.actions.some((each) => each.decision?.outcome === 'refused'))
-      .length,
+    refusals: cases.filter(({ recorded }) => hasRefusal(recorded)).length,
     baseline: baseline && summaryOf(cases, (each) => each.baseline!),
     budget: rehearsal.settings.budget,
     spent: rehearsal.spent,
@@ -76,6 +75,18 @@ export async function rehearseRecords(
     duration_ms: Math.round(systemClock.monotonic() - beganAt),
   };
 }
+
+/** The completed workflows, and those that failed after a refusal. Other failures have no outcome to compare with. */
+async function* requestsOf(source: RecordSource, { last, ...query }: RecordQuery): AsyncIterable<ExportedWorkflow> {
+  let count = 0;
+  for await (const record of source({ ...query, phases: ['completed', 'failed'] })) {
+    if (record.phase === 'failed' && ('unreadable' in record || !hasRefusal(new Recording(record, []).take))) continue;
+    yield record;
+    if (++count === last) return;
+  }
+}
+
+const hasRefusal = ({ actions }: Take): boolean => actions.some(({ decision }) => decision?.outcome === 'refused');
 
 class Rehearsal {
   readonly settings: z.infer<typeof settings>;

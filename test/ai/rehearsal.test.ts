@@ -10,7 +10,7 @@ import {
   scriptedModel,
 } from 'muster/testing';
 import { z } from 'zod';
-import { offer, result, start, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
+import { final, offer, result, start, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
 
 useManualWorld();
 
@@ -184,6 +184,21 @@ describe('a rehearsal', () => {
       score: { recorded: 2 / 3, rehearsed: 0 },
     });
     expect(report.score).toEqual({ recorded: 2 / 3, rehearsed: 2 / 3 });
+  });
+
+  it('includes a workflow that a refusal made fail, and no other failure', async () => {
+    const code = workflow('pay', async (input, flow) => {
+      await flow.step('reserve', () => ran.push('reserve'), { undo: () => ran.push('undo') });
+      if (input !== 'ask' || !(await flow.approval('pay', { question: 'Pay $5?' }))) throw final('Not paid');
+      return null;
+    });
+    await offer(code);
+    await world.until(world.client.refuse(await start('pay', 'ask'), { by: 'ann', reason: 'No' }));
+    await start('pay', 'fail');
+    await world.advance(10_000);
+    expect(ran.filter((each) => each === 'undo')).toHaveLength(2);
+    const { takes } = await rehearse(code, { last: 1 });
+    expect(takes).toMatchObject([{ group: 'refused', reason: expect.stringContaining('Pay $5?'), error: 'Not paid' }]);
   });
 
   it('reports a model that fails', async () => {

@@ -2,7 +2,7 @@
 import { convertToModelMessages, lastAssistantMessageIsCompleteWithToolCalls, streamText } from 'ai';
 import { agent, type RunningAgent } from 'muster';
 import { type ChatHandlerOptions, chat, chatHandler } from 'muster/chat';
-import { ManualWorld, scriptedModel } from 'muster/testing';
+import { checkWorkflows, ManualWorld, rehearseWorkflows, scriptedModel } from 'muster/testing';
 import { connect } from '../../src/client/connect.js';
 import { eventually } from '../support/eventually.js';
 import { LONG, type ShopOptions, shop } from './shop.js';
@@ -176,6 +176,23 @@ describe('an answer in progress', () => {
     await eventually(page.lines, (lines) => lines.includes('one two three '));
     expect([page.chat.error, page.lines().at(-1)]).toMatchObject([{ code: 'CONVERSATION_BUSY' }, 'too many']);
   });
+});
+
+it('is checked and rehearsed without its conversations', async () => {
+  const { tab, client, effects } = await open({}, { strict: true });
+  const page = tab();
+  await page.say('hello');
+  const answered = page.say('refund A1');
+  const approval = await page.asked();
+  const next = shop({ instructions: 'Be brief.', onEffect: (effect) => effects.push(effect) });
+  expect(await checkWorkflows(next.agent(), { from: client })).toMatchObject({ safe: true, checked: 1 });
+  await page.transport.refuse(approval);
+  await answered;
+  await client.result(approval.task);
+  const { cases } = await rehearseWorkflows(next.agent(), { from: client, budget: { usd: 1 } });
+  expect(cases.map(({ rehearsed }) => rehearsed.group)).toEqual(['refused', 'same']);
+  expect(next.model.requests.map(({ text }) => text).sort()).toEqual(['hello', 'refund A1', 'refund A1']);
+  expect(effects).toEqual([]);
 });
 
 describe('approvals', () => {

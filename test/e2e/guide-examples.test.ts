@@ -60,6 +60,7 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
 /** The agents and capabilities of each example, whose queues are removed afterwards. */
 const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agent: string, capability: string])[]])[] =
   [
+    ['rehearsal', []],
     ['autonomy', [['keeper', 'restart']]],
     ['notifications', [['manager', 'muster-notify']]],
     [
@@ -225,6 +226,7 @@ const PAGES: Record<string, string> = {
   'ai-sdk': 'integrations/ai-sdk',
   browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
+  rehearsal: 'guides/changes',
   'inter-agent-events': 'guides/requests',
 };
 

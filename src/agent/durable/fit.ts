@@ -55,6 +55,8 @@ export class Fit {
   #astray: Set<string> | undefined;
   /** The steps that are behind, and whose ends the code has not received. */
   readonly #openBehind = new Set<string>();
+  /** Such a history lacks the steps of `context`. */
+  readonly #isFormat1: boolean;
   #place = 0;
   #furthest = 0;
   #deliveries = 0;
@@ -66,6 +68,7 @@ export class Fit {
   constructor(deps: FitDeps) {
     this.#deps = deps;
     const { landmarks, progress } = deps;
+    this.#isFormat1 = landmarks[0]?.beganAt === 0;
     const ordinary = landmarks.filter(({ name }) => !progress.mismatches.has(name));
     for (const { name, place } of ordinary) this.#places.set(name, place);
     this.#frontier = new Frontier(owed(ordinary));
@@ -115,7 +118,8 @@ export class Fit {
   /** Calls `start` when a step that has not ended may start. Call it after onAsked(). */
   admit(name: string, start: () => void): void {
     const { progress, doing, hold } = this.#deps;
-    const isNew = !progress.knows(name) && !Object.hasOwn(doing, name) && !isBookkeeping(name);
+    const isExempt = isBookkeeping(name) || (this.#isFormat1 && isInternal(name));
+    const isNew = !progress.knows(name) && !Object.hasOwn(doing, name) && !isExempt;
     if (!isNew || this.#isStopped || !this.#frontier.extendsBeyond(this.#place)) return void start();
     if (this.#astray !== undefined) {
       this.#astray.add(name);
