@@ -63,6 +63,7 @@ const FEATURES = [
   'sessions',
   'graphs',
   'workflows',
+  'mismatches',
   'conversations',
   'triggers',
   'exposure',

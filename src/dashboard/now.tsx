@@ -25,6 +25,9 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   server_away: 'alert',
   no_manager: 'alert',
   failures: 'dead',
+  workflow_mismatch: 'alert',
+  workflow_held: 'hold',
+  version_missing: 'alert',
   no_agent: 'alert',
   stalled: 'alert',
   server_degraded: 'alert',
@@ -144,6 +147,15 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'no_agent':
     case 'stalled':
       return <ViewLink to={at(['work'], { capability, state: 'ready' })} />;
+    case 'workflow_mismatch':
+    case 'workflow_held':
+    case 'version_missing':
+      return (
+        <>
+          <code>{command}</code>
+          <ViewLink to={at(['runs', task])} label="View an example" />
+        </>
+      );
     case 'tool_errors':
       return <ViewLink to={at(['work'], { capability, text: 'tool error' })} />;
     case 'paused':

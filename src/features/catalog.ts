@@ -67,6 +67,7 @@ import * as lockErrors from './locks/errors.js';
 import { lockEvents } from './locks/events.js';
 import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
+import { mismatchKeys } from './mismatches/keys.js';
 import * as modelErrors from './models/errors.js';
 import { modelEvents } from './models/events.js';
 import { modelKeys } from './models/keys.js';
@@ -186,6 +187,7 @@ export const KEYS = {
   ...riskKeys,
   ...routingKeys,
   ...workflowKeys,
+  ...mismatchKeys,
   ...triggerKeys,
   ...notificationKeys,
   ...outputKeys,

@@ -27,6 +27,7 @@ import type { Ports } from './instance.js';
 import { MemoryJournal } from './journal/memory-store.js';
 import { MemoryLimitStore } from './limits/memory-store.js';
 import { MemoryLockStore, MemoryLockWorld } from './locks/memory-store.js';
+import { MemoryMismatchStore } from './mismatches/memory-store.js';
 import { MemoryAnswerCache } from './models/memory-store.js';
 import { MemoryNotificationStore } from './notifications/memory-store.js';
 import { MemoryOutputStore } from './output/memory-store.js';
@@ -97,6 +98,7 @@ export class MemoryWorld {
   readonly syncs: MemorySyncStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly workflows: MemoryWorkflowStore;
+  readonly mismatches: MemoryMismatchStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly threads: MemoryThreadStore;
   /** @deprecated Use `ManualWorld.client`. */
@@ -180,6 +182,7 @@ export class MemoryWorld {
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
+    this.mismatches = new MemoryMismatchStore(this.clock);
     this.threads = new MemoryThreadStore(this.clock, retention);
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
@@ -251,6 +254,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     votes: world.votes,
     syncs: world.syncs,
     workflows: world.workflows,
+    mismatches: world.mismatches,
     threads: world.threads,
     throughput: world.throughput,
     autonomy: world.autonomy,

@@ -33,6 +33,7 @@ import type { Journal } from './journal/store.js';
 import type { Outbox } from './ledger/outbox.js';
 import type { LimitStore } from './limits/store.js';
 import type { LockStore } from './locks/store.js';
+import type { MismatchStore } from './mismatches/store.js';
 import type { AnswerCache } from './models/store.js';
 import type { NotificationStore } from './notifications/store.js';
 import type { OutputStore } from './output/store.js';
@@ -104,6 +105,7 @@ export interface Stores {
   readonly votes: VoteStore;
   readonly syncs: SyncStore;
   readonly workflows: WorkflowStore;
+  readonly mismatches: MismatchStore;
   readonly budgets: BudgetStore;
   readonly costs: CostStore;
   /** Set only with PostgreSQL. */
@@ -370,6 +372,11 @@ function storesOn(connections: StoreConnections): Stores {
       const { RedisNotificationStore } =
         require('./notifications/redis-store.js') as typeof import('./notifications/redis-store.js');
       return new RedisNotificationStore(redis, keys);
+    }),
+    mismatches: atFirstUse(() => {
+      const { RedisMismatchStore } =
+        require('./mismatches/redis-store.js') as typeof import('./mismatches/redis-store.js');
+      return new RedisMismatchStore(redis, keys);
     }),
     overviews: atFirstUse(() => {
       const { RedisOverviewStore } = require('./overview/redis-store.js') as typeof import('./overview/redis-store.js');

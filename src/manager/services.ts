@@ -16,6 +16,7 @@ import { graphSweeper } from '../features/graphs/sweeper.js';
 import type { Instance } from '../features/instance.js';
 import { ledgerKeeper } from '../features/ledger/keeper.js';
 import { leftLocks, lockSweeper } from '../features/locks/sweeper.js';
+import { versionWatch } from '../features/mismatches/version-watch.js';
 import { notificationSender } from '../features/notifications/sender.js';
 import { notificationWatcher } from '../features/notifications/watcher.js';
 import { outputMerger } from '../features/output/merger.js';
@@ -71,6 +72,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     graphSweeper(instance),
     blobSweeper(instance),
     workflowKeeper(instance),
+    versionWatch(instance),
     ...conversationKeepers(instance),
     ...archiveServices(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),

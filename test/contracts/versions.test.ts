@@ -105,6 +105,7 @@ const capability = {
   parameters: {},
   result: {},
   cost_estimate: '~1',
+  versions: ['2', '1'],
   tags: ['t'],
   retry,
   breaker,

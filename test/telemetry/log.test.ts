@@ -258,6 +258,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'tenant.budget_spent',
       'trigger.failed',
       'trigger.stopped',
+      'workflow.mismatch',
       'workflow.recovered',
       'workflow.stranded',
     ],

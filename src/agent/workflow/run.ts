@@ -2,7 +2,7 @@
 import { Memoized } from '../../base/async/memoized.js';
 import { undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { VersionUnavailable } from '../../features/workflows/errors.js';
-import { versionOf } from '../../features/workflows/rules.js';
+import { FIRST_VERSION, versionOf } from '../../features/workflows/rules.js';
 import type { Attempt } from '../attempt/attempt.js';
 import { Execution, type Opened, openHistory } from '../durable/execution.js';
 import type { History } from '../durable/history.js';
@@ -13,7 +13,7 @@ import { RunningFlow } from './running-flow.js';
 import { undoSteps } from './undo.js';
 import { undoCode } from './undo-code.js';
 import { awaitUndoTask, submitUndoTask } from './undo-task.js';
-import { FIRST_VERSION, type Versions, type WorkflowCode } from './workflow.js';
+import type { Versions, WorkflowCode } from './workflow.js';
 
 /** The delay before a workflow is redelivered because this agent does not have its version. */
 const REDELIVERY_DELAY_MS = 1000;

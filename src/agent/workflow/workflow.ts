@@ -5,7 +5,7 @@ import { name as nameSchema } from '../../base/names.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CapabilityContract } from '../../client/contract.js';
-import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
+import { FIRST_VERSION, WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';
 import { type Capability, capability, type Offer } from '../capability.js';
@@ -47,9 +47,6 @@ export interface WorkflowCode {
 
 /** All versions of a workflow, the current one first. */
 export type Versions = readonly [WorkflowCode, ...WorkflowCode[]];
-
-/** The version of a workflow that declares none, and of every workflow of format 1. */
-export const FIRST_VERSION = '1';
 
 /** Keyed by `invoke`, which copies of the offer share. */
 const versionsOf = new WeakMap<Offer['invoke'], Versions>();

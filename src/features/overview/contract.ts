@@ -6,6 +6,9 @@ export const NEED_KINDS = [
   'server_away',
   'no_manager',
   'failures',
+  'workflow_mismatch',
+  'workflow_held',
+  'version_missing',
   'no_agent',
   'stalled',
   'breaker_open',
@@ -26,7 +29,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory or may evict data.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory or may evict data.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({

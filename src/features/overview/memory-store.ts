@@ -2,6 +2,8 @@
 import type { MemoryLetterWorld } from '../dead-letters/memory-store.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
 import { waitingForApproval } from '../tasks/memory/views.js';
+import { CHANGED_CODE_ERRORS } from '../tasks/rules/verdict.js';
+import { type Deferred, type DeferredGroup, joinGroups } from './deferred.js';
 import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
 
 export class MemoryOverviewStore implements OverviewStore {
@@ -36,6 +38,19 @@ export class MemoryOverviewStore implements OverviewStore {
     }
     const withheld = ids.filter((id) => this.#tasks.model.tasks.get(id)!.withheldBy !== undefined);
     return { scanned: ids.length, counts: this.#count(ids), withheld: this.#count(withheld), oldest };
+  }
+
+  async countDeferred(): Promise<Deferred> {
+    this.#tasks.checkAvailable();
+    const { tasks, timers, ready } = this.#tasks.model;
+    const groups: DeferredGroup[] = [];
+    for (const id of [timers, ...ready].flatMap((index) => [...index.keys()])) {
+      const { task, state, error, dueAt = 0, suspendedAt = 0 } = tasks.get(id)!;
+      if (error === undefined || !CHANGED_CODE_ERRORS.includes(error.code)) continue;
+      if (state === 'retrying' || (state === 'ready' && dueAt > suspendedAt))
+        groups.push({ capability: task.capability, count: 1, example: id, error });
+    }
+    return { groups: joinGroups(groups), isMore: false };
   }
 
   async countRunning(instances: readonly string[]): Promise<TaskCounts> {

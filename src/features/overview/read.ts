@@ -65,6 +65,9 @@ export class FleetReader {
       readers,
       ofArchive,
       spentTenants,
+      mismatched,
+      missing,
+      deferred,
     ] = await Promise.all([
       stores.broker(),
       agents.managers(),
@@ -86,6 +89,9 @@ export class FleetReader {
       stores.formats.readers(),
       archiveProblems(stores),
       readSpentTenants(stores.budgets, MAX_TENANTS),
+      stores.mismatches.recent(),
+      stores.mismatches.missing(),
+      overviews.countDeferred(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
     const [running, votes] = await Promise.all([
@@ -99,6 +105,7 @@ export class FleetReader {
       agents: records,
       waiting,
       spentTenants,
+      changedCode: { mismatched, missing, deferred },
       limited,
       running,
       paused,

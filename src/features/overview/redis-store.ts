@@ -5,10 +5,16 @@ import { type MemoryUse, memoryOf } from '../../base/redis/memory.js';
 import { loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
+import { CHANGED_CODE_ERRORS } from '../tasks/rules/verdict.js';
+import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
 
 const script = (name: string) => loadScript('features/overview', name, ['../tasks/redis/lua/common']);
-const scripts = { countReady: script('count-ready'), countRunning: script('count-running') };
+const scripts = {
+  countReady: script('count-ready'),
+  countDeferred: script('count-deferred'),
+  countRunning: script('count-running'),
+};
 
 /** Instances per script call. Kept small because an agent may run thousands of tasks. */
 const BATCH = 50;
@@ -62,6 +68,18 @@ export class RedisOverviewStore implements OverviewStore {
       if (held > 0) withheld.set(capability, held);
     }
     return { scanned, counts, withheld, oldest };
+  }
+
+  async countDeferred(): Promise<Deferred> {
+    const reply = await this.#run('countDeferred', [MAX_DEFERRAL_MS, MAX_SCANNED, ...CHANGED_CODE_ERRORS]);
+    const [isMore, ...rows] = reply as [number, ...[string, number, string, string][]];
+    const groups = rows.map(([capability, count, example, error]) => ({
+      capability,
+      count,
+      example,
+      error: JSON.parse(error),
+    }));
+    return { groups, isMore: isMore === 1 };
   }
 
   async countRunning(instances: readonly string[]): Promise<TaskCounts> {

@@ -21,6 +21,7 @@ import { addTo, nothing, typicalMs } from '../throughput/rules.js';
 import { ALL, type Counts } from '../throughput/store.js';
 import type { WatchedTrigger } from '../triggers/rules.js';
 import { blockedLimitNeeds } from './blocked-limits.js';
+import { type ChangedCode, changedCodeNeeds } from './changed-code.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
 import { lockWaitNeeds } from './lock-waits.js';
@@ -79,6 +80,7 @@ export interface Fleet {
   readonly waiting: ReadonlyMap<string, Waiting>;
   readonly limited: LimitBacklog;
   readonly spentTenants?: readonly StoredBudget[];
+  readonly changedCode?: ChangedCode;
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;
   readonly breakers: readonly BreakerChange[];
@@ -147,6 +149,9 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   server_away: 0,
   no_manager: 0,
   failures: 1,
+  workflow_mismatch: 1,
+  workflow_held: 2,
+  version_missing: 2,
   no_agent: 2,
   stalled: 2,
   server_degraded: 2,
@@ -189,6 +194,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
     ...fleet.stopped.map(stoppedNeed),
     ...fleet.notificationRules.flatMap(notificationNeeds),
+    ...(fleet.changedCode === undefined ? [] : changedCodeNeeds(fleet.changedCode, fleet.agents)),
     ...unofferedNeeds(fleet, offers),
     ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
     ...fleet.servers.map(degradedNeed),

@@ -1,4 +1,5 @@
 // The store interface for the counts and ids that the overview needs and that other features' stores do not provide.
+import type { Deferred } from './deferred.js';
 import type { NodeMemory, RedisServer } from './server-rules.js';
 
 /** By capability. */
@@ -28,6 +29,8 @@ export interface OverviewStore {
   memory(partition?: number): Promise<NodeMemory | undefined>;
   /** Counts up to `limit` ready tasks from offset `skip`, P0 first. */
   countReady(skip: number, limit: number): Promise<ReadyPage>;
+  /** Counts the tasks that wait for another attempt after one of CHANGED_CODE_ERRORS. */
+  countDeferred(): Promise<Deferred>;
   /** Counts the tasks that these instances run. */
   countRunning(instances: readonly string[]): Promise<TaskCounts>;
   /** The slots reserved for P0 tasks, by agent that offers the capability. Agents without such slots are omitted. */

@@ -8,6 +8,7 @@ import type { DeadLetter } from '../dead-letters/contract.js';
 import type { DeadLetterStore, LetterKey } from '../dead-letters/store.js';
 import type { FormatStore } from '../formats/store.js';
 import type { OutputStore } from '../output/store.js';
+import { joinGroups } from '../overview/deferred.js';
 import type { OverviewStore, TaskCounts } from '../overview/store.js';
 import type { Stores } from '../stores.js';
 import { joinAgentStores } from './agents.js';
@@ -198,6 +199,13 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
         withheld: total(answers.map((one) => one.withheld)),
         // Of several entries for a capability, the map keeps the last.
         oldest: new Map(answers.flatMap((one) => [...one.oldest]).sort(([, a], [, b]) => b - a)),
+      };
+    },
+    async countDeferred() {
+      const answers = await router.all((store) => store.countDeferred());
+      return {
+        groups: joinGroups(answers.flatMap(({ groups }) => groups)),
+        isMore: answers.some(({ isMore }) => isMore),
       };
     },
     countRunning: async (instances) => total(await router.all((store) => store.countRunning(instances))),

@@ -11,11 +11,19 @@ export const checkpoints = counter(
   { kind: ['workflow', 'graph'] },
 );
 
+export const workflowMismatches = counter(
+  'muster_workflow_mismatches_total',
+  "Steps in which deployed code did not fit a workflow's history. A held workflow counts again in every attempt.",
+  { workflow_type: { cap: 100 }, kind: ['behind', 'unreached'], outcome: ['continued', 'held'] },
+);
+
 export const counts: Counts<typeof workflowEvents & typeof graphEvents> = {
   'workflow.step.completed': (e, m) => {
     m.add(workflowSteps, { workflow_type: e.workflow_type });
     m.add(checkpoints, { kind: 'workflow' });
   },
+  'workflow.mismatch': ({ workflow_type, kind, held }, m) =>
+    m.add(workflowMismatches, { workflow_type, kind, outcome: held ? 'held' : 'continued' }),
   'graph.checkpointed': (_, m) => m.add(checkpoints, { kind: 'graph' }),
   'workflow.ended': (e, m) => {
     const { workflow_type, status } = e;

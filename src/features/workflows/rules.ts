@@ -8,6 +8,9 @@ import { type Change, type Details, MAX_BYTES, MAX_ENTRIES, type StoredWorkflow,
 /** Capabilities that are workflows have this tag. */
 export const WORKFLOW_TAG = 'workflow';
 
+/** The version of a workflow that declares none, and of every workflow of format 1. */
+export const FIRST_VERSION = '1';
+
 /** The hint for an empty workflow list: which workflows can be started, and how. */
 export function startable(agents: readonly Pick<AgentRecord, 'status' | 'capabilities'>[]): readonly string[] {
   const offered = new Map(

@@ -3,6 +3,7 @@ import type { DeadLetterStore } from '../../../src/features/dead-letters/store.j
 import { Failures } from '../../../src/features/overview/failures.js';
 import { ReadyCount } from '../../../src/features/overview/ready-count.js';
 import type { OverviewStore } from '../../../src/features/overview/store.js';
+import { VersionUnavailable } from '../../../src/features/workflows/errors.js';
 import { inTurns } from '../../support/in-turns.js';
 import { aLetter } from '../../support/letter-of.js';
 import { Stage, type TaskStoreWorld } from '../../support/task-stage.js';
@@ -66,6 +67,39 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     const both = await store.countRunning(['ann-1', 'bob-1', 'never-1']);
     expect(Object.fromEntries(both)).toEqual({ build: 2, test: 1 });
     expect((await store.countRunning([])).size).toBe(0);
+  });
+
+  it('counts the tasks that changed code has deferred, until they continue', async () => {
+    const lacks = (version: string) => ({
+      code: 'WORKFLOW_VERSION_UNAVAILABLE',
+      message: VersionUnavailable('build', version, 'ann').message,
+    });
+    const held = { code: 'WORKFLOW_HELD', message: 'a new step' };
+    const errors = {
+      a: held,
+      b: held,
+      c: { code: 'PROMPT_CHANGED', message: 'a new prompt' },
+      d: lacks('1'),
+      e: lacks('2'),
+      f: { code: 'CIRCUIT_OPEN', message: '"code":"WORKFLOW_HELD"', cause: held },
+    };
+    await world.register('ann-1');
+    for (const [id, error] of Object.entries(errors)) {
+      await stage.submit(id, { capability: 'build' });
+      await stage.run(id, { do: 'put_off', afterMs: 1000, error });
+    }
+    const counted = async () =>
+      (await store.countDeferred()).groups.map(({ example, count, error }) => [example, count, error]).sort();
+    const others = (['c', 'd', 'e'] as const).map((id) => [id, 1, errors[id]]);
+    expect(await counted()).toEqual([['a', 2, held], ...others]);
+    // They still count while they wait for a busy agent.
+    world.pass(10_000);
+    await stage.releaseAll();
+    expect([await stage.status('a'), await counted()]).toEqual(['ready', [['a', 2, held], ...others]]);
+    await stage.run('a', { do: 'suspend', for: [], afterMs: 1000 });
+    world.pass(10_000);
+    await stage.releaseAll();
+    expect([await stage.status('a'), await counted()]).toEqual(['ready', [['b', 1, held], ...others]]);
   });
 
   it('counts the tasks that wait for a person', async () => {

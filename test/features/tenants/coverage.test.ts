@@ -18,6 +18,7 @@ const REDIS = {
     'journal keptDecisions outbox feed streamCopy blobs blobTrees blobChecks answer helped given trials notifications',
     'budget budgetReservations taskCosts spenders spendingSteps dayCosts dayValues daySplits daySplitBucket',
     'graphs graph graphNames workflow workflowLog workflowOnce workflows workflowsUnderway workflowChecks',
+    'mismatchedTypes mismatchedWorkflows mismatchDetails missingVersions',
     'outputRecords outputState outputIndex outputDue outputUnmerged archived chartPeriod triggerLog',
   ),
   emptiedByCancelling: words(

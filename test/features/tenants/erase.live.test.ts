@@ -26,6 +26,7 @@ const [A, B, C] = ['acme', 'beta', 'core'] as const;
 const IN_REDIS = ['body', 'task', 'once', 'once:#records', 'feed', 'journal', 'letter', 'history', 'schedule'];
 const EVERYWHERE = [
   ...[...IN_REDIS, 'thread', 'thread-log', 'vote', 'session', 'answer', 'budget:costs'].map((key) => `redis ${key}`),
+  'redis workflow-log:#mismatch',
   ...['queue dlq', 'queue task', 'queue delay', 'blob'],
 ];
 const TABLES = ['journal', 'charges', 'workflows', 'workflow_log', 'workflow_submissions', 'graph_values'];

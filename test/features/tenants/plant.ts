@@ -7,6 +7,7 @@ import { emptyCheckpoint } from '@langchain/langgraph-checkpoint';
 import { Answers } from '../../../src/ai/cache.js';
 import { FeedCollector } from '../../../src/features/events/collector.js';
 import { submitNotification } from '../../../src/features/notifications/submit.js';
+import { reportMismatches } from '../../../src/features/workflows/report-mismatch.js';
 import { capability, workflow } from '../../../src/index.js';
 import { MusterSaver } from '../../../src/langgraph/saver.js';
 import { eventually } from '../../support/eventually.js';
@@ -138,6 +139,8 @@ export async function plantFinished(w: World, tenant: string): Promise<string> {
   await client.approve(flow, { note: marker });
   await client.workflows.send(flow.id, 'paid', { marker });
   await client.result(flow);
+  const mismatch = { kind: 'behind', step: marker } as const;
+  reportMismatches(client.instance, { workflow: flow.id, workflow_type: 'flow' }, [mismatch], false);
   const chat = named(`chat-of-${tenant}`, { tenant, owner: marker, key: marker });
   await addAnswered(client.instance.ports.conversations, chat, 'turn-1', marker);
   await addAnswered(client.instance.ports.conversations, chat, 'turn-2', marker, { replaces: 1 });

@@ -20,6 +20,8 @@ export const DEFERRING_CODES: readonly unknown[] = [
   'WORKFLOW_HELD',
   'WORKFLOW_VERSION_UNAVAILABLE',
 ];
+/** Those with which a task waits for an agent whose code fits its history. */
+export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */
 export const RATE_LIMIT_WAIT = 'RATE_LIMIT_WAIT';
 /**

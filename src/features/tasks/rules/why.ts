@@ -10,7 +10,7 @@ import { RESUMED, undoneBy } from './of-workflow.js';
 import { APPROVAL, ORDER } from './reserved-keys.js';
 import { stateName } from './state-names.js';
 import { isFinalState } from './states.js';
-import { RATE_LIMIT_WAIT } from './verdict.js';
+import { CHANGED_CODE_ERRORS, RATE_LIMIT_WAIT } from './verdict.js';
 import { formatDuration } from './waterfall.js';
 import { budgetBelow, explainBudgetWait } from './why-budget.js';
 import { explainEnded } from './why-ended.js';
@@ -260,10 +260,10 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
       facts,
     };
   }
-  if (task.status === 'retrying' && task.error?.code === 'PROMPT_CHANGED') {
+  if (task.status === 'retrying' && task.error !== undefined && CHANGED_CODE_ERRORS.includes(task.error.code)) {
     return {
       reason: 'retrying',
-      sentence: `Deferred until an agent's code fits the history (PROMPT_CHANGED), which does not count as a failed attempt; ${tries}. ${task.error.message}`,
+      sentence: `Deferred until an agent's code fits the history (${task.error.code}), which does not count as a failed attempt; ${tries}. ${task.error.message}`,
       facts,
     };
   }

@@ -1,10 +1,22 @@
-// The stages of a walk for what shared records quote of a tenant's work: the logs of triggers, and the labels in charts.
+// The stages of a walk for what shared records quote of a tenant's work: the logs of triggers, the overview's
+// reports about changed code, and the labels in charts.
 import { LABEL, seriesName } from '../../throughput/charts/measures.js';
-import { taskPages, type Visit } from './visit.js';
+import { selected, taskPages, type Visit } from './visit.js';
 
 export async function visitDeliveries({ instance: { ports }, owns, data, found }: Visit): Promise<void> {
   for (const { spec } of await ports.triggers.list())
     await found('deliveries', await data[0].deliveries(spec.name, (id) => owns.task(id)));
+}
+
+export async function visitMismatches({ instance: { ports }, tenant, owns, found }: Visit): Promise<void> {
+  const { mismatches } = ports;
+  const erase = async (): Promise<void> => {
+    await mismatches.erase(tenant);
+    // A manager counts again, without the tenant's workflows, which have been cancelled.
+    const quoted = await selected(await mismatches.missing(), ({ example }) => owns.task(example));
+    if (quoted.length > 0) await mismatches.setMissing([]);
+  };
+  await found('histories', { count: 0, erase });
 }
 
 /** A chart sums the tasks of all tenants by label. A value that other work has too is not the tenant's. */

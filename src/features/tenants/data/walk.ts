@@ -15,7 +15,7 @@ import { Ownership } from './ownership.js';
 import { visitQueues } from './queues.js';
 import { visitBreakers, visitConversations, visitCosts, visitDecisions, visitEvents } from './records.js';
 import { mayBeQueued, type Survey, visitKeys, visitSchedules, visitTriggers, visitUnfinished } from './stop.js';
-import { visitCharts, visitDeliveries } from './traces.js';
+import { visitCharts, visitDeliveries, visitMismatches } from './traces.js';
 import { visitNotifications, visitStaleRows, visitTrees } from './trees.js';
 import { dataOf, type Visit, type Visitor } from './visit.js';
 
@@ -46,6 +46,7 @@ export async function walkTenant(instance: Instance, tenant: string, visitor: Vi
 
   await visitEvents(visit);
   await visitDeliveries(visit);
+  await visitMismatches(visit);
   if (purpose !== 'export' && survey?.tasks !== 0) await visitCharts(visit);
   await visitDecisions(visit);
   await visitHistories(visit);

@@ -1,0 +1,9 @@
+#!lua flags=allow-oom
+-- Deletes the mismatches of a tenant's workflows of one type.
+--
+-- ARGV[3..]: type, tenant
+local type, tenant = unpack(ARGV, 3, 4)
+for _, id in ipairs(redis.call('ZRANGE', workflows_key(type), 0, -1)) do
+  if redis.call('HGET', details_key(type), 'tenant ' .. id) == tenant then forget(type, id) end
+end
+if redis.call('EXISTS', workflows_key(type)) == 0 then redis.call('ZREM', TYPES, type) end

@@ -1,0 +1,35 @@
+#!lua flags=no-writes
+-- Counts the tasks whose last attempt was deferred with one of some error codes, and that wait for the next.
+--
+-- ARGV[4..]: the longest deferral in ms, maximum number of tasks to scan among timers and among ready tasks, the codes
+-- Reply: 1 if tasks were left out | 0, then for each group: {capability, count, one of its tasks, JSON of its error}
+local horizon, limit = now + tonumber(ARGV[4]), tonumber(ARGV[5])
+local codes, groups, reply = {}, {}, { 0 }
+for i = 6, #ARGV do codes[ARGV[i]] = true end
+
+local function count(ids, state)
+  for _, id in ipairs(ids) do
+    local task = HMGET(key_of('task', id), TASK.error, TASK.state, TASK.capability, TASK.due_at, TASK.suspended_at)
+    local code = task.error and task.state == state and string.match(task.error, '"code":"([^"]*)"')
+    -- A task keeps its error when it continues, and is ready again after each later suspension.
+    if codes[code] and (state == 'retrying' or tonumber(task.due_at or 0) > tonumber(task.suspended_at or 0)) then
+      local name = task.capability .. ' ' .. code .. ' ' .. (string.match(task.error, "by version '([^']*)'") or '')
+      if not groups[name] then
+        groups[name] = { task.capability, 0, id, task.error }
+        reply[#reply + 1] = groups[name]
+      end
+      groups[name][2] = groups[name][2] + 1
+    end
+  end
+end
+
+local timed = redis.call('ZRANGEBYSCORE', PREFIX .. ':timers', '-inf', horizon, 'LIMIT', 0, limit)
+count(timed, 'retrying')
+local left = limit
+for class = 0, 3 do
+  local ids = left > 0 and redis.call('ZRANGE', ready_key(class), 0, left - 1) or {}
+  count(ids, 'ready')
+  left = left - #ids
+end
+if #timed == limit or left == 0 then reply[1] = 1 end
+return reply
