@@ -46,9 +46,6 @@ describeInBrowser('changed code', () => {
         (hasText) => page.getByRole('listitem').filter({ hasText }),
       );
       for (const item of items) await item.getByText('muster workflow check FILE').waitFor();
-      await page.screenshot({ path: '/tmp/status-now.png' });
-      await page.setViewportSize({ width: 390, height: 1300 });
-      await page.screenshot({ path: '/tmp/status-phone.png' }); // TEMP
       expect(await inaccessible(page)).toEqual([]);
       await items[2]!.getByRole('link', { name: 'View an example' }).click();
       await page.waitForURL(`**/runs/${ids[2]}*`);

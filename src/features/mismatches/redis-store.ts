@@ -64,7 +64,7 @@ export class RedisMismatchStore implements MismatchStore {
   }
 
   async erase(tenant: string): Promise<void> {
-    const types = await withStoreErrors(() => this.#redis.zrange(this.#keys.mismatchedTypes, 0, -1), 'mismatches');
+    const types = await withStoreErrors(() => this.#redis.zrange(this.#keys.mismatchedTypes, 0, '-1'), 'mismatches');
     for (const type of types) await this.#run('erase', [type, tenant]);
   }
 }

@@ -33,7 +33,6 @@ describe('a mismatch that ran', () => {
   it('is reported for a day, also after the workflows have completed', async () => {
     await offer(order('charge'));
     const ids = [await start('order'), await start('order')];
-    const metrics = await world.until(metricsOf(world.client.instance));
     await deploy(order('charge card'));
     ids.push(await start('order'));
     for (const id of ids) await pay(id).then(() => result(id));
@@ -47,9 +46,6 @@ describe('a mismatch that ran', () => {
         command: 'muster workflow check FILE',
       },
     ]);
-    expect(await world.until(metrics.metrics())).toContain(
-      'muster_workflow_mismatches_total{workflow_type="order",kind="behind",outcome="continued"} 2',
-    );
     await stopAgents();
     await world.advance(DAY);
     expect(await needs()).toEqual([]);
@@ -59,12 +55,16 @@ describe('a mismatch that ran', () => {
     await offer(order('charge'));
     const of = { workflow: await start('order'), workflow_type: 'order' };
     const { instance } = world.client;
+    const metrics = await world.until(metricsOf(instance));
     const add = jest.spyOn(instance.ports.mismatches, 'add');
     add.mockRejectedValueOnce({ code: 'STORE_UNAVAILABLE' });
     for (let i = 0; i < 1000; i++) reportMismatches(instance, of, [{ kind: 'behind', step: `audit ${i}` }], false);
     await world.advance(1000);
     expect(add).toHaveBeenCalledTimes(2);
     expect(await needs()).toMatchObject([{ count: 1, detail: expect.stringContaining("'audit 0'") }]);
+    expect(await world.until(metrics.metrics())).toContain(
+      'muster_workflow_mismatches_total{workflow_type="order",kind="behind",outcome="continued"} 1000',
+    );
   });
 });
 

@@ -10,18 +10,16 @@ import type { RetryAdvice } from '../../../base/errors/retry-advice.js';
 import type { TaskReason } from '../contract.js';
 import type { Verdict } from '../store-types.js';
 
+/** The error codes with which a task waits for an agent whose code fits its history. */
+export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
 /** The error codes that defer a task instead of counting as a failed attempt. */
 export const DEFERRING_CODES: readonly unknown[] = [
   'CIRCUIT_OPEN',
   'CAPABILITY_PAUSED',
   'DEADLOCK',
   'INPUT_UNAVAILABLE',
-  'PROMPT_CHANGED',
-  'WORKFLOW_HELD',
-  'WORKFLOW_VERSION_UNAVAILABLE',
+  ...CHANGED_CODE_ERRORS,
 ];
-/** Those with which a task waits for an agent whose code fits its history. */
-export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */
 export const RATE_LIMIT_WAIT = 'RATE_LIMIT_WAIT';
 /**
