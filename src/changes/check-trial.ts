@@ -18,7 +18,11 @@ const AWAIT_MS = { beside: 1500, alone: 10_000 };
 const MAX_PAUSE_MS = 30_000;
 /** How many placeholders in a row the code gets without returning to the history. It may be an endless loop. */
 const MAX_PLACEHOLDERS = 100;
-const KINDS: Readonly<Record<string, FindingKind>> = { WORKFLOW_CHANGED: 'kind', PROMPT_CHANGED: 'prompt' };
+const KINDS: Readonly<Record<string, FindingKind>> = {
+  WORKFLOW_CHANGED: 'kind',
+  PROMPT_CHANGED: 'prompt',
+  WORKFLOW_VERSION_UNAVAILABLE: 'version',
+};
 
 export class CheckTrial implements Case {
   readonly stallMs = 1000;

@@ -51,9 +51,13 @@ function inSandbox(offer: Offer, sandbox: Sandbox): Offer {
     breaker: false,
     chunk: offer.chunk,
     async invoke(input, context) {
-      await sandbox.restoreCalls(context.id, (context as Attempt).token);
-      const output = await offer.invoke(input, context);
       const trial = sandbox.cases.get(context.id);
+      await sandbox.restoreCalls(context.id, context.token);
+      const output = await offer.invoke(input, context).catch((error) => {
+        // The engine has not started, so it cannot tell the trial, and the task may only be deferred.
+        if ((context as Attempt).flow === undefined && !context.signal.aborted) trial?.onEnded({ error });
+        throw error;
+      });
       if (trial !== undefined) trial.output = output;
       return output;
     },

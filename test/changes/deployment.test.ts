@@ -1,6 +1,7 @@
 // What a deployment of changed code does to a running workflow, and what the check says about it beforehand.
 import { capability, type Flow, workflow } from 'muster';
 import { checkWorkflows } from 'muster/testing';
+import { checkRecords } from '../../src/changes/check.js';
 import {
   delay,
   final,
@@ -355,6 +356,24 @@ describe('the check', () => {
     expect(ran).toEqual(['update', 'once', 'book 7']);
     expect(await check(code)).toEqual([]);
     expect(await world.client.workflows.getState(id)).toEqual(before);
+  });
+
+  it('takes a history of format 1, which has no version, for one of the first', async () => {
+    const entries = [{ at: 1, entry: { kind: 'step', name: 'debit', output: 1 } }] as const;
+    const about = {
+      format: 1,
+      id: 'old',
+      type: 'order',
+      phase: 'waiting',
+      started_at: '',
+      input: {},
+      state: {},
+    } as const;
+    async function* source() {
+      yield { ...about, doing: { shipped: 2 }, entries };
+    }
+    const reports = ['1', '2'].map((version) => checkRecords([order(charging('debit'), { version })], source));
+    expect(await Promise.all(reports)).toMatchObject([{ findings: [] }, { findings: [{ kind: 'version' }] }]);
   });
 
   it('refuses a plain handler, whose effects it could not withhold', async () => {
