@@ -3,10 +3,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import type { Client, Task, WorkflowState, WorkflowStep } from 'muster';
 import { rootOfTask } from '../../src/features/tasks/records.js';
+import { exportedRecords } from '../../src/features/workflows/file-records.js';
+import { storedRecords } from '../../src/features/workflows/stored-records.js';
 import { answers, archiveAll } from '../features/archive/work.js';
+import { recordsOf } from '../features/workflows/recorded.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
@@ -81,6 +85,17 @@ function testRecording(release: string, suite: Suite): void {
       const shown = await client.workflows.steps(state.workflow_id);
       expect(shown.slice(0, timeline.length).map(entryOf)).toEqual(timeline.map(entryOf));
     });
+  });
+
+  it('exports the recorded workflows whole, in a form that it reads again', async () => {
+    const { ports, config } = client.instance;
+    const records = await recordsOf(storedRecords(ports, { config }));
+    const chunks = Readable.from(records.map((record) => Buffer.from(`${JSON.stringify(record)}\n`)));
+    const recorded = Object.values(recording.scenarios).flatMap(({ workflow }) => workflow?.state.workflow_id ?? []);
+    const withTask = (await ports.workflows.findMany(recorded)).filter(({ hasTask }) => hasTask).map(({ id }) => id);
+    expect(records.map(({ id }) => id)).toEqual(expect.arrayContaining(withTask));
+    expect(records.filter((record) => 'unreadable' in record)).toEqual([]);
+    expect(await recordsOf(exportedRecords(() => [{ name: release, chunks }]))).toEqual(records);
   });
 
   describe('finishes', () => {

@@ -5,8 +5,9 @@ import { errorMessage } from '../../base/errors/record.js';
 import { type Clock, isoTime } from '../../base/time/clock.js';
 import { explain, problemsOf } from '../../base/validation/problems.js';
 import { untrusted } from '../tasks/untrusted/contract.js';
-import { PHASES, STEP_KINDS } from './contract.js';
+import { PHASES, STEP_KINDS, type StepKind } from './contract.js';
 import { UnreadableExport } from './errors.js';
+import type { Entry } from './history.js';
 import type { ExportedWorkflow, RecordQuery, RecordSource } from './record.js';
 
 const FORMAT = 1;
@@ -35,8 +36,27 @@ const time = z.iso.datetime({ offset: true });
 const common = { format: z.literal(FORMAT), id: z.string().min(1), type: z.string().min(1), phase: z.enum(PHASES) };
 const unreadable = z.looseObject({ ...common, started_at: time.optional(), unreadable: z.string() });
 
+/** A replay would take an entry of an unknown kind for the end of a step. */
+const OTHER_KINDS: Record<Exclude<Entry['kind'], StepKind>, true> = {
+  wait: true,
+  message: true,
+  answer: true,
+  node: true,
+  final: true,
+  retry: true,
+  resume: true,
+  begun: true,
+  undo: true,
+  overtake: true,
+  repeat: true,
+  reinstate: true,
+  restore: true,
+  checkpoint: true,
+  change: true,
+};
+
 const entry = z
-  .looseObject({ kind: z.string(), name: z.string().optional() })
+  .looseObject({ kind: z.enum([...STEP_KINDS, ...Object.keys(OTHER_KINDS)]), name: z.string().optional() })
   .refine(
     ({ kind, name }) => name !== undefined || !(STEP_KINDS as readonly string[]).includes(kind),
     'a step needs a name',

@@ -74,6 +74,7 @@ it.each<[string, string | Buffer]>([
     'line 2: entries.0.entry: a step needs a name',
     exportOf({ ...record(1), entries: [{ at: 1, entry: { kind: 'step' } }] }),
   ],
+  ['line 2: entries.0.entry.kind', exportOf({ ...record(1), entries: [{ at: 1, entry: { kind: 'Step' } }] })],
   ['line 2: input', exportOf({ ...record(1), input: undefined })],
   ['line 2: it is not UTF-8', Buffer.from(TEXT, 'latin1')],
 ])('refuses a file with the message: %s', async (message, content) => {
