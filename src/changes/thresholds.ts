@@ -74,7 +74,7 @@ function measureGroup({ groups, cases }: RehearsalReport, group: Group, limit: S
 
 /** A case that diverges has neither a whole cost nor a score. */
 const basisOf = ({ compared, cases }: RehearsalReport): string =>
-  `in ${numberText(compared)} of ${count(cases.length, 'case')}`;
+  `(${numberText(compared)} of ${count(cases.length, 'case')} compared)`;
 
 function measureCost(report: RehearsalReport, limit: number): Measured {
   const change = costChange(report);

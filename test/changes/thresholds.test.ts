@@ -15,9 +15,9 @@ it.each<[Thresholds, Thresholds, string]>([
   [
     { maxCostChange: -31 },
     { maxCostChange: -31.1 },
-    'max-cost-change: the cost in usd changes by -31 % in 93 of 100 cases',
+    'max-cost-change: the cost in usd changes by -31 % (93 of 100 cases compared)',
   ],
-  [{ minScore: 0.8 }, { minScore: 0.81 }, 'min-score: the mean score is 0.8 in 93 of 100 cases'],
+  [{ minScore: 0.8 }, { minScore: 0.81 }, 'min-score: the mean score is 0.8 (93 of 100 cases compared)'],
 ])('passes at %j and fails at %j', (reached, exceeded, failure) => {
   expect(judgeRehearsal(usual, reached).passed).toBe(true);
   expect(judgeRehearsal(usual, exceeded).passed).toBe(false);
