@@ -70,6 +70,7 @@ const task = {
   schedule: { name: 'nightly', at: AT },
   workflow_type: 'release',
   event_source: '/shop',
+  fork_of: 'order-7',
   step: 'summarize 3',
   detached: true,
   results_of: [{ key: 'tests', task: 't' }],

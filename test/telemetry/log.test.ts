@@ -163,6 +163,7 @@ const everything = {
   workflow: 'w1',
   workflow_type: 'ship',
   step: 'review',
+  original: 'w0',
   vote: 'v1',
   voters: ['a1', 'a2'],
   decision: 'approved',
