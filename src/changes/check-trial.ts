@@ -6,7 +6,7 @@ import { recordedPauseMs } from '../agent/durable/frontier.js';
 import type { Step, StepEnd } from '../agent/durable/step.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
-import { questionOf } from '../features/workflows/history.js';
+import { questionOf, type StepEntry } from '../features/workflows/history.js';
 import { type Mismatch, mismatchText, shownStep } from '../features/workflows/mismatch.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { CheckedWorkflow, Finding, FindingKind } from './contract.js';
@@ -33,6 +33,8 @@ export class CheckTrial implements Case {
   readonly #asked = new Set<string>();
   /** The recorded steps whose results have served as placeholders. */
   readonly #lent = new Set<string>();
+  /** By step that has not ended. Every turn of an HTTP agent begins it again. */
+  readonly #answers = new Map<string, StepEnd | undefined>();
   #execution: Execution | undefined;
   #open = 0;
   /** Code that was interrupted would run again, and might reach further waits of the history. */
@@ -52,21 +54,32 @@ export class CheckTrial implements Case {
 
   attach(execution: Execution): void {
     this.#execution = execution;
+    this.#open = 0;
+    this.#onActivity();
+  }
+
+  /** Until the next turn, the code is working, whichever steps are open. */
+  detach(execution?: Execution): void {
+    if (execution !== this.#execution) return;
+    this.#open = 0;
     this.#onActivity();
   }
 
   onAsked({ name }: Step): void {
+    if (!this.#asked.has(name) && this.#execution!.progress.knows(name)) this.#placeholders = 0;
     this.#asked.add(name);
-    if (this.#execution!.progress.knows(name)) this.#placeholders = 0;
     this.#onActivity();
   }
 
-  onRecorded(): void {
+  onRecorded({ name }: StepEntry): void {
+    this.#answers.delete(name);
     this.#onActivity();
   }
 
   answer(step: Step, isResumed: boolean): Promise<StepEnd> {
-    const end = isResumed || this.#resolve === undefined ? undefined : this.#wouldStart(step);
+    const isDue = !isResumed && this.#resolve !== undefined;
+    if (isDue && !this.#answers.has(step.name)) this.#answers.set(step.name, this.#wouldStart(step));
+    const end = isDue ? this.#answers.get(step.name) : undefined;
     if (end === undefined) this.#open += 1;
     this.#onActivity();
     return end === undefined ? never() : Promise.resolve(end);
@@ -130,7 +143,8 @@ export class CheckTrial implements Case {
       this.#lent.add(recorded.name);
       return endOf(recorded);
     }
-    if (kind === 'approval') return { output: true };
+    if (kind === 'approval') return { output: true, decision: { outcome: 'approved', at: this.record.started_at } };
+    if (kind === 'lock') return { output: { ticket: '', token: 0 } };
     return kind === 'update' ? { state: this.record.state } : { output: {} };
   }
 
@@ -159,13 +173,17 @@ export class CheckTrial implements Case {
     const activity = ++this.#activity;
     // The engine has not finished its turn yet.
     queueMicrotask(async () => {
-      if (activity === this.#activity) await this.#execution!.caughtUp();
+      if (activity === this.#activity) await this.#execution?.caughtUp();
       if (activity === this.#activity && this.#resolve !== undefined) this.#onQuiet();
     });
   }
 
   #onQuiet(): void {
-    const { fit, probation, progress } = this.#execution!;
+    if (this.#execution === undefined) {
+      this.#cancelTimer = systemClock.after(AWAIT_MS.alone + MAX_PAUSE_MS, () => this.#stalled());
+      return;
+    }
+    const { fit, probation, progress } = this.#execution;
     const isSettled = fit!.unreached.length === 0 && probation.doubt === undefined;
     const pauseMs = Math.min(MAX_PAUSE_MS, 2 * recordedPauseMs(progress, (name) => this.#asked.has(name)));
     const ms = this.#open === 0 ? AWAIT_MS.alone + pauseMs : isSettled ? 1 : AWAIT_MS.beside + pauseMs;
@@ -173,11 +191,11 @@ export class CheckTrial implements Case {
   }
 
   #stalled(): void {
-    const { fit, probation } = this.#execution!;
-    if (fit!.hasSuspects) return void fit!.convictSuspects();
-    if (probation.doubt !== undefined) this.#threw(probation.doubt);
+    const { fit, probation } = this.#execution ?? {};
+    if (fit?.hasSuspects) return void fit.convictSuspects();
+    if (probation?.doubt !== undefined) this.#threw(probation.doubt);
     else if (this.#open > 0) fit!.conclude(false);
-    else if (fit!.unreached.length > 0 || this.record.phase === 'waiting')
+    else if (fit?.unreached.length !== 0 || this.record.phase === 'waiting')
       this.#add({ kind: 'error', message: 'the code awaits something other than a step, and does not continue' });
     this.#end();
   }

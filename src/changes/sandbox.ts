@@ -22,7 +22,12 @@ import { startManager } from '../manager/manager.js';
 const ROOT = 'sandbox';
 const TRACEPARENT = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-00`;
 const MAX_MS = 7 * 86_400_000;
-const SETTINGS = { MUSTER_LOG_LEVEL: 'silent', MUSTER_HEALTH_POLL_MS: '0', MUSTER_DRAIN_MS: '5000' };
+const SETTINGS = {
+  MUSTER_LOG_LEVEL: 'silent',
+  MUSTER_HEALTH_POLL_MS: '0',
+  MUSTER_DRAIN_MS: '5000',
+  MUSTER_API_RATE: '0',
+};
 
 /** The workflows under trial. */
 export interface Code {

@@ -69,12 +69,17 @@ export class PythonProcess {
   }
 }
 
+/** The interpreter of the tests. */
+export function pythonPath(): Promise<string> {
+  found ??= findPython();
+  return found;
+}
+
 /** Starts Python with these arguments. */
 export async function spawnPython(args: readonly string[], options: PythonOptions = {}): Promise<PythonProcess> {
   const { api = '', env, cwd = __dirname } = options;
-  found ??= findPython();
   const own = { PYTHONPATH: join(PACKAGE, 'src'), PYTHONUNBUFFERED: '1', MUSTER_API_URL: api, MUSTER_API_KEY: '' };
-  return new PythonProcess(spawn(await found, args, { cwd, env: { ...process.env, ...own, ...env } }));
+  return new PythonProcess(spawn(await pythonPath(), args, { cwd, env: { ...process.env, ...own, ...env } }));
 }
 
 /** Runs Python to its end, and resolves to its standard output. Rejects with all its output if it fails. */

@@ -3,7 +3,7 @@
 import type { Cancel } from '../../base/time/clock.js';
 import type { Numbered, StepEntry } from '../../features/workflows/history.js';
 import type { Mismatch } from '../../features/workflows/mismatch.js';
-import { Fit } from './fit.js';
+import { Fit, type ResumedFit } from './fit.js';
 import { landmarksOf } from './frontier.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -15,6 +15,8 @@ export interface CodeChangesDeps {
   readonly host: Host;
   readonly history: History;
   readonly isStrict: boolean;
+  /** Set in a turn of an HTTP agent, which passes the steps that the code begins to `fit` itself. */
+  readonly resumed?: ResumedFit | undefined;
   readonly trial: Trial | undefined;
   /** Keeps the task from being suspended. */
   readonly hold: () => Cancel;
@@ -34,15 +36,17 @@ export class CodeChanges {
 
   constructor(deps: CodeChangesDeps) {
     this.#deps = deps;
-    const { host, history, isStrict, trial, hold, onError } = deps;
+    const { host, history, isStrict, resumed, trial, hold, onError } = deps;
     const { progress, workflow } = history;
     const { capability } = host;
-    const known = { progress, landmarks: landmarksOf(progress, capability, workflow.type), doing: workflow.doing };
+    const landmarks = resumed?.landmarks ?? landmarksOf(progress, capability, workflow.type);
+    const known = { progress, landmarks, doing: workflow.doing };
     this.#mismatches = new Mismatches({ host, history, onError, warn: (line) => this.#warn(line) });
     this.fit = new Fit({
       ...known,
       clock: host.client.instance.ports.clock,
       hold: isStrict || trial !== undefined ? hold : undefined,
+      resumed,
       stallMs: trial?.stallMs,
       onFound: (found, isHeld) => this.#onFound(found, isHeld),
     });
@@ -59,8 +63,15 @@ export class CodeChanges {
   }
 
   onAsked(name: string): void {
+    if (this.#deps.resumed !== undefined) return;
     this.patches.onAsked(name);
     this.fit.onAsked(name);
+  }
+
+  /** Calls `start` when a step that has not ended may start. */
+  admit(name: string, start: () => void): void {
+    if (this.#deps.resumed === undefined) this.fit.admit(name, start);
+    else this.fit.readmit(name, start);
   }
 
   onDelivered(step: Numbered<StepEntry>): void {
@@ -69,11 +80,15 @@ export class CodeChanges {
   }
 
   #onFound(found: readonly Mismatch[], isHeld: boolean): void {
-    const { isStrict, trial, fail } = this.#deps;
+    const { history, isStrict, trial, fail } = this.#deps;
     this.#isHeld ||= isHeld;
     if (trial !== undefined) trial.onMismatches(found, isStrict);
     else if (isHeld) fail(this.#mismatches.hold(found, this.fit.next()?.name));
-    else this.#mismatches.report(found);
+    else {
+      // A repeated turn finds them again.
+      const fresh = found.filter(({ step }) => !history.progress.mismatches.has(step));
+      if (fresh.length > 0) this.#mismatches.report(fresh);
+    }
   }
 
   #warn(line: string): void {

@@ -21,7 +21,7 @@ import { resumeTarget, versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
 import { dropCancelledWaits } from './cancelled-subtasks.js';
-import { CodeChanges } from './code-changes.js';
+import { CodeChanges, type CodeChangesDeps } from './code-changes.js';
 import { CodeRunner } from './code-runner.js';
 import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
 import { shortKey } from './context-steps.js';
@@ -67,7 +67,7 @@ import { WaitRunner } from './wait-runner.js';
 export interface WorkflowTraits {
   readonly version: string;
   /** Set if the engine sees every step that the code reaches. */
-  readonly changes?: { readonly isStrict: boolean };
+  readonly changes?: Pick<CodeChangesDeps, 'isStrict' | 'resumed'> | undefined;
   readonly errors: ErrorClasses;
   /** Called before a step with `undo` begins. */
   readonly beforeUndoable: () => Promise<void>;
@@ -417,7 +417,7 @@ export class Execution implements Engine {
    */
   skipReplay(): void {
     this.#host.files?.reach();
-    this.#changes?.fit.stop();
+    if (this.#host.turn === undefined) this.#changes?.fit.stop();
     this.#deliveries.skipUnasked();
   }
 
@@ -633,8 +633,8 @@ export class Execution implements Engine {
 
   #admitIfFits(step: Step): void {
     const admit = (): void => (this.#history.workflow.isPaused ? this.#deferWhilePaused(step) : this.#admit(step));
-    if (this.fit === undefined || (step.kind === 'step' && step.isBookkeeping)) admit();
-    else this.fit.admit(step.name, admit);
+    if (this.#changes === undefined || (step.kind === 'step' && step.isBookkeeping)) admit();
+    else this.#changes.admit(step.name, admit);
   }
 
   #askAfterEnd(given: Step): Promise<StepEntry> {

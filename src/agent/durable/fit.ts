@@ -30,6 +30,23 @@ export interface FitDeps {
   readonly stallMs?: number | undefined;
   /** `isHeld`: steps among them have not started. They start afterwards, unless the call stops this object. */
   readonly onFound: (found: readonly Mismatch[], isHeld: boolean) => void;
+  /** For a turn of an HTTP agent. It takes the place of `landmarks` and `doing`. */
+  readonly resumed?: ResumedFit | undefined;
+}
+
+/** How far the code has come, as plain data. Suspects have their places. */
+export interface FitProgress {
+  readonly place: number;
+  readonly furthest: number;
+  readonly suspects: [string, number][];
+  readonly astray?: string[] | undefined;
+  readonly openBehind: string[];
+}
+
+export const FIT_START: FitProgress = { place: 0, furthest: 0, suspects: [], openBehind: [] };
+
+export interface ResumedFit extends FitProgress, Pick<FitDeps, 'landmarks' | 'doing'> {
+  readonly unreached: readonly Landmark[];
 }
 
 interface Suspect {
@@ -63,15 +80,38 @@ export class Fit {
   #deliveredAt = 0;
   #cancelStall: Cancel | undefined;
   #release: Cancel | undefined;
+  #lastProgress: FitProgress | undefined;
   #isStopped = false;
 
   constructor(deps: FitDeps) {
-    this.#deps = deps;
-    const { landmarks, progress } = deps;
+    const { progress, resumed, hold } = deps;
+    const { landmarks, doing } = resumed ?? deps;
+    this.#deps = { ...deps, doing };
     this.#isFormat1 = landmarks[0]?.beganAt === 0;
-    const ordinary = landmarks.filter(({ name }) => !progress.mismatches.has(name));
+    const ordinary = ordinaryOf(landmarks, progress);
     for (const { name, place } of ordinary) this.#places.set(name, place);
-    this.#frontier = new Frontier(owed(ordinary));
+    this.#frontier = new Frontier(resumed === undefined ? owed(ordinary) : ordinaryOf(resumed.unreached, progress));
+    if (resumed === undefined) return;
+    this.#place = resumed.place;
+    this.#furthest = resumed.furthest;
+    this.#astray = resumed.astray && new Set(resumed.astray);
+    for (const name of resumed.openBehind) this.#openBehind.add(name);
+    const start = hold && ((): void => undefined);
+    for (const [name, place] of resumed.suspects) this.#suspects.set(name, { place, deliveries: 0, start });
+    this.#review();
+  }
+
+  /** After stop(), as it was then. */
+  get progress(): FitProgress {
+    return (
+      this.#lastProgress ?? {
+        place: this.#place,
+        furthest: this.#furthest,
+        suspects: Array.from(this.#suspects, ([name, { place }]) => [name, place]),
+        astray: this.#astray && [...this.#astray],
+        openBehind: [...this.#openBehind],
+      }
+    );
   }
 
   /** Whether the code has reached the end of the history, or has left the history. */
@@ -131,6 +171,14 @@ export class Fit {
     if (hold === undefined) start();
   }
 
+  /** Calls `start` when a step that admit() has judged before may start. */
+  readmit(name: string, start: () => void): void {
+    const suspect = this.#suspects.get(name);
+    if (suspect?.start === undefined) return void start();
+    this.#suspects.set(name, { ...suspect, start });
+    this.#release ??= this.#deps.hold?.();
+  }
+
   onDelivered({ name, at = 0, output, number }: Numbered<StepEntry>): void {
     const first = this.#deps.progress.askedAgain.get(name);
     // The other decision leads elsewhere.
@@ -169,6 +217,7 @@ export class Fit {
 
   /** Nothing is reported or started after this. */
   stop(): void {
+    this.#lastProgress = this.progress;
     this.#isStopped = true;
     this.#suspects.clear();
     this.#review();
@@ -176,6 +225,8 @@ export class Fit {
 
   /** `doing` has no internal steps. The AI SDK awaits streams between its steps, so their order may vary. */
   #isOvertaken(name: string, { deliveries }: Suspect, { beganAt }: Landmark): boolean {
+    // A turn names only the steps that it begins, which may be fewer than are open.
+    if (this.#deps.resumed !== undefined) return false;
     if (isInternal(name) || isAiStep(name) || Object.keys(this.#deps.doing).length >= MAX_NAMED) return false;
     return deliveries < this.#deliveries && this.#deliveredAt > 0 && beganAt >= this.#deliveredAt;
   }
@@ -220,11 +271,15 @@ export class Fit {
   }
 }
 
+/** Those that have not been reported. */
+export const ordinaryOf = (landmarks: readonly Landmark[], { mismatches }: Progress): Landmark[] =>
+  landmarks.filter(({ name }) => !mismatches.has(name));
+
 /**
  * A repeated step may have another result, so the code need not reach what followed its first end. `muster/ai` has its
  * own rules for calls without a result, and for the steps that keep its books.
  */
-function owed(landmarks: readonly Landmark[]): Landmark[] {
+export function owed(landmarks: readonly Landmark[]): Landmark[] {
   let optionalUntil = 0;
   return landmarks.filter(({ name, kind, place, number, hasResult }) => {
     const isOwed = number >= optionalUntil && number !== Infinity;

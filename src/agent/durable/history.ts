@@ -159,9 +159,14 @@ export class History {
     keepHistory(this.#host.client.instance, id, cached, bytes);
   }
 
+  /** Resolves when the pending writes have ended. */
+  idle(): Promise<void> {
+    return this.#enqueue({ alone: async () => undefined });
+  }
+
   /** Ends a turn: finishes the pending writes, and offers the history to the next turn. Later calls never resolve. */
   async close(): Promise<void> {
-    const idle = this.#enqueue({ alone: async () => undefined });
+    const idle = this.idle();
     this.#isClosed = true;
     await idle;
     this.keep();

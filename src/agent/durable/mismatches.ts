@@ -13,6 +13,16 @@ const CONSEQUENCES = {
   unreached: 'If it was renamed, its effect is repeated under the new name',
 };
 
+/** For the task's log. `before`: how many mismatches the attempt has reported already. */
+export const mismatchLines = (found: readonly Mismatch[], before: number): string[] =>
+  found
+    .slice(0, Math.max(0, MAX_LINES + 1 - before))
+    .map((mismatch, index) =>
+      before + index < MAX_LINES
+        ? `The code has changed: ${mismatchText(mismatch)}. ${CONSEQUENCES[mismatch.kind]}.`
+        : 'The code has changed in further steps, which are not logged.',
+    );
+
 export interface MismatchesDeps {
   readonly host: Host;
   readonly history: History;
@@ -32,12 +42,8 @@ export class Mismatches {
   report(found: readonly Mismatch[]): void {
     const { history, warn, onError } = this.#deps;
     history.append([{ kind: 'final', steps: [], mismatches: found }]).catch(onError);
-    for (const mismatch of found) {
-      this.#lines += 1;
-      if (this.#lines <= MAX_LINES)
-        warn(`The code has changed: ${mismatchText(mismatch)}. ${CONSEQUENCES[mismatch.kind]}.`);
-      else if (this.#lines === MAX_LINES + 1) warn('The code has changed in further steps, which are not logged.');
-    }
+    for (const line of mismatchLines(found, this.#lines)) warn(line);
+    this.#lines += found.length;
     this.#announce(found, false);
   }
 

@@ -16,6 +16,28 @@ export interface PatchesDeps {
   readonly record: (patch: Patch) => void;
 }
 
+/** The steps that show where an earlier attempt has continued, in the order of their places. */
+export function patchLandmarks(
+  progress: Progress,
+  landmarks: readonly Landmark[],
+  doing: StoredWorkflow['doing'],
+): Landmark[] {
+  // Code that was interrupted has no entry. A restore drops it.
+  const interrupted = Object.entries(doing).flatMap(([name, beganAt]): Landmark[] =>
+    (progress.knows(name) && !progress.retries.has(name)) || beganAt < progress.continuedAt
+      ? []
+      : [{ name, kind: 'step', place: Number.MAX_SAFE_INTEGER, number: Infinity, beganAt, hasResult: false }],
+  );
+  return [...landmarks, ...interrupted];
+}
+
+/** The place that the code has reached when it receives the end of a step. 0: the step does not show that. */
+export function placeAfter({ mismatches, askedAgain }: Progress, step: Numbered<StepEntry>): number {
+  if (step.within !== undefined || mismatches.get(step.name) === 'behind') return 0;
+  return askedAgain.get(step.name)?.place ?? placeOf(step);
+}
+
+/** clients/python/src/muster/_changes.py has the same rule, since a turn would take too long. */
 export class Patches {
   readonly #deps: PatchesDeps;
   readonly #frontier: Frontier;
@@ -26,14 +48,7 @@ export class Patches {
 
   constructor(deps: PatchesDeps) {
     this.#deps = deps;
-    const { progress, landmarks, doing } = deps;
-    // Code that was interrupted has no entry. A restore drops it.
-    const interrupted = Object.entries(doing).flatMap(([name, beganAt]): Landmark[] =>
-      (progress.knows(name) && !progress.retries.has(name)) || beganAt < progress.continuedAt
-        ? []
-        : [{ name, kind: 'step', place: Number.MAX_SAFE_INTEGER, number: Infinity, beganAt, hasResult: false }],
-    );
-    this.#frontier = new Frontier([...landmarks, ...interrupted]);
+    this.#frontier = new Frontier(patchLandmarks(deps.progress, deps.landmarks, deps.doing));
   }
 
   onAsked(name: string): void {
@@ -41,9 +56,7 @@ export class Patches {
   }
 
   onDelivered(step: Numbered<StepEntry>): void {
-    const { mismatches, askedAgain } = this.#deps.progress;
-    if (step.within !== undefined || mismatches.get(step.name) === 'behind') return;
-    this.#place = Math.max(this.#place, askedAgain.get(step.name)?.place ?? placeOf(step));
+    this.#place = Math.max(this.#place, placeAfter(this.#deps.progress, step));
   }
 
   applies(name: string): boolean {

@@ -25,6 +25,8 @@ export interface Trial {
   onMismatches(found: readonly Mismatch[], isStrict: boolean): void;
   /** The code would hand the task off, and waits permanently. */
   onHandOff(to: string): void;
+  /** A turn of an HTTP agent has ended. The next one attaches another execution, and begins the open steps again. */
+  detach?(execution?: Execution): void;
   onEnded(failure?: { readonly error: unknown }): void;
 }
 

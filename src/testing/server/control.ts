@@ -5,6 +5,9 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { validate } from '../../base/validation/validate.js';
+import { checkText } from '../../changes/check-text.js';
+import { fileRecords } from '../../features/workflows/file-records.js';
+import { checkRemote, offeredVersions } from './served-check.js';
 import { type ServedWorld, serveWorld } from './served-world.js';
 
 /** Increases with every incompatible change of the commands. */
@@ -18,6 +21,7 @@ const command = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('fake'), capability: z.string(), agent: z.string() }),
   z.strictObject({ do: z.literal('crash'), task: z.string() }),
   z.strictObject({ do: z.literal('crash_after'), step: z.string() }),
+  z.strictObject({ do: z.literal('check'), export: z.string(), workflows: offeredVersions }),
 ]);
 
 export interface ControlDeps {
@@ -29,11 +33,21 @@ export interface ControlDeps {
 /** Resolves at the end of the input. */
 export async function controlWorlds({ lines, respond, onFailure }: ControlDeps): Promise<void> {
   let world: ServedWorld | undefined;
+  const input = lines[Symbol.asyncIterator]();
+  /** Before its response, a check sends a line for each change of its sandbox, and the runner confirms it. */
+  const offer = async (sandbox: object | null): Promise<void> => {
+    respond({ sandbox });
+    if ((await input.next()).value !== '{}') throw InvalidInput('The check', 'the test runner has abandoned it');
+  };
   const perform = async (asked: z.output<typeof command>): Promise<unknown> => {
     if (asked.do === 'open') {
       await world?.close();
       world = await serveWorld(onFailure);
       return world.url;
+    }
+    if (asked.do === 'check') {
+      const report = await checkRemote({ versions: asked.workflows, offer }, fileRecords(asked.export));
+      return { ...report, text: checkText(report) };
     }
     if (world === undefined) throw InvalidInput('The command', "no world is open; send 'open' first");
     switch (asked.do) {
@@ -54,7 +68,7 @@ export async function controlWorlds({ lines, respond, onFailure }: ControlDeps):
     }
   };
   respond({ muster_test_server: PROTOCOL });
-  for await (const line of lines) {
+  for await (const line of { [Symbol.asyncIterator]: () => input }) {
     try {
       respond({ result: await perform(validate(command, JSON.parse(line), 'The command')) });
     } catch (error) {

@@ -183,6 +183,7 @@ class Agent(Listeners):
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
+        strict: bool = False,
     ) -> Callable[[F], F]: ...
     def workflow(
         self,
@@ -198,10 +199,14 @@ class Agent(Listeners):
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
+        strict: bool = False,
     ) -> Any:
         """Offers an `async def` as a workflow. It takes a Flow, and is otherwise like a capability.
 
         A workflow finishes on the `version` that started it. `previous` has the functions of earlier versions.
+
+        A new step that would run before steps that have already run is reported. With `strict`, it does not run, and
+        the workflow is held until the code fits its history again.
         """
         if callable(name):
             return self.workflow()(name)
@@ -209,7 +214,7 @@ class Agent(Listeners):
             raise ValueError(f"Version '{version}' is also in `previous`. Next: give the new code another version.")
 
         def register(function: F) -> F:
-            workflow = Workflow(name or function.__name__, {version: function, **(previous or {})})
+            workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict)
             tagged = [*tags, "workflow"]
             record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, breaker)
             record["versions"] = [version, *(previous or {})]

@@ -27,6 +27,8 @@ class Failed(BaseException):
 class Attempt:
     requester: str | None = None
     """The caller, if this is a request and not a task."""
+    is_checked = False
+    """Whether a check is following the code, so that no step may run."""
 
     def __init__(self, session: Session, task: Mapping[str, Any]) -> None:
         self.session = session

@@ -13,12 +13,12 @@ from ._context import Context
 from ._json import present
 from ._options import Retry, TaskOptions
 from ._signature import Signature
-from ._step_code import Code, reader
+from ._step_code import Code, idempotency_key, reader
 from ._steps import Json, Steps
 from ._time import Duration, milliseconds
 from ._undo import Compensation
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, snapshot, task_command, undo_of
-from .errors import InvalidInput, WaitTimeout
+from .errors import InvalidInput, MusterError, WaitTimeout
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -184,6 +184,22 @@ class Flow:
         command = {"kind": "update", "name": self._unique(name), "state": snapshot(fields, name)}
         return dict(self._steps.output_of(await self._steps.begin(command)))
 
+    def patched(self, name: str) -> bool:
+        """Whether a change of the code applies here: `if flow.patched("fraud check"): await flow.step(...)`.
+
+        It is False where an earlier attempt has continued without the change, and True from the first call at the end
+        of the history on. Every replay gets the same results.
+        """
+        _checked(name)
+        # The code of a step is not replayed.
+        if idempotency_key.get() is not None:
+            return True
+        try:
+            return self._steps.changes.patched(name)
+        except MusterError as error:
+            self._steps.attempt.fail(error)
+            raise
+
     def _data_of(self, completion: Json) -> Any:
         if completion.keys().isdisjoint({"output", "error"}):
             raise WaitTimeout(f"The wait for '{completion['name']}' has expired.", retryable=False)
@@ -205,7 +221,8 @@ def _checked(name: str) -> str:
 class Workflow:
     """The versions of a workflow's function, the current one first."""
 
-    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]]) -> None:
+    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool) -> None:
+        self._is_strict = is_strict
         self._versions = {version: Signature(function, name, Flow, Flow) for version, function in functions.items()}
         if not all(signature.is_async for signature in self._versions.values()):
             raise TypeError(f"Workflow '{name}' must be an `async def`. Its steps may be synchronous.")
@@ -217,6 +234,6 @@ class Workflow:
         if isinstance(undone, str):
             replay = Compensation(attempt, list(self._versions))
             return await replay.undo(undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone)))
-        steps = Steps(attempt, list(self._versions))
+        steps = Steps(attempt, list(self._versions), self._is_strict)
         version = str(await steps.open())
         return await steps.run(self._versions[version].call(input, Flow(steps, attempt.id)))

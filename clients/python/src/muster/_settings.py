@@ -2,6 +2,8 @@
 
 import json
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -15,7 +17,26 @@ class Endpoint:
 
 
 test_endpoint: Endpoint | None = None
-"""Set while a World of muster.testing is open. It overrides everything, so that no test reaches a real fleet."""
+"""Set during a check, and while a World is open. It overrides everything, so that nothing reaches a real fleet."""
+
+
+@contextmanager
+def redirected(endpoint: Endpoint) -> Iterator[None]:
+    """Within the block, every agent and client connects to this endpoint, and so do child processes."""
+    global test_endpoint
+    outer, test_endpoint = test_endpoint, endpoint
+    before = {name: os.environ.pop(name, None) for name in ("MUSTER_API_URL", "MUSTER_API_KEY")}
+    os.environ["MUSTER_API_URL"] = endpoint.url
+    if endpoint.api_key is not None:
+        os.environ["MUSTER_API_KEY"] = endpoint.api_key
+    try:
+        yield
+    finally:
+        test_endpoint = outer
+        for name, value in before.items():
+            os.environ.pop(name, None)
+            if value is not None:
+                os.environ[name] = value
 
 
 def find_endpoint(url: str | None, api_key: str | None) -> Endpoint:

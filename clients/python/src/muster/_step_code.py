@@ -48,6 +48,8 @@ class Code:
 
     async def run(self, attempt: Attempt, key: str, scope: str = "step") -> Any:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
+        if attempt.is_checked:
+            raise not_supported(f"Step '{self.name}' cannot run in a check", "use a `muster` command of this release")
         token = idempotency_key.set(key)
         step_token = running_step.set(self.name if scope == "step" else None)
         returned: list[Any] = []

@@ -5,6 +5,7 @@ The API decides everything else. Each turn reports the open steps, and returns w
 
 import asyncio
 import contextvars
+import json
 import logging
 from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
@@ -13,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar
 
 from ._attempt import Attempt
+from ._changes import Changes
 from ._current import current
 from ._failure import failure_of
 from ._interrupted import report_when_ended
@@ -23,6 +25,7 @@ from ._outcomes import instead_of, outcome_of
 from ._step_code import Code, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
 from ._timers import Timers
+from ._transport import log
 from ._turns import Turns
 from .errors import MusterError, Suspended
 
@@ -53,6 +56,10 @@ class Step:
     raised: BaseException | None = None
 
 
+class _Held(Exception):
+    """The API does not let a strict workflow continue. The argument is the error that defers it."""
+
+
 class Probation(Protocol):
     """Checks an assumption that a library has made about changed code."""
 
@@ -66,10 +73,11 @@ class Probation(Protocol):
 class Steps:
     """The durable steps of one attempt. `versions` is set for a workflow."""
 
-    def __init__(self, attempt: Attempt, versions: Sequence[str] | None = None) -> None:
+    def __init__(self, attempt: Attempt, versions: Sequence[str] | None = None, is_strict: bool = False) -> None:
         self.attempt = attempt
         self.versions = versions
         self.begun: dict[str, Step] = {}
+        self.changes = Changes(self.begun)
         self.counts: Counter[object] = Counter()
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
@@ -82,7 +90,7 @@ class Steps:
         self._open: dict[str, Step] = {}
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
-        self._turns = Turns(attempt, versions, self._instead_of)
+        self._turns = Turns(attempt, versions, self._instead_of, is_strict)
         self.call = self._turns.call
         self._received = 0
         self._last: tuple[str, float] | None = None
@@ -125,6 +133,7 @@ class Steps:
             command = {**command, **present(undo=undo and True), "locks": held_locks.get()}
             step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
             self.begun[name] = step
+            self.changes.began(name)
             if self.probation is None:
                 self._admit(step)
             else:
@@ -295,9 +304,12 @@ class Steps:
             if self._turns.number == 0:
                 await self.open()
             is_idle = False
-            while True:
-                await self._replay()
-                is_idle = await self._advance(is_idle)
+            try:
+                while True:
+                    await self._replay()
+                    is_idle = await self._advance(is_idle)
+            except _Held as held:
+                await self._defer(held)
         except Suspended:
             pass  # call() has aborted the attempt.
         except Exception as error:
@@ -345,15 +357,37 @@ class Steps:
         self.attempt.output.keep()
         listed = self._open.values() if steps is None else steps
         received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
-        caught = list(self._caught)
+        caught, changes = list(self._caught), self.changes.report()
         answer = await self._turns.take(
             [(step.command, step.received_before == self._received) for step in listed],
-            {**report, **present(received=received, caught=caught)},
+            {**report, **changes, **present(received=received, caught=caught)},
         )
+        for line in answer.get("warnings", ()):
+            log.warning("Workflow '%s': %s", self.attempt.id, line)
+            self.attempt.output.log(json.dumps({"level": "warn", "message": line}))
+        # The state stays as it was, so that a later turn is held too.
+        if held := answer.get("held"):
+            raise _Held(MusterError(held["message"], code=held["code"], retryable=True))
         del self._caught[: len(caught)]
+        self.changes.accept(changes, answer)
         if self._turns.is_incomplete:
             self._news.set()
         return answer
+
+    async def _end_turn(self, end: Json, steps: Iterable[Step] | None = None) -> Json:
+        try:
+            return await self._take_turn({"end": end}, steps)
+        except _Held as held:
+            await self._defer(held)
+            raise held.args[0] from None
+
+    async def _defer(self, held: _Held) -> None:
+        """Records the code that has run, which every further attempt would repeat, and fails the attempt."""
+        if running := self._running():
+            await asyncio.wait(running)
+        if ended := [(step.command, False) for step in self._open.values() if "outcome" in step.command]:
+            await self._turns.take(ended, {"end": {"as": "threw", "failure": failure_of(held.args[0])}})
+        self.attempt.fail(held.args[0])
 
     def _instead_of(self, name: str, outcome: Json, refusal: MusterError) -> Json | None:
         code = self.begun[name].code
@@ -408,6 +442,7 @@ class Steps:
             self._received += 1
             self._numbered.clear()
             self._timers.received(completion)
+            self.changes.received(completion)
             self._last = (name, self.attempt.loop.time())
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
             self.attempt.is_replaying &= bool(self._expected or self._expected_waits)
@@ -440,7 +475,7 @@ class Steps:
             receiving.add(name)
         steps = [step for name, step in self.begun.items() if name in self._open or name in receiving]
         await self.attempt.output.flush()
-        await self._take_turn({"end": {"as": "returned"}}, steps)
+        await self._end_turn({"as": "returned"}, steps)
 
     async def _threw(self, error: Exception) -> None:
         """Raises another error if the API decides that the failure has another code, or must not be retried."""
@@ -457,7 +492,7 @@ class Steps:
             "causes": causes,
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
-        final = (await self._take_turn({"end": end}))["error"]
+        final = (await self._end_turn(end))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
             raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ._attempt import Attempt
+from ._changes import api_too_old
 from ._json import present
 from ._listing import Json, Listing, Refuse
 from ._transport import log
@@ -17,15 +18,20 @@ _FEW_STEPS = 8
 _MAX_LAG = 32
 _OPTIONAL = {"stopping", "from", "timed"}
 """The fields that are left out for an earlier API."""
+_FIT = {"strict", "fit", "trace"}
+"""The same, unless the workflow is strict."""
 
 
 class Turns:
     """`versions` is set for a workflow."""
 
-    def __init__(self, attempt: Attempt, versions: Sequence[str] | None, refuse_outcome: Refuse) -> None:
+    def __init__(
+        self, attempt: Attempt, versions: Sequence[str] | None, refuse_outcome: Refuse, is_strict: bool
+    ) -> None:
         self.number = 0
         self._attempt = attempt
         self._versions = versions
+        self._is_strict = is_strict
         self._listing = Listing(refuse_outcome, attempt.task["attempt"] > 1)
         self._served: deque[int] = deque(maxlen=_MAX_LAG)
         self._lag = 1
@@ -50,6 +56,8 @@ class Turns:
             listed = self._list_whole() if is_whole else self._listing.changes(self._since(is_last), self.number)
             if not is_whole and self._versions is not None:
                 listed.update(reports_interrupted=True, timed=True)
+            if self._versions is not None:
+                listed["strict"] = self._is_strict
             try:
                 answer = await self.call(
                     "steps", {**report, **listed, **present(turn=self.number, versions=self._versions)}
@@ -109,7 +117,12 @@ class Turns:
             try:
                 answer: Json = await attempt.call(verb, known, wait=_MAX_WAIT, even_if_ended=self._is_past)
             except InvalidInput as error:
-                if not (unknown := unknown_fields(error) & _OPTIONAL & known.keys()):
+                unknown = unknown_fields(error) & known.keys()
+                if "patches" in unknown:
+                    raise api_too_old("flow.patched()") from error
+                if self._is_strict and "strict" in unknown:
+                    raise api_too_old("strict=True") from error
+                if not (unknown := unknown & (_OPTIONAL | _FIT)):
                     raise
                 self._unknown |= unknown
             else:

@@ -5,6 +5,7 @@ import { adviceOf, ERROR_CLASSES } from '../../../base/errors/retry-advice.js';
 import type { Json } from '../../../base/json/value.js';
 import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../../features/workflows/history.js';
 import { errorOf } from '../../durable/failures.js';
+import { placeAfter } from '../../durable/patches.js';
 import { ErrorClasses, Unstorable } from '../../durable/values.js';
 import type { Completion, Failure, Outcome, StepError } from './contract.js';
 
@@ -44,6 +45,12 @@ export function completionOf(entry: StepEntry): Completion {
   if (entry.error !== undefined) return { name, kind, error: stepError(errorOf(entry, new ErrorClasses())) };
   return { name, kind, output: (decision ?? state ?? entry.output) as Json | undefined };
 }
+
+/** For an agent that answers flow.patched(). */
+export const withPlace = (progress: Progress, completion: Completion): Completion => ({
+  ...completion,
+  place: placeAfter(progress, progress.steps.get(completion.name)!),
+});
 
 /** The completions that a replay of the code reaches, in the order in which it gets them. */
 export function completionsAfter(progress: Progress, last?: Numbered<StepEntry>): Numbered<StepEntry>[] {

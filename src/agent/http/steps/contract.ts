@@ -140,6 +140,20 @@ const command = z.discriminatedUnion('kind', [
 ]);
 export type Command = z.output<typeof command>;
 
+const marker = z.strictObject({
+  name: stepName,
+  skips: z.int().min(0).meta({ description: 'How many calls of `patched` were false before the first that was true.' }),
+});
+const patchFacts = z
+  .strictObject({
+    markers: z.array(marker),
+    tail: z
+      .array(z.strictObject({ name: z.string(), place: z.number() }))
+      .meta({ description: 'The last steps that earlier attempts have begun, in order.' }),
+  })
+  .meta({ description: 'What the agent needs to answer `patched`.' });
+export type PatchFacts = z.output<typeof patchFacts>;
+
 export const turnFields = {
   turn: z.int().min(1).max(1_000_000_000).meta({
     description: 'Increases with every request of this attempt. It ends all earlier turns.',
@@ -172,6 +186,20 @@ export const turnFields = {
   }),
   stopping: stopping.optional(),
   timed: z.boolean().optional().meta({ description: 'True: completions have `elapsed_seconds`.' }),
+  strict: z.boolean().optional().meta({
+    description:
+      'Set it in every turn of a workflow to have changed code reported. True: a new step behind the history is held.',
+  }),
+  fit: z.string().optional().meta({ description: 'From the last response, if that had one.' }),
+  trace: z
+    .array(z.union([z.strictObject({ began: stepName }), z.strictObject({ received: stepName })]))
+    .optional()
+    .meta({ description: 'With `fit`: what the code has done since the request that got it, in order.' }),
+  patches: z
+    .array(marker)
+    .max(1000)
+    .optional()
+    .meta({ description: 'The patches that have become true since the last turn.' }),
   reports_interrupted: z.boolean().optional().meta({
     description: "True if the agent sends the end 'interrupted'. Compensation then waits for its running steps.",
   }),
@@ -209,6 +237,7 @@ const completion = z.strictObject({
   output: json.optional().meta({ description: 'Absent if the step failed, has no result, or its wait expired.' }),
   error: stepError.optional(),
   elapsed_seconds: z.number().optional().meta({ description: 'From the start of a workflow to the end of the step.' }),
+  place: z.number().optional().meta({ description: 'The place in `patches.tail` that the code reaches with it.' }),
 });
 export type Completion = z.output<typeof completion>;
 
@@ -243,6 +272,12 @@ export const turnResponse = z.strictObject({
     .array(z.strictObject({ name: z.string(), ticket: z.string(), idempotency_key: z.string() }))
     .optional()
     .meta({ description: 'Start the code of these steps.' }),
+  fit: z.string().optional().meta({ description: 'Set until the code has reached the whole history. Send it back.' }),
+  patches: patchFacts.optional(),
+  warnings: z.array(z.string()).optional().meta({ description: "Write these lines to the task's log." }),
+  held: stepError.optional().meta({
+    description: 'A strict workflow cannot continue. Report the steps that are running, and fail with this error.',
+  }),
   idle: z.boolean().optional().meta({ description: "The code only waits. Continue with the mode 'suspend'." }),
   error: stepError.optional().meta({ description: "After 'threw': the code, message and retryability to report." }),
 });
@@ -273,6 +308,7 @@ export const undoResponse = z.strictObject({
       version: z.string(),
       input: json,
       completions: z.array(completion),
+      patches: patchFacts.optional(),
       more: z.boolean().optional().meta({ description: 'Further completions follow. Ask for them with `from`.' }),
       wanted: z.array(z.string()).meta({ description: 'The steps that may need compensation.' }),
     })

@@ -25,7 +25,7 @@ export class StepNames {
 
   ofRequest(request: TurnRequest): TurnRequest {
     const { stored } = this;
-    const { steps, received, caught, end } = request;
+    const { steps, received, caught, trace, end } = request;
     return {
       ...request,
       // An event is sent to the name of its step.
@@ -36,6 +36,9 @@ export class StepNames {
       })),
       received: received && { ...received, name: stored(received.name) },
       caught: caught.map(stored),
+      trace: trace?.map((each) =>
+        'began' in each ? { began: stored(each.began) } : { received: stored(each.received) },
+      ),
       end:
         end?.as === 'threw'
           ? { ...end, failed: end.failed.map(stored), causes: end.causes.map(stored), retried: end.retried.map(stored) }

@@ -2,7 +2,7 @@
 // the code has to react. Only caches outlast a turn. See docs/internals/adr/0021-steps-over-http-are-turns.md.
 import { Memoized } from '../../../base/async/memoized.js';
 import { onAbort } from '../../../base/async/on-abort.js';
-import { propertyOf } from '../../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../base/priority.js';
 import { placeOf } from '../../../features/workflows/history.js';
 import { AttemptHolder } from '../../attempt/lock-holder.js';
@@ -10,12 +10,14 @@ import { keepsChunks } from '../../durable/code-runner.js';
 import { Execution, type Opened, openHistory } from '../../durable/execution.js';
 import type { EarlyEnd } from '../../durable/host.js';
 import { LockTickets, withoutDeadlockRetry } from '../../durable/lock-tickets.js';
+import { trialOf } from '../../durable/trial.js';
 import { ErrorClasses } from '../../durable/values.js';
 import { announceWorkflow, codeFor } from '../../workflow/run.js';
 import { awaitUndoTask, submitUndoTask } from '../../workflow/undo-task.js';
 import { httpAgentsOf } from '../agents.js';
+import { patchFacts, RemoteChanges, recordPatches } from './changes.js';
 import { Commands } from './commands.js';
-import { completionOf, replayable, stepError, thrownBy } from './completions.js';
+import { completionOf, replayable, stepError, thrownBy, withPlace } from './completions.js';
 import type { Command, Completion, TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordInterrupted } from './interrupted.js';
@@ -52,8 +54,8 @@ function serveTurn(
   host.setStopping(request.stopping);
   if (request.reports_interrupted) host.runner = { target: host.holder, attempt: host.token };
   if (request.mode === 'suspend') host.stopLingering();
-  const { versions, steps, received, end } = request;
-  const isFirst = steps.length === 0 && received === undefined && end === undefined;
+  const { versions, steps, received, end, strict, fit, patches } = request;
+  const isFirst = steps.length === 0 && [received, end, fit, patches].every((field) => field === undefined);
   return host.serve(async () => {
     const opened = await openHistory(host, versions !== undefined, isFirst);
     const { history } = opened;
@@ -76,12 +78,19 @@ function serveTurn(
       if (isFirst && versions !== undefined) announceWorkflow(host, history);
       await tickets?.resume();
       const names = new StepNames(history.progress, host.capability);
+      if (isFirst) trialOf(host)?.detach?.();
       if (isFirst)
         return names.ofResponse({
           version,
           discard: await droppedChunks(host, opened),
           ...replayFrom(opened, request),
+          ...(versions !== undefined &&
+            strict !== undefined && {
+              fit: RemoteChanges.begin(history, host.capability),
+              patches: patchFacts(history, host.capability, names),
+            }),
         });
+      await recordPatches(history, host.capability, request);
       const turn = new Turn(host, opened, names.ofRequest(request), tickets && { tickets, version: version! });
       return names.ofResponse(await turn.run(disconnected));
     } finally {
@@ -112,7 +121,9 @@ function replayFrom({ history }: Opened, request: TurnRequest, delivered?: strin
   // The code has reached the earlier waits before, and has abandoned those that are not open.
   const later = [...progress.waits.values()].filter(({ number }) => first === undefined || number > placeOf(first));
   return {
-    completions: (first === undefined ? completions : [completionOf(first), ...completions]).map(timed),
+    completions: (first === undefined ? completions : [completionOf(first), ...completions])
+      .map(timed)
+      .map((each) => (request.strict === undefined ? each : withPlace(progress, each))),
     waiting: isAll ? later.map(({ step }) => step).filter((name) => !open.has(name)) : [],
   };
 }
@@ -123,6 +134,7 @@ class Turn {
   readonly #request: TurnRequest;
   readonly #tickets: LockTickets | undefined;
   readonly #execution: Execution;
+  readonly #changes: RemoteChanges | undefined;
   readonly #code: RemoteCode;
   readonly #commands: Commands;
   /** The steps whose tasks cannot be submitted without their inputs. */
@@ -142,11 +154,16 @@ class Turn {
     this.#request = request;
     const tickets = workflow?.tickets;
     const undoTask = new Memoized(() => submitUndoTask(host, opened.history));
+    // A check asks the rule about every step.
+    const isCompared = workflow !== undefined && (request.fit !== undefined || trialOf(host) !== undefined);
+    const changes = isCompared ? new RemoteChanges(opened.history, host.capability, request.fit) : undefined;
+    this.#changes = changes;
     const execution = new Execution(
       host,
       opened,
       workflow && {
         version: workflow.version,
+        changes: changes && { isStrict: request.strict === true, resumed: changes.resumed },
         errors: new ErrorClasses(),
         beforeUndoable: () => undoTask.get(),
         scoped: (step) => step,
@@ -173,10 +190,28 @@ class Turn {
   }
 
   async run(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
-    const { steps, end, caught } = this.#request;
+    const changes = this.#changes;
+    if (changes === undefined) return this.#take(disconnected);
+    const [taken] = await Promise.allSettled([this.#take(disconnected)]);
+    trialOf(this.#host)?.detach?.(this.#execution);
+    const held = this.#execution.aborted?.error;
+    if (taken.status === 'rejected' && taken.reason !== held) throw taken.reason;
+    // The response is made from the stored reports.
+    await this.#opened.history.idle();
+    if (taken.status === 'fulfilled' && held === undefined)
+      return { ...taken.value, ...changes.response(this.#execution.fit!) };
+    return { held: stepError(held), warnings: changes.wasHeld ? [] : [errorMessage(held)] };
+  }
+
+  async #take(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
+    const { steps, end, caught, strict } = this.#request;
     const { waits } = this.#execution.progress;
     try {
       await this.#execution.finalize(caught);
+      const hasNewSuspects = this.#changes?.follow(this.#execution.fit!, this.#request);
+      if (end !== undefined && end.as !== 'interrupted') this.#execution.onCodeEnded(end.as === 'returned');
+      // Once a suspect has started, only the state that the agent carries shows that it is new.
+      if (this.#execution.aborted !== undefined || (hasNewSuspects && end === undefined && !strict)) return {};
       // Changed code may no longer be able to describe a wait that it has begun.
       await this.#execution.repeat(
         steps.flatMap(({ kind, name }) => (kind === 'refused' && waits.has(name) ? name : [])),
@@ -300,6 +335,7 @@ class Turn {
   #deliver(name: string): void {
     // The step of a handler also rejects when the engine is interrupted.
     if (this.#execution.progress.steps.has(name)) this.#delivered ??= name;
+    trialOf(this.#host)?.detach?.(this.#execution);
     // Before the next tick, in which the engine would continue.
     void this.#execution.endTurn();
     this.#onChange();

@@ -5,9 +5,11 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import type { Json } from '../../../base/json/value.js';
 import { undoneBy } from '../../../features/tasks/rules/of-workflow.js';
 import { handOverIfDue } from '../../durable/hand-over.js';
+import { placeAfter } from '../../durable/patches.js';
 import { planRetry, type Ran, type Tries } from '../../durable/run-code.js';
 import { codeFor } from '../../workflow/run.js';
 import { type FindUndoable, type Undoable, undoSteps } from '../../workflow/undo.js';
+import { patchFacts } from './changes.js';
 import { completionOf, completionsAfter, firstPage, hasReturned, resultOf, thrownBy } from './completions.js';
 import type { Failure, UndoRequest, UndoResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
@@ -51,12 +53,14 @@ function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
     const { from } = request;
     const { parameters = {} } = from ? {} : await host.client.instance.values.loadThroughOutages(task, host.signal);
     const rest = names.givenIn(completionsAfter(history.progress)).slice(from);
-    const completions = from === undefined ? rest.map(completionOf) : firstPage(rest);
+    const page = from === undefined ? rest.map(completionOf) : firstPage(rest);
+    const completions = page.map((each, index) => ({ ...each, place: placeAfter(history.progress, rest[index]!) }));
     throw new NeedsAgent({
       replay: {
         version: codeFor(versions, history, host).version,
         input: parameters as Json,
         completions,
+        ...(!from && { patches: patchFacts(history, host.capability, names) }),
         ...(completions.length < rest.length && { more: true }),
         wanted: names.given(wanted),
       },

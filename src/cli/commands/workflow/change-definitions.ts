@@ -12,8 +12,10 @@ export function registerChanges(workflow: Command): void {
         .description(
           "run a file's code against the histories of unfinished workflows; exit 1 if it is not safe to deploy. No step runs, but code outside steps does run",
         )
-        .argument('<file>', "the new code, as for 'muster agent run'"),
-    ).option('--list', 'also print every workflow that has a finding; with --json, one per line before the report'),
+        .argument('<file>', "the new code, as for 'muster agent run', or a Python file with an Agent"),
+    )
+      .option('--list', 'also print every workflow that has a finding; with --json, one per line before the report')
+      .option('--python <path>', 'the interpreter for a Python file (default: the virtual environment, or python3)'),
     async () => (await import('./check.js')).workflowCheck,
   );
   const share = 'a count, or a percentage such as 5%';

@@ -1,6 +1,7 @@
 // `muster workflow check FILE`: reports whether the file's code can continue the unfinished workflows.
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import { checkText, workflowText } from '../../../changes/check-text.js';
+import type { CheckedWorkflow } from '../../../changes/contract.js';
 import { numberText } from '../../../changes/lines.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
 import type { Output } from '../../output/output.js';
@@ -18,14 +19,18 @@ export async function workflowCheck(
   const isListing = options.list === true;
   const show = progressOf(output);
   let [checked, unsafe] = [0, 0];
-  const report = await runJob({ kind: 'check', file: findFile(file), options }, (workflow) => {
+  const onWorkflow = (workflow: CheckedWorkflow): void => {
     checked += 1;
     if (workflow.findings.length > 0) {
       unsafe += 1;
       if (isListing) output.item(redactPayload(workflow), () => workflowText(workflow));
     }
     show(() => `Checked ${count(checked, 'workflow')}, ${numberText(unsafe)} with a finding`);
-  });
+  };
+  const path = findFile(file);
+  const report = path.endsWith('.py')
+    ? await (await import('./python-check.js')).runPythonCheck(output, path, options, onWorkflow)
+    : await runJob({ kind: 'check', file: path, options }, onWorkflow);
   const { code } = report.safe ? EXITS.ok : EXITS.failed;
   process.exitCode = code;
   if (isListing) output.item(redactPayload(report), () => `${unsafe > 0 ? '\n' : ''}${checkText(report)}`);

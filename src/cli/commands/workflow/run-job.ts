@@ -63,7 +63,7 @@ const failure = ({
 }: Extract<JobMessage, { kind: 'failed' }>['error']): MusterError =>
   new MusterError(code, traits, message, { details });
 
-const fileCrashed = (file: string, how: string): MusterError =>
+export const fileCrashed = (file: string, how: string): MusterError =>
   new MusterError(
     'FILE_CRASHED',
     { status: 500, retryable: false },

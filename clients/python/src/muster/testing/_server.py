@@ -8,6 +8,7 @@ import shlex
 import shutil
 import subprocess
 import threading
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -40,6 +41,12 @@ def _find_program(directory: Path) -> str:
 def _words_of(program: str, directory: Path) -> list[str]:
     path = directory / program
     return [str(path)] if os.path.isfile(path) else shlex.split(program, posix=os.name == "posix")
+
+
+def result_of(response: Mapping[str, Any]) -> Any:
+    if error := response.get("error"):
+        raise error_of(error["code"], error["message"], False)
+    return response.get("result")
 
 
 class Server:
@@ -98,20 +105,20 @@ class Server:
 
     def _call(self, do: str, **fields: object) -> Any:
         """Sends a command of src/testing/server/control.ts, and returns its result."""
+        return result_of(self._exchange({"do": do, **fields}))
+
+    def _exchange(self, message: Mapping[str, object]) -> dict[str, Any]:
         if self._commands.closed:
             raise RuntimeError("This Server is closed, or belongs to a parent process.")
         with self._lock:
             line = b""
             with suppress(BrokenPipeError):
-                self._commands.write(json.dumps({"do": do, **fields}).encode() + b"\n")
+                self._commands.write(json.dumps(message).encode() + b"\n")
                 self._commands.flush()
                 line = self._responses.readline()
         if not line:
             raise ApiUnavailable("The test server has exited. Next: read its standard error in the captured output.")
-        response = json.loads(line)
-        if error := response.get("error"):
-            raise error_of(error["code"], error["message"], False)
-        return response.get("result")
+        return dict(json.loads(line))
 
     def close(self) -> None:
         with suppress(BrokenPipeError):

@@ -6,7 +6,6 @@ import asyncio
 import functools
 import inspect
 import math
-import os
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -222,17 +221,11 @@ def _opened(server: Server) -> Iterator[str]:
     if _settings.test_endpoint is not None:
         raise RuntimeError("Another World is open. Next: close it first.")
     url: str = server._call("open")
-    before = {name: os.environ.pop(name, None) for name in ("MUSTER_API_URL", "MUSTER_API_KEY")}
-    os.environ["MUSTER_API_URL"] = url
-    _settings.test_endpoint = _settings.Endpoint(url, None)
     try:
-        yield url
+        with _settings.redirected(_settings.Endpoint(url, None)):
+            yield url
     finally:
-        _settings.test_endpoint, _time.skipped = None, 0
-        for name, value in before.items():
-            os.environ.pop(name, None)
-            if value is not None:
-                os.environ[name] = value
+        _time.skipped = 0
         missed = server._call("close")
     if missed:
         raise AssertionError(f"No workflow completed the step '{missed[0]}', so crash_after() had no effect.")
