@@ -186,18 +186,22 @@ describe("another tenant's work", () => {
     };
     const leaks: string[] = [];
     const unreached: string[] = [];
+    // Each scope has its own checkpoint threads, and reads back the generated ids that it has saved there.
+    let saved = '';
     // The last test of this block reads the events.
     for (const route of ROUTES.filter(({ role, tag }) => role !== 'anyone' && tag !== 'events')) {
       const statuses = new Set<number>();
       for (let i = 0; i < (route.scope === undefined ? 1 : 16); i++) {
         const { what, body } = requestFor(route, chance, (field) => POOLS[field] ?? ids);
         const sent = `${decodeURIComponent(what)} ${JSON.stringify(body)}`;
+        if (route.path.startsWith('/api/v1/checkpoints/') && route.id !== 'findCheckpoint') saved += sent;
         // The stream of an unfinished task does not end.
         if (route.path.endsWith('/stream') && sent.includes(mine[0]!)) continue;
         for (const who of ['bits', 'team', 'eve'] as const) {
           const { status, text } = await ask(who, what, body);
           statuses.add(status);
-          const shown = [MARKER, ...foreign].filter((one) => text.includes(one) && !sent.includes(one.split(':')[0]!));
+          const known = route.id === 'findCheckpoint' ? sent + saved : sent;
+          const shown = [MARKER, ...foreign].filter((one) => text.includes(one) && !known.includes(one.split(':')[0]!));
           if (shown.length > 0 || status === 500) leaks.push(`${who}: ${sent}: ${status} ${text.slice(0, 300)}`);
         }
       }

@@ -30,7 +30,7 @@ export async function openRecords(options: Options): Promise<OpenRecords> {
   if (from === '-') return openStdin();
   if (from !== undefined) return { source: fileRecords(from), description: from, close: async () => undefined };
 
-  const config = loadConfig(process.env, process.cwd(), { allowsRedisOnly: true });
+  const config = loadConfig(undefined, undefined, { allowsRedisOnly: true });
   const { REDIS_URL } = config;
   const isRedisGiven = REDIS_URL !== undefined && config.source !== 'file';
   const url = api ?? (isRedisGiven ? undefined : fromEnvironment('MUSTER_API_URL'));
