@@ -53,12 +53,15 @@ export async function rehearseRecords(
   const cases: RehearsedCase[] = [];
   const records = requestsOf(source, { ...query, types });
   for await (const batch of batchesOf(records, BATCHES_PER_SLOT * rehearsal.settings.concurrency)) {
-    const before = new Map<ExportedWorkflow, RehearsedTake>();
+    const before = new Map<ExportedWorkflow, RehearsedCase>();
     const done = new Map<ExportedWorkflow, RehearsedCase>();
     if (baseline !== undefined)
-      await rehearsal.run(baseline, batch, false, (record, { rehearsed }) => before.set(record, rehearsed));
+      await rehearsal.run(baseline, batch, false, (record, rehearsed) => before.set(record, rehearsed));
     await rehearsal.run(code, batch, true, (record, rehearsed, spent) => {
-      done.set(record, { ...rehearsed, baseline: before.get(record) });
+      const old = before.get(record);
+      // The record is scored only beside a take that has run to its end.
+      const { recorded } = old?.recorded.score === undefined ? rehearsed : old;
+      done.set(record, { ...rehearsed, recorded, baseline: old?.rehearsed });
       onCase?.(done.get(record)!, spent);
     });
     signal?.throwIfAborted();

@@ -70,10 +70,10 @@ it('hands over a plain handler, whose catch block has no effect', async () => {
     const { effect } = stepsOf(context);
     try {
       await context.once('both', async () => [
-        await effect('a', () => work('a', context)),
-        await effect('b', () => work('b', context)),
+        await effect('a', () => work('a', context), { of: 'tool' }),
+        await effect('b', () => work('b', context), { of: 'tool' }),
       ]);
-      return await effect('c', () => work('c', context));
+      return await effect('c', () => work('c', context), { of: 'tool' });
     } catch {
       return context.once('apologize', () => work('apologize', context));
     }
@@ -84,7 +84,7 @@ it('hands over a plain handler, whose catch block has no effect', async () => {
 
 it('does not break up the section that a plain handler runs under a lock', async () => {
   const job = capability('job').handle(async (_, context) => {
-    const effect = (name: string) => stepsOf(context).effect(name, () => work(name, context));
+    const effect = (name: string) => stepsOf(context).effect(name, () => work(name, context), { of: 'tool' });
     await context.lock('stock:1', () => effect('read').then(() => effect('write')));
     return effect('report');
   });

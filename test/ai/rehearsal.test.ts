@@ -184,6 +184,11 @@ describe('a rehearsal', () => {
       score: { recorded: 2 / 3, rehearsed: 0 },
     });
     expect(report.score).toEqual({ recorded: 2 / 3, rehearsed: 2 / 3 });
+    const diverging = await rehearse(
+      changed((order) => ({ order, reason: 'late' })),
+      { baseline, score },
+    );
+    expect([diverging.score, diverging.baseline!.score]).toEqual([undefined, report.baseline!.score]);
   });
 
   it('includes a workflow that a refusal made fail, and no other failure', async () => {

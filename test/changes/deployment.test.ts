@@ -26,7 +26,7 @@ beforeEach(() => {
 const order = (code: Code, options = {}) =>
   workflow(
     'order',
-    (_, flow) => code(flow, (name) => flow.step(name, () => ran.push(name) && `result of ${name}`)) as never,
+    (_, flow) => code(flow, (name) => flow.step(name, () => `result of ${ran[ran.push(name) - 1]}`)) as never,
     options,
   );
 
@@ -204,7 +204,7 @@ describe('a patch', () => {
       (isPatched: boolean): Code =>
       async (flow, step) => {
         if (isPatched && flow.patched('rename')) return step('charge');
-        return flow.step('debit', () => (isPatched ? 'debited' : delay(3_600_000)));
+        return flow.step('debit', async () => (isPatched ? 'debited' : delay(3_600_000)));
       };
     const id = await begin(code(false));
     await deploy(code(true));

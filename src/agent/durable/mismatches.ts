@@ -1,6 +1,6 @@
 // Reports what fit.ts finds: once per step, in the history, in the task's log and to operators.
 import { WorkflowHeld } from '../../features/workflows/errors.js';
-import { type Mismatch, mismatchText } from '../../features/workflows/mismatch.js';
+import { type Mismatch, mismatchText, shownStep } from '../../features/workflows/mismatch.js';
 import { reportMismatches } from '../../features/workflows/report-mismatch.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -51,7 +51,7 @@ export class Mismatches {
   hold(found: readonly Mismatch[], next: string | undefined): Error {
     const { host, history, warn, onError } = this.#deps;
     const { step } = found[0]!;
-    const error = WorkflowHeld(host.capability, step, next);
+    const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next));
     if (history.progress.heldAt !== step) {
       history.append([{ kind: 'final', steps: [], heldAt: step }]).catch(onError);
       warn(error.message);

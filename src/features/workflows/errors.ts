@@ -1,6 +1,5 @@
 // Errors of workflows.
 import { defineError } from '../../base/errors/muster-error.js';
-import { shownStep } from './mismatch.js';
 
 export const WorkflowNotFound = defineError(
   'WORKFLOW_NOT_FOUND',
@@ -24,7 +23,7 @@ export const WorkflowHeld = defineError(
   'WORKFLOW_HELD',
   { status: 409, retryable: true },
   (type: string, step: string, next?: string) =>
-    `The code of workflow '${type}' has changed: step '${shownStep(step)}' is new, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${shownStep(next)}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.`,
+    `The code of workflow '${type}' has changed: step '${step}' is new, and would run ${next === undefined ? 'before steps that have already run' : `instead of or before the recorded step '${next}'`}. The workflow is strict, so the step has not run. Deploy the earlier code, put the change under flow.patched(), or give it a new version; the workflow then continues.`,
 );
 export const StepInterrupted = defineError(
   'STEP_INTERRUPTED',

@@ -1,7 +1,6 @@
 // Events of workflows.
 import { event } from '../../base/telemetry/define-event.js';
 import type { StepKind } from './contract.js';
-import { type Mismatch, mismatchText } from './mismatch.js';
 
 export interface OfWorkflow {
   readonly workflow: string;
@@ -49,9 +48,12 @@ export const workflowEvents = {
     message: (e) =>
       `workflow ${e.workflow} (${e.workflow_type}) is unfinished, but its task is lost and cannot be recovered; submit it again`,
   }),
-  'workflow.mismatch': event<OfWorkflow & Mismatch & { readonly held: boolean }>({
+  'workflow.mismatch': event<
+    OfWorkflow & { readonly kind: 'behind' | 'unreached'; readonly step: string; readonly held: boolean }
+  >({
     level: 'warn',
-    message: (e) => `workflow ${e.workflow} (${e.workflow_type})${e.held ? ' is held' : ''}: ${mismatchText(e)}`,
+    message: (e) =>
+      `workflow ${e.workflow} (${e.workflow_type})${e.held ? ' is held' : ''}: ${e.kind === 'behind' ? `step '${e.step}' is new, and comes before steps that have already run` : `the code no longer reaches the recorded step '${e.step}'`}`,
   }),
   'workflow.forked': event<OfWorkflow & { readonly original: string; readonly step: string; readonly by: string }>({
     level: 'info',

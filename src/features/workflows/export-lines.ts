@@ -76,7 +76,6 @@ const record = z.looseObject({
   doing: z.record(z.string(), z.number()),
   entries: z.array(z.looseObject({ at: z.number(), entry })),
   calls: strings.optional(),
-  answers: strings.optional(),
   subtasks: z.record(z.string(), z.looseObject({ capability: z.string() })).optional(),
 });
 

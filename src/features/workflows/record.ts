@@ -29,8 +29,6 @@ export interface WorkflowRecord {
   readonly entries: readonly { readonly at: number; readonly entry: Entry }[];
   /** The task's records of the calls that its code made through `context.client`: JSON by key, as stored. */
   readonly calls?: Readonly<Record<string, string>>;
-  /** The decisions on its approvals, and the events of format 1, that are stored with the task: JSON by key. */
-  readonly answers?: Readonly<Record<string, string>>;
   /** By id: the tasks of its steps, as far as they are still stored. */
   readonly subtasks?: Readonly<Record<string, { readonly capability: string; readonly input: unknown }>>;
   readonly output?: unknown;

@@ -31,7 +31,7 @@ export async function redactRecord(record: ExportedWorkflow): Promise<ExportedWo
 function redactField(value: unknown, field: string): unknown {
   if (field === 'labels') return redactLabels(value as Record<string, string>);
   if (field === 'tenant') return value;
-  if (!['doing', 'dependencies', 'calls', 'answers', 'subtasks'].includes(field)) return redactPayload(value);
+  if (!['doing', 'dependencies', 'calls', 'subtasks'].includes(field)) return redactPayload(value);
   return Object.fromEntries(
     Object.entries(value as Fields).map(([name, one]) => [redactName(name), redactPayload(one)]),
   );

@@ -14,7 +14,7 @@ import { Blobs } from '../blobs/blobs.js';
 import { BlobStoreUnknown } from '../blobs/errors.js';
 import type { Stores } from '../stores.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
-import { APPROVAL, CALL, EVENT, REFUSAL } from '../tasks/rules/reserved-keys.js';
+import { CALL } from '../tasks/rules/reserved-keys.js';
 import { findInScope } from '../tasks/scope.js';
 import { VALUE_ERRORS } from '../values/errors.js';
 import { blobBytes, loadValues } from '../values/values.js';
@@ -248,16 +248,13 @@ async function recordOf(blobs: () => Blobs, draft: Draft): Promise<WorkflowRecor
   const subtasks: [string, { capability: string; input: unknown }][] = [];
   for (const [id, one] of draft.subtasks)
     subtasks.push([id, { capability: one.capability, input: (await loadValues(blobs, one)).parameters ?? {} }]);
-  const effectsOf = (...prefixes: string[]) =>
-    objectOf([...effects].filter(([key]) => prefixes.some((prefix) => key.startsWith(prefix))));
   const optional = {
     first_type: stored.type === head.type ? undefined : stored.type,
     version: versionOf(stored, head.type),
     labels: task.labels,
     untrusted: task.untrusted ?? stored.untrusted,
     dependencies: objectOf(dependencies),
-    calls: effectsOf(CALL),
-    answers: effectsOf(`${APPROVAL}:`, `${REFUSAL}:`, `${EVENT}:`),
+    calls: objectOf([...effects].filter(([key]) => key.startsWith(CALL))),
     subtasks: objectOf(subtasks),
     output: head.phase === 'completed' ? (task.result ?? null) : undefined,
     error: head.phase === 'failed' || head.phase === 'cancelled' ? task.error : undefined,

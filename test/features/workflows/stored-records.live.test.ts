@@ -122,7 +122,6 @@ function suite(open: () => Promise<Fleet>): void {
     const record = (await recordOf(client, id)) as WorkflowRecord;
     expect(record.dependencies).toEqual({ first: { n: 1 } });
     expect(Object.keys(record.calls!)).toContainEqual(expect.stringMatching(/^#call:.*:result$/));
-    expect(Object.keys(record.answers!)).toEqual(['#approval:ship']);
   });
 
   it('gives a task that was handed off the type of its holder', async () => {
