@@ -1,7 +1,7 @@
 // Opens the source of workflow records that the options of record-options.ts and the settings select.
 import { InvalidInput, StoreUnreachable } from '../../../base/errors/errors.js';
 import { TemporaryFile } from '../../../base/files/temporary-file.js';
-import { fromEnvironment, loadConfig, wholeEnvironment } from '../../../base/process/config.js';
+import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
 import { redactUrl } from '../../../base/redis/address.js';
 import { exportedRecords, fileRecords } from '../../../features/workflows/file-records.js';
 import type { RecordQuery, RecordSource } from '../../../features/workflows/record.js';
