@@ -7,6 +7,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
+import type { Task } from '../../src/features/tasks/contract.js';
 import { describeInBrowser, inaccessible, openBrowser, visit } from '../support/browser.js';
 import { eventually } from '../support/eventually.js';
 import { aFolder, root } from '../support/muster-program.js';
@@ -105,6 +106,31 @@ describe.each(['worker', 'python'])('the %s project', (template) => {
     expect(dev.output()).not.toMatch(/in memory/i);
   });
 
+  it('finds a renamed approval before a deployment, and holds the workflow after it', async () => {
+    const isPython = template === 'python';
+    const settings = isPython ? { MUSTER_API_URL: (await w.spawnApi()).url } : w.settings;
+    const ticket = { customer: 'bob', message: 'Wrong size.', [isPython ? 'refund_usd' : 'refundUsd']: 200 };
+    const old = start(project, 'npm start', settings);
+    const { id } = await w.client.submit(isPython ? 'answer_ticket' : 'answer-ticket', ticket);
+    const until = (fits: (task: Task | undefined) => boolean) =>
+      eventually(() => w.client.task(id), fits, { withinMs: 120_000 });
+    await until((task) => task?.status === 'suspended');
+    await old.kill();
+    const check = () => start(project, 'npm run check:workflows', settings);
+    expect(await check().exited).toBe(0);
+
+    const file = join(project, isPython ? 'app/tickets.py' : 'src/tickets.ts');
+    const code = readFileSync(file, 'utf8');
+    writeFileSync(file, code.replace(/(['"])review\1/, '$1second look$1'));
+    const { exited, output } = check();
+    expect([await exited, output()]).toEqual([1, expect.stringContaining('second look')]);
+    start(project, 'npm start', settings);
+    await w.client.approve(id);
+    await until((task) => task?.error?.code === 'WORKFLOW_HELD');
+    await w.client.cancel(id);
+    writeFileSync(file, code);
+  });
+
   it('refuses to start in production without servers', async () => {
     await expect(run(project, 'npm start')).rejects.toThrow(/MUSTER_REQUIRE_SERVERS|MUSTER_API_URL/);
   });
@@ -189,6 +215,10 @@ describeInBrowser('the chat project', () => {
   afterAll(() => browser.close());
 
   it('passes its type check and its tests', () => run(project, 'npm run typecheck && npm test'));
+
+  it('checks its workflows', async () => {
+    expect(await start(project, 'npm run check:workflows', w.settings).exited).toBe(0);
+  });
 
   it('answers in memory, and with the new code after an edit', async () => {
     const dev = start(project, 'npm run dev');

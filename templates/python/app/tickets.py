@@ -32,7 +32,8 @@ def create_helpdesk(model: Model, send_mail: Callable[[str, str, str], None]) ->
     durability = MusterDurability(prices={"test": {"input": 0, "output": 0}})
     writer = pydantic_ai.Agent(model, capabilities=[durability])
 
-    @helpdesk.workflow
+    # After a change that would repeat an effect, such as a renamed step, running workflows wait instead.
+    @helpdesk.workflow(strict=True)
     async def answer_ticket(ticket: Ticket, flow: Flow) -> Answer:
         """Answers a support ticket."""
         instructions = f"Answer this customer in two sentences. They get a refund of ${ticket.refund_usd:g}."
