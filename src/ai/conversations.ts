@@ -122,7 +122,7 @@ export class Conversations {
   }
 
   #doubt(step: string): Error {
-    const error = PromptChanged(step, this.#steps.progress().mayBeOutdated(step));
+    const error = PromptChanged(step, this.#steps.progress().mayBeOutdated(step), { details: { step } });
     // The retry of a handler has probably asked something else without any deployment, so waiting would not help.
     const mayWait = this.#steps.isWorkflow || !this.#steps.hasFailed;
     return mayWait ? error : Object.defineProperty(error, 'retryable', { value: false });

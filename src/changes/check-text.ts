@@ -14,7 +14,7 @@ const TITLES: Readonly<Record<FindingKind, string>> = {
   kind: 'A step has changed its kind',
   prompt: 'A model call has changed',
   version: 'A version is missing',
-  error: 'The code fails',
+  error: 'The code fails, or cannot be followed',
   unreadable: 'The history cannot be read',
 };
 const MAX_MESSAGE = 600;

@@ -41,6 +41,8 @@ export class CheckTrial implements Case {
   #restartsCode = false;
   #placeholders = 0;
   #lastPlaceholder: string | undefined;
+  /** The capability of the last task that the code has submitted outside steps. */
+  #submitted: string | undefined;
   #activity = 0;
   #cancelTimer: Cancel | undefined;
   #resolve: ((checked: CheckedWorkflow) => void) | undefined;
@@ -92,6 +94,11 @@ export class CheckTrial implements Case {
       const outcome = kind === 'unreached' ? '' : isStrict ? ', so the workflow would be held' : ', and would run';
       this.#add({ kind, step, message: `${mismatchText(mismatch)}${outcome}` });
     }
+  }
+
+  onSubmitted(capability: string): void {
+    this.#submitted = capability;
+    this.#onActivity();
   }
 
   onHandOff(): void {
@@ -152,7 +159,17 @@ export class CheckTrial implements Case {
     const execution = this.#execution;
     const kind = KINDS[String(propertyOf(error, 'code'))];
     const message = shortened(errorMessage(error), 600);
+    const changed = kind === 'prompt' && propertyOf(propertyOf(error, 'details'), 'step');
+    if (typeof changed === 'string') {
+      const text = `the code no longer fits the record of '${shownStep(changed)}', so the workflow would be deferred`;
+      return void this.#add({ kind: 'prompt', step: changed, message: text });
+    }
     if (kind !== undefined) return void this.#add({ kind, message });
+    // A running workflow may be about to fail with unchanged code too.
+    const hasFailed = [...(execution?.progress.steps.values() ?? [])].some(
+      ({ name, error }) => error !== undefined && this.#asked.has(name) && !execution!.progress.isFinal(name),
+    );
+    if (hasFailed && this.record.phase === 'running') return;
     const isBehind = execution === undefined || execution.fit!.unreached.length > 0;
     if (this.#lastPlaceholder !== undefined) {
       const step = this.#lastPlaceholder;
@@ -160,10 +177,6 @@ export class CheckTrial implements Case {
       if (isBehind) this.#add({ kind: 'error', step, message: text });
       return;
     }
-    // A running workflow may be about to fail with unchanged code too.
-    const hasFailed = [...(execution?.progress.steps.values() ?? [])].some(
-      ({ name, error }) => error !== undefined && !execution!.progress.isFinal(name),
-    );
     if (isBehind || (this.record.phase === 'waiting' && !hasFailed))
       this.#add({ kind: 'error', message: `the code throws, so the workflow would fail: ${message}` });
   }
@@ -186,7 +199,8 @@ export class CheckTrial implements Case {
     const { fit, probation, progress } = this.#execution;
     const isSettled = fit!.unreached.length === 0 && probation.doubt === undefined;
     const pauseMs = Math.min(MAX_PAUSE_MS, 2 * recordedPauseMs(progress, (name) => this.#asked.has(name)));
-    const ms = this.#open === 0 ? AWAIT_MS.alone + pauseMs : isSettled ? 1 : AWAIT_MS.beside + pauseMs;
+    const isAlone = this.#open === 0 && this.#submitted === undefined;
+    const ms = isAlone ? AWAIT_MS.alone + pauseMs : isSettled && this.#open > 0 ? 1 : AWAIT_MS.beside + pauseMs;
     this.#cancelTimer = systemClock.after(ms, () => this.#stalled());
   }
 
@@ -196,7 +210,7 @@ export class CheckTrial implements Case {
     if (probation?.doubt !== undefined) this.#threw(probation.doubt);
     else if (this.#open > 0) fit!.conclude(false);
     else if (fit?.unreached.length !== 0 || this.record.phase === 'waiting')
-      this.#add({ kind: 'error', message: 'the code awaits something other than a step, and does not continue' });
+      this.#add({ kind: 'error', message: stalledText(this.#submitted) });
     this.#end();
   }
 
@@ -210,3 +224,8 @@ export class CheckTrial implements Case {
     this.#resolve = undefined;
   }
 }
+
+const stalledText = (submitted: string | undefined): string =>
+  submitted === undefined
+    ? 'the code awaits something other than a step, and does not continue'
+    : `the check cannot follow code that waits for a task of '${submitted}' through its client. Use flow.task() or context.result()`;

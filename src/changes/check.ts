@@ -25,7 +25,8 @@ const NEXT: Readonly<Record<FindingKind, string>> = {
   unreached: 'Keep the step under its name, or remove it only where flow.patched() is true.',
   approval: 'Use the new question only where flow.patched() is true, unless approvers should decide again.',
   kind: 'Give the new step another name, under flow.patched().',
-  prompt: 'Make the new call only where flow.patched() is true, or give the code a new version.',
+  prompt:
+    "Make the new call only where flow.patched() is true, keep the recorded answers with changedPrompt: 'reuse', or give the code a new version.",
   version: "List the earlier code in the option 'previous', or keep an agent with it until these workflows have ended.",
   error: "Correct the code, or give it a new version and list the earlier code in the option 'previous'.",
   unreadable: 'Fix the cause, and check again.',

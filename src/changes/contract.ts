@@ -108,6 +108,9 @@ export interface Take {
   readonly score?: number | undefined;
 }
 
+export const hasRefusal = ({ actions }: Take): boolean =>
+  actions.some(({ decision }) => decision?.outcome === 'refused');
+
 /**
  *   same        the code took the recorded actions, in any order, and returned
  *   different   it omitted an action, or took one that the record lacks
@@ -151,6 +154,8 @@ export interface RehearsalReport extends RehearsalSummary {
   /** The cases in whose record a person had refused something. */
   readonly refusals: number;
   readonly baseline?: RehearsalSummary | undefined;
+  /** The items of the option `ignore` that match no field of any action. */
+  readonly unused_ignores?: readonly string[];
   readonly budget: Amounts;
   /** What the live model calls cost, including those of the baseline. */
   readonly spent: Amounts;

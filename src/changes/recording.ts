@@ -46,14 +46,16 @@ export class Recording {
   readonly progress = new Progress();
   readonly actions: RecordedAction[] = [];
   readonly take: Take;
-  readonly #ignored: readonly string[];
+  /** The fields that may differ, and that an input has had. */
+  readonly ignored = new Set<string>();
+  readonly #mayDiffer: readonly string[];
   /** Those that have not answered a step, by what they ask for. */
   readonly #unused = new Map<string, RecordedAction[]>();
   /** By the digest of the request. */
   readonly #answers = new Map<string | undefined, Ended[]>();
 
-  constructor(record: WorkflowRecord, ignored: readonly string[]) {
-    this.#ignored = ignored;
+  constructor(record: WorkflowRecord, mayDiffer: readonly string[]) {
+    this.#mayDiffer = mayDiffer;
     const { progress } = this;
     // The failure of a workflow drops the steps that a replay would repeat, but they have happened.
     const last = record.entries.findLastIndex(({ entry }) => 'ms' in entry);
@@ -103,6 +105,12 @@ export class Recording {
     return find(step) ?? find({ ...step, submits: undefined });
   }
 
+  /** Whether such a call was running, or waiting for its approval, when the workflow ended. */
+  hasAbandoned(proposal: Proposal): boolean {
+    const open = [...this.progress.waits.keys()].flatMap((name) => proposalOf(this.progress, name) ?? []);
+    return open.some((each) => this.toolKey(each) === this.toolKey(proposal));
+  }
+
   toolKey({ name, input }: Proposal): string {
     return canonical(['tool', name, this.#compared(name, input)]);
   }
@@ -115,9 +123,9 @@ export class Recording {
   /** The input as JSON, without the fields that may differ. */
   #compared(name: string, input: unknown): unknown {
     const copy = JSON.parse(JSON.stringify(input) ?? 'null');
-    for (const ignored of this.#ignored) {
+    for (const ignored of this.#mayDiffer) {
       const prefix = [`${name}.`, '*.'].find((each) => ignored.startsWith(each));
-      if (prefix !== undefined) removeField(copy, ignored.slice(prefix.length).split('.'));
+      if (prefix !== undefined && removeField(copy, ignored.slice(prefix.length).split('.'))) this.ignored.add(ignored);
     }
     return copy;
   }
@@ -203,11 +211,11 @@ function decisionOf({ output, decision }: StepEntry): NonNullable<Action['decisi
   return { outcome, by, comment };
 }
 
-function removeField(value: unknown, [name, ...rest]: readonly string[]): void {
-  if (Array.isArray(value)) for (const item of value) removeField(item, [name!, ...rest]);
-  else if (typeof value !== 'object' || value === null || !Object.hasOwn(value, name!)) return;
-  else if (rest.length > 0) removeField(Reflect.get(value, name!), rest);
-  else Reflect.deleteProperty(value, name!);
+/** Returns whether the value had the field. A path reaches into every item of an array. */
+function removeField(value: unknown, [name, ...rest]: readonly string[]): boolean {
+  if (Array.isArray(value)) return value.map((item) => removeField(item, [name!, ...rest])).includes(true);
+  if (typeof value !== 'object' || value === null || !Object.hasOwn(value, name!)) return false;
+  return rest.length > 0 ? removeField(Reflect.get(value, name!), rest) : Reflect.deleteProperty(value, name!);
 }
 
 function push<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {

@@ -48,7 +48,9 @@ function costSentence(report: RehearsalReport): string {
   const [more, less, same] =
     change.unit === 'tokens' ? ['more tokens', 'fewer tokens', 'as many tokens'] : ['more', 'less', 'the same'];
   const amount = percent === 0 ? `about ${same}` : `${numberText(percent)} % ${change.percent > 0 ? more : less}`;
-  return ` The new code ${change.unit === 'tokens' ? 'uses' : 'costs'} ${amount}.`;
+  const { compared, cases } = report;
+  const basis = compared < cases.length ? ` in the ${numberText(compared)} that ran to the end` : '';
+  return ` The new code ${change.unit === 'tokens' ? 'uses' : 'costs'} ${amount}${basis}.`;
 }
 
 export interface SummaryRow {
@@ -109,6 +111,7 @@ export function summaryNotes(report: RehearsalReport): string[] {
     refusals === 0
       ? 'The records have no refusal to compare with.'
       : `A person had refused something in ${numberText(refusals)} of ${count(cases.length, 'record')}.`,
+    ...(report.unused_ignores ?? []).map((field) => `No tool or task has the ignored field '${field}'.`),
     `The rehearsal took ${formatDuration(duration_ms)} and spent ${spentText(spent, budget)}.`,
   ];
 }

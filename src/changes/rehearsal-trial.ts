@@ -40,7 +40,6 @@ export class RehearsalTrial implements Case {
   readonly #approvals = new Set<RecordedAction>();
   readonly #running = new Set<string>();
   #due: Due[] = [];
-  /** The waits that had not ended in the record either. */
   #endless: Action[] = [];
   #unrecorded = 0;
   #divergence: Action | undefined;
@@ -77,6 +76,12 @@ export class RehearsalTrial implements Case {
   /** The history of a rehearsal is new, so the code fits it. */
   onMismatches(): void {}
 
+  /** A history does not have such a task, so nothing shows whether it is the same. */
+  onSubmitted(capability: string): void {
+    void this.#diverge(`#submit:${capability}`, { kind: 'task', name: `${capability} (submitted outside a step)` });
+    this.#schedule();
+  }
+
   onHandOff(to: string): void {
     void this.#diverge(`#handoff:${to}`, { kind: 'task', name: `handoff to ${to}` });
     this.#schedule();
@@ -103,6 +108,10 @@ export class RehearsalTrial implements Case {
     if (proposal !== undefined) {
       const call = this.#match(callOf(name), () => this.#recording.toolCall(proposal));
       const recorded = kind === 'approval' ? call?.approval : call?.end;
+      if (call === undefined && this.#recording.hasAbandoned(proposal))
+        return this.#abandon({ kind: 'tool', ...proposal });
+      if (recorded === undefined && call?.approval?.output === true)
+        return this.#abandon({ kind: 'tool', ...proposal });
       if (recorded?.kind !== kind) return this.#diverge(callOf(name), { kind: 'tool', ...proposal });
       if (kind === 'approval') this.#approvals.add(call!);
       const { decision, ...action } = call!.action;
@@ -111,11 +120,11 @@ export class RehearsalTrial implements Case {
     }
     const { steps, waits } = this.#recording.progress;
     if (kind === 'sleep' && steps.get(name)?.kind === kind) return this.#inTurn(steps.get(name)!);
-    // It has lost a race.
-    if (waits.get(name)?.for === kind) {
-      this.#endless.push(kind === 'sleep' ? { kind: 'event', name: shownStep(name) } : actionOf(step));
-      return never();
-    }
+    if (
+      waits.get(name)?.for === kind ||
+      (kind === 'step' && !steps.has(name) && Object.hasOwn(this.record.doing, name))
+    )
+      return this.#abandon(kind === 'sleep' ? { kind: 'event', name: shownStep(name) } : actionOf(step));
     if (kind === 'sleep') return this.#count(name) ?? this.#inTurn({ kind, name, number: Number.POSITIVE_INFINITY });
     const match = this.#match(name, () => this.#recording.step(step));
     if (match === undefined) return this.#diverge(name, actionOf(step));
@@ -139,6 +148,12 @@ export class RehearsalTrial implements Case {
   #match(key: string, find: () => RecordedAction | undefined): RecordedAction | undefined {
     if (!this.#matches.has(key)) this.#matches.set(key, find());
     return this.#matches.get(key);
+  }
+
+  /** The step had lost a race, and had not ended when the recorded workflow did. */
+  #abandon(action: Action): Promise<never> {
+    this.#endless.push(action);
+    return never();
   }
 
   #diverge(key: string, action: Action): Promise<never> {

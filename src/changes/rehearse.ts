@@ -12,6 +12,7 @@ import { codeOf, typesOf } from './code.js';
 import {
   GROUPS,
   type Group,
+  hasRefusal,
   type RehearsalOptions,
   type RehearsalReport,
   type RehearsalSummary,
@@ -72,6 +73,7 @@ export async function rehearseRecords(
     ...summaryOf(cases, ({ rehearsed }) => rehearsed),
     refusals: cases.filter(({ recorded }) => hasRefusal(recorded)).length,
     baseline: baseline && summaryOf(cases, (each) => each.baseline!),
+    unused_ignores: rehearsal.settings.ignore.filter((field) => !rehearsal.ignored.has(field)),
     budget: rehearsal.settings.budget,
     spent: rehearsal.spent,
     cases,
@@ -89,12 +91,12 @@ async function* requestsOf(source: RecordSource, { last, ...query }: RecordQuery
   }
 }
 
-const hasRefusal = ({ actions }: Take): boolean => actions.some(({ decision }) => decision?.outcome === 'refused');
-
 class Rehearsal {
   readonly settings: z.infer<typeof settings>;
   /** In the sandboxes that have been closed. */
   spent: Amounts = {};
+  /** The items of `ignore` that have matched a field. */
+  readonly ignored = new Set<string>();
   readonly #options: RehearseRecordsOptions;
   /** A score may come from a model, so each record is scored once. */
   readonly #recordedTakes = new WeakMap<WorkflowRecord, Promise<Take>>();
@@ -139,6 +141,7 @@ class Rehearsal {
     await sandbox.run(trial, 'beginning', signal);
     const about = { id, type, input: record.input, recorded: recording.take };
     const rehearsed = takeOf(recording, await trial.ended);
+    for (const field of recording.ignored) this.ignored.add(field);
     if (score === undefined || !isComparable(rehearsed)) return { ...about, rehearsed };
     try {
       if (!this.#recordedTakes.has(record)) this.#recordedTakes.set(record, scored(score, about, recording.take));

@@ -7,6 +7,7 @@ import { loadConfig } from '../base/process/config.js';
 import { Client } from '../client/client.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { openBudget } from '../features/budgets/open.js';
+import type { Emitter } from '../features/emitter.js';
 import { Instance } from '../features/instance.js';
 import { MemoryWorld, portsOf } from '../features/memory-stores.js';
 import type { TaskMessage, TaskOutcome } from '../features/tasks/contract.js';
@@ -41,6 +42,8 @@ export interface Case extends Trial {
   readonly record: WorkflowRecord;
   /** Resolves when the trial has its verdict. */
   readonly ended: Promise<unknown>;
+  /** The code has submitted a task outside steps. No agent offers it here. */
+  onSubmitted(capability: string): void;
   /** What the code has returned. */
   output?: unknown;
 }
@@ -70,7 +73,12 @@ export class Sandbox {
     const cases = new Map<string, Case>();
     const managerPorts = portsOf(world);
     const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
-    const ports = { ...portsOf(world), trials: cases };
+    const observe = (emitter: Emitter): void => {
+      emitter.on((event) => {
+        if (event.event === 'task.submitted') cases.get(event.parent ?? '')?.onSubmitted(event.capability);
+      });
+    };
+    const ports = { ...portsOf(world, observe), trials: cases };
     // The tasks that these results came from do not exist here.
     ports.tasks.dependencies = async (id) => outcomesOf(cases.get(id)?.record.dependencies ?? {});
     const instance = await Instance.open(ports, config, 'sandbox');

@@ -1,7 +1,7 @@
 // Decides whether a rehearsal passes in CI. A threshold passes only on evidence: a case without an outcome, or a cost or
 // score that cannot be compared, fails it.
 import { count } from '../features/tasks/rules/why-snapshot.js';
-import type { Group, RehearsalReport } from './contract.js';
+import { type Group, hasRefusal, type RehearsalReport, type Take } from './contract.js';
 import { costChange } from './cost-change.js';
 import { numberText, verb } from './lines.js';
 
@@ -43,12 +43,17 @@ export function judgeRehearsal(report: RehearsalReport, limits: Thresholds = {})
     const measured = measure(limit);
     return [{ name, limit, ...(measured.passed && missing !== undefined ? failure(missing) : measured) }];
   };
+  const { diverged } = report;
+  const ofAllCases = (measured: Measured): Measured =>
+    measured.passed && diverged > 0 && limits.maxDifferent === undefined
+      ? failure(`${count(diverged, 'case')} diverged and cannot be compared, and max-different is not set`)
+      : measured;
   const thresholds = [
-    ...judge('max-refused', limits.maxRefused, (limit) => measureGroup(report, 'refused', limit)),
+    ...judge('max-refused', limits.maxRefused, (limit) => measureRefused(report, limit)),
     ...judge('max-different', limits.maxDifferent, (limit) => measureGroup(report, 'different', limit)),
     ...judge('max-failed', limits.maxFailed, (limit) => measureGroup(report, 'failed', limit)),
-    ...judge('max-cost-change', limits.maxCostChange, (limit) => measureCost(report, limit)),
-    ...judge('min-score', limits.minScore, (limit) => measureScore(report, limit)),
+    ...judge('max-cost-change', limits.maxCostChange, (limit) => ofAllCases(measureCost(report, limit))),
+    ...judge('min-score', limits.minScore, (limit) => ofAllCases(measureScore(report, limit))),
   ];
   return { passed: hasOutcome(report) && thresholds.every(({ passed }) => passed), thresholds };
 }
@@ -65,8 +70,29 @@ function missingEvidence(report: RehearsalReport, { maxFailed }: Thresholds): st
   return undefined;
 }
 
-function measureGroup({ groups, cases }: RehearsalReport, group: Group, limit: Share): Measured {
-  const found = groups[group];
+const measureGroup = (report: RehearsalReport, group: Group, limit: Share): Measured =>
+  measureCases(report, report.groups[group], limit);
+
+/**
+ * A case that only replays its record says nothing about the change. One that diverged before its end might still have
+ * made the refused proposal.
+ */
+function measureRefused(report: RehearsalReport, limit: Share): Measured {
+  const takes = report.cases.filter(({ recorded }) => hasRefusal(recorded)).map(({ rehearsed }) => rehearsed);
+  const replays = takes.filter((take) => take.group === 'refused' && isReplay(take)).length;
+  const open = takes.filter(({ group, diverged }) => group === 'different' && diverged).length;
+  const { passed, reason } = measureCases(report, report.groups.refused - replays + open, limit);
+  const notes = [
+    ...(open > 0 ? [`with ${numberText(open)} that diverged before a refused proposal could be ruled out`] : []),
+    ...(replays > 0 ? [`without ${numberText(replays)} that the change does not affect`] : []),
+  ];
+  return { passed, reason: [reason, ...notes].join(', ') };
+}
+
+const isReplay = ({ calls, actions }: Take): boolean =>
+  calls.every(({ live }) => !live) && actions.every(({ difference }) => difference === undefined);
+
+function measureCases({ cases }: RehearsalReport, found: number, limit: Share): Measured {
   const passed = typeof limit === 'number' ? found <= limit : (found * 100) / cases.length <= Number.parseFloat(limit);
   if (cases.length === 0) return failure('no case could be rehearsed');
   return { passed, reason: `${numberText(found)} of ${count(cases.length, 'case')}` };

@@ -10,6 +10,7 @@ import {
   scriptedModel,
 } from 'muster/testing';
 import { z } from 'zod';
+import { judgeRehearsal, type Thresholds } from '../../src/changes/thresholds.js';
 import { final, offer, result, start, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
 
 useManualWorld();
@@ -35,7 +36,7 @@ const LONG = `Be careful. ${'Read the order first. '.repeat(40)}`;
 
 function support(
   script = usual,
-  { system = LONG, approve = ['refund'], isStreamed = false, prefix = '', strict = true } = {},
+  { system = LONG, approve = ['refund'], isStreamed = false, prefix = '', strict = true, fields = {} } = {},
 ) {
   const model = scriptedModel(script);
   const tools = {
@@ -44,7 +45,7 @@ function support(
       execute: ({ order }) => ran.push('lookUp') && { order, at: new Date(0) },
     }),
     refund: tool({
-      inputSchema: z.object({ order: z.number(), reason: z.string() }),
+      inputSchema: z.object({ order: z.number(), reason: z.string(), ...fields }),
       execute: () => ran.push('refund') && 'refunded',
     }),
   };
@@ -206,6 +207,33 @@ describe('a rehearsal', () => {
     expect(takes).toMatchObject([{ group: 'refused', reason: expect.stringContaining('Pay $5?'), error: 'Not paid' }]);
   });
 
+  it('lets the losers of a race stay unfinished, as in the record', async () => {
+    const model = scriptedModel([call('refund', {})]);
+    const refund = tool({ inputSchema: z.object({}), execute: () => ran.push('refund') });
+    const code = workflow('race', (_, flow) => {
+      const ai = durable(flow);
+      const loop = generateText({
+        model: ai.model(model),
+        tools: ai.tools({ refund }, { approve: ['refund'] }),
+        prompt: 'Go',
+      });
+      const slow = flow.step('slow', () => new Promise<string>(() => undefined));
+      return Promise.race([loop.then(() => 'answered'), slow, flow.sleep('deadline', 2000).then(() => 'late')]);
+    });
+    await offer(code);
+    await result(await start('race'));
+    expect((await rehearse(code)).takes).toMatchObject([{ group: 'same', output: 'late' }]);
+  });
+
+  it('diverges at a task that the code submits outside a step', async () => {
+    const code = workflow('pay', (_, flow) => flow.context.client.submit('transfer', { usd: 1 }).then(() => null));
+    await offer(code);
+    await result(await start('pay'));
+    expect((await rehearse(code)).takes).toMatchObject([
+      { group: 'different', reason: expect.stringContaining('transfer') },
+    ]);
+  });
+
   it('reports a model that fails', async () => {
     await record();
     const error = Object.assign(new Error('Invalid API key'), { statusCode: 401, isRetryable: false });
@@ -232,6 +260,61 @@ describe('a rehearsal', () => {
     expect((await rehearse(code(5))).takes).toMatchObject([{ group: 'same', output: 'cheap' }]);
     expect((await rehearse(code(500))).takes).toMatchObject([{ group: 'different', diverged: true }]);
   });
+});
+
+describe('the thresholds of a rehearsal', () => {
+  const passes = async (code: ReturnType<typeof support>, limits: Thresholds, options = {}) =>
+    judgeRehearsal(await rehearse(code, options), limits).passed;
+
+  it('count a refused proposal only if the change affects its case, or may hide it', async () => {
+    await record();
+    expect(await passes(support(), { maxRefused: 0 })).toBe(true);
+    expect(await passes(support(usual, { system: 'New' }), { maxRefused: 0 })).toBe(false);
+    expect(await passes(support(usual, { approve: [] }), { maxRefused: 0 })).toBe(false);
+    expect(
+      await passes(
+        support(
+          policy(() => false),
+          { system: 'New' },
+        ),
+        { maxRefused: 0 },
+      ),
+    ).toBe(true);
+    expect(
+      await passes(
+        support(() => call('lookUp', { order: 9 }), { system: 'New' }),
+        { maxRefused: 0 },
+      ),
+    ).toBe(false);
+  });
+
+  it('do not leave out diverged cases silently', async () => {
+    await record();
+    const generous = support(
+      policy((order) => ({ order, reason: 'broken' })),
+      { system: 'New' },
+    );
+    const options = { score: () => 1, ignore: ['refund.resaon'] };
+    expect(await passes(generous, { minScore: 1 }, options)).toBe(false);
+    expect(await passes(generous, { minScore: 1, maxDifferent: 1 }, options)).toBe(true);
+    expect((await rehearse(generous, options)).text).toContain("No tool or task has the ignored field 'refund.resaon'");
+  });
+});
+
+it('reports the approval that a changed tool withdraws, before and after the deployment', async () => {
+  await offer(support());
+  const id = await start('support', { order: 2 });
+  const changed = support(usual, { fields: { currency: z.string() } });
+  const { findings } = await checkWorkflows(changed, { from: world.client });
+  expect(findings).toMatchObject([{ kind: 'unreached', step: 'approve refund 1.2/1' }]);
+  await stopAgents();
+  await offer(changed);
+  await world.until(world.client.approve(id));
+  await result(id);
+  const lines: string[] = [];
+  for await (const { message } of world.client.logs(id)) lines.push(message);
+  expect(lines).toEqual([expect.stringContaining("no longer reaches the recorded step 'approve: refund'")]);
+  expect(ran).not.toContain('refund');
 });
 
 describe.each([false, true])('the check of a loop that waits for an approval (streamed: %s)', (isStreamed) => {

@@ -108,6 +108,29 @@ describe('a renamed step', () => {
     expect(ran).toEqual([]);
   });
 
+  it.each([0, 100])('is held beside a step that failed after %i ms and is repeated', async (ms) => {
+    const code =
+      (name: string): Code =>
+      (flow) =>
+        Promise.all([
+          flow.step('ship', () =>
+            name === 'debit'
+              ? (ms > 0 ? delay(ms) : Promise.resolve()).then(() => Promise.reject(final('down')))
+              : delay(20_000),
+          ),
+          flow.step(name, () => delay(200).then(() => ran.push(name))),
+        ]);
+    const id = await begin(code('debit'));
+    expect(ran).toEqual(['debit']);
+    await stopAgents();
+    await replay(id);
+    expect(await check(code('charge'))).toContain('behind: charge');
+    await deploy(code('charge'), { strict: true });
+    await world.advance(120_000);
+    expect(ran).toEqual([]);
+    expect(await logOf(id)).toEqual([expect.stringContaining("'charge' is new")]);
+  });
+
   it('is found behind an approval whose question has changed too', async () => {
     const code =
       (question: string, name: string): Code =>
@@ -301,6 +324,14 @@ describe('a strict workflow', () => {
   });
 });
 
+it('refuses to fork behind a step whose name has the id of the workflow', async () => {
+  const id = await begin((flow, step) => step('first').then(() => charging(`debit ${flow.id}`)(flow, step)));
+  await expect(world.client.workflows.fork(id, `debit ${id}`)).rejects.toMatchObject({ code: 'CANNOT_FORK' });
+  const fork = await world.until(world.client.workflows.fork(id, 'first'));
+  await world.advance(5000);
+  expect(ran).toEqual(['first', `debit ${id}`, `debit ${fork.id}`]);
+});
+
 it('does not take the steps of a handler that handed its task over for those of the workflow', async () => {
   await offer(
     order((_, step) => step('refund'), { strict: true }),
@@ -356,6 +387,17 @@ describe('the check', () => {
     expect(ran).toEqual(['update', 'once', 'book 7']);
     expect(await check(code)).toEqual([]);
     expect(await world.client.workflows.getState(id)).toEqual(before);
+  });
+
+  it('says that it cannot follow a wait through the client', async () => {
+    const code: Code = async (flow, step) => {
+      const { client } = flow.context;
+      await client.result(await client.submit('echo', {}, { idempotencyKey: 'echo' }));
+      await charging('debit')(flow, step);
+    };
+    await offer(capability('echo').handle(() => null));
+    await begin(code);
+    expect(await check(code)).toEqual([expect.stringContaining("waits for a task of 'echo' through its client")]);
   });
 
   it('takes a history of format 1, which has no version, for one of the first', async () => {

@@ -76,7 +76,7 @@ describe('a rehearsal', () => {
     });
     expect(rehearsalText(report, judgeRehearsal(report, { maxRefused: 0, maxDifferent: '5%' })).split('\n')).toEqual([
       "Of 200 requests, 189 take the same actions, 9 differ and 2 propose a call of 'refund' that a person",
-      'refused. The new code costs 31 % less.',
+      'refused. The new code costs 31 % less in the 191 that ran to the end.',
       '',
       '                                 New code                    Baseline',
       'Proposes what a person refused   2                           1',

@@ -13,11 +13,15 @@ it.each<[Thresholds, Thresholds, string]>([
   [{ maxRefused: '3%' }, { maxRefused: '2.9%' }, 'max-refused: 3 of 100 cases'],
   [{ maxDifferent: '7%' }, { maxDifferent: 0 }, 'max-different: 7 of 100 cases'],
   [
-    { maxCostChange: -31 },
+    { maxCostChange: -31, maxDifferent: 7 },
     { maxCostChange: -31.1 },
     'max-cost-change: the cost in usd changes by -31 % (93 of 100 cases compared)',
   ],
-  [{ minScore: 0.8 }, { minScore: 0.81 }, 'min-score: the mean score is 0.8 (93 of 100 cases compared)'],
+  [
+    { minScore: 0.8, maxDifferent: 7 },
+    { minScore: 0.81 },
+    'min-score: the mean score is 0.8 (93 of 100 cases compared)',
+  ],
 ])('passes at %j and fails at %j', (reached, exceeded, failure) => {
   expect(judgeRehearsal(usual, reached).passed).toBe(true);
   expect(judgeRehearsal(usual, exceeded).passed).toBe(false);
@@ -39,7 +43,7 @@ it.each([
 ])('passes no threshold if %s', (_, counts) => {
   const report = aReport(casesOf(counts), { score });
   for (const limits of LENIENT) {
-    expect(judgeRehearsal(usual, limits).passed).toBe(true);
+    expect(judgeRehearsal(aReport(casesOf({ same: 9, refused: 1 }), { score }), limits).passed).toBe(true);
     expect(judgeRehearsal(report, limits)).toMatchObject({ passed: false, thresholds: [{ passed: false }] });
   }
 });

@@ -68,6 +68,13 @@ export class CodeChanges {
     this.fit.onAsked(name);
   }
 
+  /** A library drops a step. It withdraws an open approval only because the code can no longer make that call. */
+  onDropped(name: string): void {
+    this.onAsked(name);
+    if (this.#deps.history.progress.waits.get(name)?.for === 'approval')
+      this.#onFound([{ kind: 'unreached', step: name }], false);
+  }
+
   /** Calls `start` when a step that has not ended may start. */
   admit(name: string, start: () => void): void {
     if (this.#deps.resumed === undefined) this.fit.admit(name, start);

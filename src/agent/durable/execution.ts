@@ -472,7 +472,7 @@ export class Execution implements Engine {
       this.#sequencer.waits.delete(name);
       this.#deliveries.skip(name);
       this.probation.onReached(name);
-      this.#changes?.onAsked(name);
+      this.#changes?.onDropped(name);
       const wait = progress.waits.get(name);
       if (wait !== undefined) this.#registrar.release(wait);
     }

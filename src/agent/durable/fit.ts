@@ -72,6 +72,8 @@ export class Fit {
   #astray: Set<string> | undefined;
   /** The steps that are behind, and whose ends the code has not received. */
   readonly #openBehind = new Set<string>();
+  /** The repeated steps that the code has reached. Later completions are withheld until they end. */
+  readonly #repeating = new Set<string>();
   /** Such a history lacks the steps of `context`. */
   readonly #isFormat1: boolean;
   #place = 0;
@@ -142,6 +144,7 @@ export class Fit {
 
   onAsked(name: string): void {
     if (this.#deps.progress.mismatches.get(name) === 'behind') this.#leave([name]);
+    if (this.#deps.progress.places.has(name)) this.#repeating.add(name);
     const landmark = this.#frontier.reach(name);
     if (landmark === undefined) return;
     this.#furthest = Math.max(this.#furthest, landmark.place);
@@ -190,6 +193,7 @@ export class Fit {
     this.#place = Math.max(this.#place, this.#places.get(name) ?? 0);
     if (this.#suspects.has(name)) this.#convict([name]);
     this.#openBehind.delete(name);
+    this.#repeating.delete(name);
     if (this.#suspects.size > 0) this.#watch();
   }
 
@@ -201,8 +205,12 @@ export class Fit {
   /** The code has returned, or only waits. */
   conclude(hasReturned: boolean): void {
     this.convictSuspects();
-    if (this.#isStopped) return;
-    const { waits, askedAgain } = this.#deps.progress;
+    const { waits, askedAgain, places } = this.#deps.progress;
+    if (
+      this.#isStopped ||
+      (!hasReturned && [...places.keys()].some((name) => waits.has(name) || this.#repeating.has(name)))
+    )
+      return;
     const isBlocked = [...askedAgain.keys()].some((name) => waits.has(name));
     // The code may reach the later ones after the wait.
     const mayContinue = !hasReturned && (isBlocked || this.#openBehind.size + (this.#astray?.size ?? 0) > 0);
@@ -267,7 +275,7 @@ export class Fit {
   #watch(): void {
     const { clock, stallMs = STALL_MS } = this.#deps;
     this.#cancelStall?.();
-    this.#cancelStall = clock.after(stallMs, () => this.convictSuspects());
+    if (this.#repeating.size === 0) this.#cancelStall = clock.after(stallMs, () => this.convictSuspects());
   }
 }
 
@@ -276,14 +284,18 @@ export const ordinaryOf = (landmarks: readonly Landmark[], { mismatches }: Progr
   landmarks.filter(({ name }) => !mismatches.has(name));
 
 /**
- * A repeated step may have another result, so the code need not reach what followed its first end. `muster/ai` has its
- * own rules for calls without a result, and for the steps that keep its books.
+ * A step that is repeated after it had a result may have another, so the code need not reach what began after its first
+ * end. Nothing has depended on a failure that is repeated. `muster/ai` has its own rules for calls without a result, and
+ * for the steps that keep its books.
  */
 export function owed(landmarks: readonly Landmark[]): Landmark[] {
-  let optionalUntil = 0;
-  return landmarks.filter(({ name, kind, place, number, hasResult }) => {
-    const isOwed = number >= optionalUntil && number !== Infinity;
-    if (number !== place) optionalUntil = Math.max(optionalUntil, number);
+  const optional = { from: Infinity, untilNumber: 0 };
+  return landmarks.filter(({ name, kind, number, beganAt, hasResult, revokedAt }) => {
+    const isOwed = number !== Infinity && (number >= optional.untilNumber || beganAt < optional.from);
+    if (revokedAt !== undefined) {
+      optional.from = Math.min(optional.from, revokedAt);
+      optional.untilNumber = Math.max(optional.untilNumber, number);
+    }
     return isOwed && !isBookkeeping(name) && !(!hasResult && kind === 'step' && isAiStep(name));
   });
 }

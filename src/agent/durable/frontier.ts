@@ -14,6 +14,8 @@ export interface Landmark {
   readonly number: number;
   readonly beganAt: number;
   readonly hasResult: boolean;
+  /** See Progress.revokedAt. */
+  readonly revokedAt?: number | undefined;
 }
 
 /** In the order of their places. After a handoff, only those that belong to `capability` for certain. */
@@ -38,6 +40,10 @@ export function landmarksOf(progress: Progress, capability: string, firstType: s
       beganAt,
       hasResult: false,
     });
+  for (const [name, at] of progress.revokedAt) {
+    const repeated = found.get(name);
+    if (repeated !== undefined && repeated.number !== repeated.place) found.set(name, { ...repeated, revokedAt: at });
+  }
   const isOwn = ({ name, kind }: Landmark): boolean =>
     !['event', 'approval'].includes(kind) &&
     !isInternal(name) &&

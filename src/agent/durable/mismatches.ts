@@ -10,7 +10,7 @@ const MAX_LINES = 20;
 
 const CONSEQUENCES = {
   behind: 'It runs, and repeats the effect if it was only renamed. Put code for new work under flow.patched()',
-  unreached: 'If it was renamed, its effect is repeated under the new name',
+  unreached: 'If it is a wait, its outcome is ignored. If it was renamed, its effect is repeated under the new name',
 };
 
 /** For the task's log. `before`: how many mismatches the attempt has reported already. */

@@ -16,6 +16,7 @@ import type { FileChange, SavedFiles } from './saved-files.js';
 import type { StoredWorkflow } from './store.js';
 
 const READ_BATCH = 5000;
+const MIN_DISTINCT_ID = 12;
 /** Takes the position of an entry that is not copied. */
 const BLANK: Entry = { kind: 'final', steps: [] };
 /** The two records of a call; see agent/attempt/recorded-calls.ts. */
@@ -56,6 +57,7 @@ export class ForkHistory {
       if (files !== undefined) this.#workspaces.add(files.path);
     }
     this.#refuseUndone();
+    this.#refuseOwnId();
   }
 
   /** The names of the events that the fork has already received. */
@@ -86,6 +88,21 @@ export class ForkHistory {
       { kind: 'restore', name, to, renews: true, agent: by, state: this.state, fork_of: original.id },
     ];
     return [...texts, ...closing.map((entry) => JSON.stringify(entry))];
+  }
+
+  /** The code would give such a step another name in the fork, and so run it again. A chosen id may be a common word. */
+  #refuseOwnId(): void {
+    const { id } = this.#source.original;
+    const named = [...this.#kept.values()].find(
+      ({ name, kind }) =>
+        name.includes(id) && kind !== 'lock' && !name.startsWith('#result:') && !name.startsWith('#unlock '),
+    );
+    if (named === undefined || id.length < MIN_DISTINCT_ID) return;
+    throw CannotFork(
+      id,
+      `the name of its step '${named.name}' contains its id, which differs in a fork`,
+      'Fork it from an earlier step, or from 0',
+    );
   }
 
   /** The fork would either rely on an effect that no longer exists, or repeat steps before its point. */

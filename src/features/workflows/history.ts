@@ -269,6 +269,8 @@ export class Progress {
   readonly retries = new Map<string, RetryEntry>();
   /** Steps that are repeated and have not ended again, by name: their places, and when they began the first time. */
   readonly places = new Map<string, { readonly place: number; readonly beganAt: number }>();
+  /** When the repeated steps that had a result first ended. Steps that began later may have depended on it. */
+  readonly revokedAt = new Map<string, number>();
   /** By name. */
   readonly events = new Map<string, Numbered<MessageEntry>>();
   /** The latest decision on each approval, by key. */
@@ -537,6 +539,7 @@ export class Progress {
     if (step?.at === undefined) return;
     const beganAt = (step.place !== undefined && this.#firstBeganAt.get(name)) || step.at - (step.ms ?? 0);
     this.#firstBeganAt.set(name, beganAt);
+    if (step.error === undefined && !this.revokedAt.has(name)) this.revokedAt.set(name, step.at);
     this.places.set(name, { place: placeOf(step), beganAt });
   }
 
