@@ -11,7 +11,7 @@ export function codeOf(offers: readonly Offer[]): Code {
   const workflows = new Map<string, Offer>();
   for (const offer of offers.filter(({ record }) => record.tags.includes(WORKFLOW_TAG))) {
     // A plain handler with that tag, or the engine of an earlier release, would run its steps.
-    if (offer.record.versions === undefined)
+    if (offer.record.workflow_versions === undefined)
       throw NotSupported(
         `'${offer.name}' was not defined by workflow() of this release of Muster, so its steps cannot be withheld`,
         'Upgrade the package that the code imports',
@@ -23,7 +23,7 @@ export function codeOf(offers: readonly Offer[]): Code {
   if (workflows.size === 0)
     throw InvalidInput('The code', 'it has no workflow. Plain handlers cannot be replayed safely');
   return {
-    versions: new Map([...workflows].map(([name, { record }]) => [name, record.versions!])),
+    versions: new Map([...workflows].map(([name, { record }]) => [name, record.workflow_versions!])),
     start: (sandbox, concurrency) =>
       agent(
         'trial',
@@ -43,10 +43,10 @@ export function typesOf({ versions }: Code, { types = [] }: RecordQuery, subject
 
 /** Without the limits, guards and breakers, which would keep a task from starting. */
 function inSandbox(offer: Offer, sandbox: Sandbox): Offer {
-  const { name, tags, retry, versions } = offer.record;
+  const { name, tags, retry, workflow_versions } = offer.record;
   return {
     name,
-    record: { name, description: '', parameters: {}, tags, retry, versions, breaker: false },
+    record: { name, description: '', parameters: {}, tags, retry, workflow_versions, breaker: false },
     timeoutMs: undefined,
     breaker: false,
     chunk: offer.chunk,

@@ -106,7 +106,7 @@ const capability = {
   parameters: {},
   result: {},
   cost_estimate: '~1',
-  versions: ['2', '1'],
+  workflow_versions: ['2', '1'],
   tags: ['t'],
   retry,
   breaker,

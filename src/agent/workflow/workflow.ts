@@ -95,7 +95,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
     record: {
       ...offer.record,
       tags: [...new Set([...offer.record.tags, WORKFLOW_TAG])],
-      versions: versions.map(({ version }) => version),
+      workflow_versions: versions.map(({ version }) => version),
     },
     invoke,
   } as Workflow<In, Out, Handled, Returned, Chunk>;

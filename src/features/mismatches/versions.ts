@@ -7,9 +7,9 @@ export type OfferedVersions = ReadonlyMap<string, readonly string[]>;
 /** Omits a type if one of its live agents publishes no versions, since that agent may have any. */
 export function offeredVersions(agents: readonly Pick<AgentRecord, 'status' | 'capabilities'>[]): OfferedVersions {
   const offers = agents.flatMap(({ status, capabilities }) => (status === 'offline' ? [] : capabilities));
-  const unknown = new Set(offers.filter(({ versions }) => !Array.isArray(versions)).map(({ name }) => name));
+  const unknown = new Set(offers.filter((offer) => offer.workflow_versions === undefined).map(({ name }) => name));
   const offered = new Map<string, readonly string[]>();
-  for (const { name, versions = [] } of offers)
+  for (const { name, workflow_versions: versions = [] } of offers)
     if (!unknown.has(name)) offered.set(name, [...new Set([...(offered.get(name) ?? []), ...versions])].sort());
   return offered;
 }

@@ -38,7 +38,7 @@ export const capabilityRecord = z.looseObject({
   }),
   expose: exposure.optional(),
   untrusted: untrustedGuard.optional(),
-  versions: z.array(z.string()).optional().meta({
+  workflow_versions: z.array(z.string()).optional().meta({
     description:
       'The versions of a workflow that the agent can continue, the current one first. Absent for other capabilities, and if an earlier version of Muster runs the agent.',
   }),

@@ -143,7 +143,7 @@ describe('a missing version', () => {
 
   it.each([
     ['an agent with that version', first],
-    ['an agent that publishes no versions', { ...first, record: { ...first.record, versions: undefined } }],
+    ['an agent that publishes no versions', { ...first, record: { ...first.record, workflow_versions: undefined } }],
   ])('is not reported while %s is live', async (_, old) => {
     await offer(old);
     await start('order');

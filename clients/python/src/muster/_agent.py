@@ -217,7 +217,7 @@ class Agent(Listeners):
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict)
             tagged = [*tags, "workflow"]
             record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, breaker)
-            record["versions"] = [version, *(previous or {})]
+            record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))
             return function
 

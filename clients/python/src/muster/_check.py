@@ -27,17 +27,19 @@ def workflows_of(agents: Iterable[Agent]) -> dict[str, Offer]:
     found: dict[str, Offer] = {}
     for agent in dict.fromkeys(agents):
         for name, offer in agent._offers.items():
-            if "versions" not in offer.record:
+            if "workflow_versions" not in offer.record:
                 continue
             if name in found:
                 raise InvalidInput(f"Two agents offer the workflow '{name}'. Next: check one agent at a time.")
-            kept = {key: offer.record[key] for key in ("name", "tags", "retry", "versions") if key in offer.record}
+            kept = {
+                key: offer.record[key] for key in ("name", "tags", "retry", "workflow_versions") if key in offer.record
+            }
             found[name] = Offer({**kept, "breaker": False}, functools.partial(_without_steps, offer.invoke))
     return found
 
 
 def versions_of(workflows: Mapping[str, Offer]) -> dict[str, list[str]]:
-    return {name: offer.record["versions"] for name, offer in workflows.items()}
+    return {name: offer.record["workflow_versions"] for name, offer in workflows.items()}
 
 
 async def _without_steps(invoke: Invoke, attempt: Attempt) -> Any:
