@@ -138,7 +138,7 @@ it('a patch in a loop applies from the current round on, in every replay and in 
   expect(fleet.mismatches).toEqual([]);
 });
 
-it('unchanged strict code is not reported after a crash, a retry, a restore, or a history of several pages', async () => {
+it('unchanged strict code is not reported after a crash, a retry, a restore, a fork, or a history of several pages', async () => {
   const timer = (seconds: number): Leaf => ({ kind: 'timer', name: 'timer', seconds });
   const asks: Node = loop({ kind: 'approval', name: 'ask' }, step('act'));
   const programs: Node[][] = [
@@ -170,7 +170,9 @@ it('unchanged strict code is not reported after a crash, a retry, a restore, or 
   await fleet.client.workflows.restoreCheckpoint(crashed, 'a');
   await fleet.rests(crashed);
   expect(await findings(programs, { strict: true })).toEqual({ [crashed]: [], [asking]: [], [long]: [] });
-  for (const id of [crashed, asking, long]) {
+  const { id: forked } = await fleet.client.workflows.fork(crashed, 'b');
+  await fleet.rests(forked);
+  for (const id of [crashed, asking, long, forked]) {
     await fleet.client.workflows.send(id, 'end');
     await fleet.client.result(id, LIMIT);
   }

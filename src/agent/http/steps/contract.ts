@@ -195,11 +195,7 @@ export const turnFields = {
     .array(z.union([z.strictObject({ began: stepName }), z.strictObject({ received: stepName })]))
     .optional()
     .meta({ description: 'With `fit`: what the code has done since the request that got it, in order.' }),
-  patches: z
-    .array(marker)
-    .max(1000)
-    .optional()
-    .meta({ description: 'The patches that have become true since the last turn.' }),
+  patches: z.array(marker).optional().meta({ description: 'The patches that have become true since the last turn.' }),
   reports_interrupted: z.boolean().optional().meta({
     description: "True if the agent sends the end 'interrupted'. Compensation then waits for its running steps.",
   }),
