@@ -6,7 +6,7 @@ import { recordedPauseMs } from '../agent/durable/frontier.js';
 import type { Step, StepEnd } from '../agent/durable/step.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
-import { questionOf, type StepEntry } from '../features/workflows/history.js';
+import { type Numbered, questionOf, type StepEntry } from '../features/workflows/history.js';
 import { type Mismatch, mismatchText, shownStep } from '../features/workflows/mismatch.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { CheckedWorkflow, Finding, FindingKind } from './contract.js';
@@ -99,6 +99,10 @@ export class CheckTrial implements Case {
   onSubmitted(capability: string): void {
     this.#submitted = capability;
     this.#onActivity();
+  }
+
+  isPlaceholder({ number }: Numbered<StepEntry>): boolean {
+    return number > this.record.entries.length;
   }
 
   onHandOff(): void {

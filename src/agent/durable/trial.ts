@@ -2,7 +2,7 @@
 //
 // Invariant: in such a world no step starts and no wait resumes unless its trial says so.
 import { NotSupported } from '../../base/errors/errors.js';
-import type { StepEntry } from '../../features/workflows/history.js';
+import type { Numbered, StepEntry } from '../../features/workflows/history.js';
 import type { Mismatch } from '../../features/workflows/mismatch.js';
 import type { Execution } from './execution.js';
 import type { Host } from './host.js';
@@ -27,6 +27,8 @@ export interface Trial {
   onHandOff(to: string): void;
   /** A turn of an HTTP agent has ended. The next one attaches another execution, and begins the open steps again. */
   detach?(execution?: Execution): void;
+  /** Whether the trial has made up the end of this step. */
+  isPlaceholder?(step: Numbered<StepEntry>): boolean;
   onEnded(failure?: { readonly error: unknown }): void;
 }
 

@@ -22,7 +22,7 @@ from ._json import present
 from ._listing import MAX_OPEN
 from ._loop import ObservedTask, Observer, has_time_limit, observer, pause
 from ._outcomes import instead_of, outcome_of
-from ._step_code import Code, idempotency_key, not_supported, running_step
+from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
 from ._timers import Timers
 from ._transport import log
@@ -446,7 +446,7 @@ class Steps:
             self._last = (name, self.attempt.loop.time())
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
             self.attempt.is_replaying &= bool(self._expected or self._expected_waits)
-            step.completion.set_result(completion)
+            step.completion.set_result(_usable(completion, step) if completion.get("placeholder") else completion)
             await self.quiescent()
         return True
 
@@ -495,6 +495,19 @@ class Steps:
         final = (await self._end_turn(end))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
             raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
+
+
+def _usable(made_up: Json, step: Step) -> Json:
+    """A check gives a new step `{}`, or the result of the step that it may replace. Either may lack its type."""
+    output = made_up.get("output")
+    if made_up["kind"] not in ("step", "task", "event") or "error" in made_up:
+        return made_up
+    if output != {}:
+        with suppress(MusterError):
+            if step.code is not None:
+                step.code.read(output)
+            return made_up
+    return {**made_up, "output": Placeholder()}
 
 
 def _has_failed(step: Step) -> bool:

@@ -233,6 +233,10 @@ const completion = z.strictObject({
   output: json.optional().meta({ description: 'Absent if the step failed, has no result, or its wait expired.' }),
   error: stepError.optional(),
   elapsed_seconds: z.number().optional().meta({ description: 'From the start of a workflow to the end of the step.' }),
+  placeholder: z
+    .boolean()
+    .optional()
+    .meta({ description: 'Only in a check: the step has not run, and its end is made up.' }),
   place: z.number().optional().meta({ description: 'The place in `patches.tail` that the code reaches with it.' }),
 });
 export type Completion = z.output<typeof completion>;

@@ -246,13 +246,25 @@ class Turn {
     await this.#stop();
     await Promise.race([execution.interrupted, undefined]);
     const next = { run: code.toRun, ...(this.#request.since !== undefined && { needs: this.#needs }) };
-    if (this.#delivered !== undefined) return { ...next, ...replayFrom(this.#opened, this.#request, this.#delivered) };
+    if (this.#delivered !== undefined) return { ...next, ...this.#replayFrom(this.#delivered) };
     if (hasNews()) return next;
     if (mode !== 'suspend') return { idle: needsBudget || this.#suspension !== undefined };
     const stop = needsBudget ? await budget?.beforeWork() : this.#suspension;
     // After a refusal in this moment, the next turn fails the steps.
     this.#suspend(stop instanceof Error ? undefined : stop);
     return {};
+  }
+
+  #replayFrom(delivered: string): TurnResponse {
+    const replay = replayFrom(this.#opened, this.#request, delivered);
+    const trial = trialOf(this.#host);
+    if (trial === undefined) return replay;
+    const { steps } = this.#execution.progress;
+    const marked = (each: Completion): Completion => ({
+      ...each,
+      placeholder: trial.isPlaceholder?.(steps.get(each.name)!),
+    });
+    return { ...replay, completions: replay.completions!.map(marked) };
   }
 
   async #returned(): Promise<TurnResponse> {
