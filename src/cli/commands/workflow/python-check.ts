@@ -7,6 +7,7 @@ import type { Readable, Writable } from 'node:stream';
 import { z } from 'zod';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { wholeEnvironment } from '../../../base/process/config.js';
 import { missingPackage } from '../../../base/process/packages.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import type { CheckRecordsOptions } from '../../../changes/check.js';
@@ -73,7 +74,7 @@ export async function checkPythonFile(
 ): Promise<CheckReport> {
   const missing = missingPackage('The HTTP API');
   if (missing !== undefined) throw missing;
-  const { env = process.env } = options;
+  const { env = wholeEnvironment() } = options;
   const python = new PythonProcess(options.python ?? findPython(file, env), file, env);
   const off = onAbort(options.signal, python.kill);
   try {
