@@ -48,6 +48,7 @@ export class Recording {
   readonly take: Take;
   /** The fields that may differ, and that an input has had. */
   readonly ignored = new Set<string>();
+  readonly #approvals: readonly RecordedAction[];
   readonly #mayDiffer: readonly string[];
   /** Those that have not answered a step, by what they ask for. */
   readonly #unused = new Map<string, RecordedAction[]>();
@@ -81,6 +82,7 @@ export class Recording {
         this.#add(action, this.#stepKey({ ...step, submits })).end = step;
       }
     }
+    this.#approvals = this.actions.filter(({ action }) => action.kind === 'approval');
     const actions = this.actions.map(({ action }) => action);
     this.take = {
       ...modelCallsIn(progress, () => false),
@@ -103,6 +105,12 @@ export class Recording {
   step(step: Described): RecordedAction | undefined {
     const find = (described: Described) => this.#unused.get(this.#stepKey(described))?.shift();
     return find(step) ?? find({ ...step, submits: undefined });
+  }
+
+  /** The approvals of the workflow's own code that had been decided when this action began. */
+  approvalsBefore({ end }: RecordedAction): RecordedAction[] {
+    const beganAt = (end!.at ?? 0) - (end!.ms ?? 0);
+    return this.#approvals.filter((each) => each.end!.at! <= beganAt && byPlace(each.end!, end!) < 0);
   }
 
   /** Whether such a call was running, or waiting for its approval, when the workflow ended. */

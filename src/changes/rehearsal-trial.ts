@@ -39,6 +39,8 @@ export class RehearsalTrial implements Case {
   readonly #taken = new Map<string, Action>();
   readonly #approvals = new Set<RecordedAction>();
   readonly #running = new Set<string>();
+  readonly #released = new Set<StepEntry>();
+  #early: Performance['early'];
   #due: Due[] = [];
   #endless: Action[] = [];
   #unrecorded = 0;
@@ -114,6 +116,7 @@ export class RehearsalTrial implements Case {
         return this.#abandon({ kind: 'tool', ...proposal });
       if (recorded?.kind !== kind) return this.#diverge(callOf(name), { kind: 'tool', ...proposal });
       if (kind === 'approval') this.#approvals.add(call!);
+      else this.#noteIfEarly(call!);
       const { decision, ...action } = call!.action;
       this.#taken.set(callOf(name), { ...action, ...proposal, ...(this.#approvals.has(call!) && { decision }) });
       return this.#inTurn(recorded);
@@ -129,7 +132,13 @@ export class RehearsalTrial implements Case {
     const match = this.#match(name, () => this.#recording.step(step));
     if (match === undefined) return this.#diverge(name, actionOf(step));
     this.#taken.set(name, { ...match.action, ...actionOf(step) });
+    this.#noteIfEarly(match);
     return this.#inTurn(match.end!);
+  }
+
+  #noteIfEarly(action: RecordedAction): void {
+    const approval = this.#recording.approvalsBefore(action).find(({ end }) => !this.#released.has(end!));
+    if (approval !== undefined) this.#early ??= [action.action, approval.action];
   }
 
   #modelCall(name: string, request: string | undefined): Promise<StepEnd> | undefined {
@@ -166,7 +175,11 @@ export class RehearsalTrial implements Case {
   #inTurn(recorded: Numbered<StepEntry>): Promise<StepEnd> {
     const isTimer = recorded.kind !== 'step' && recorded.kind !== 'task';
     return new Promise((resolve) => {
-      this.#due.push({ place: placeOf(recorded), isTimer, release: () => resolve(endOf(recorded)) });
+      const release = (): void => {
+        this.#released.add(recorded);
+        resolve(endOf(recorded));
+      };
+      this.#due.push({ place: placeOf(recorded), isTimer, release });
     });
   }
 
@@ -210,6 +223,7 @@ export class RehearsalTrial implements Case {
       actions: [...this.#taken.values()],
       used: new Set(this.#matches.values()),
       approvals: this.#approvals,
+      early: this.#early,
       isLive: (step) => this.#reused.get(step) === undefined,
     });
     this.#resolve = undefined;

@@ -6,6 +6,7 @@ import { systemClock } from '../base/time/clock.js';
 import { validate } from '../base/validation/validate.js';
 import { type Amounts, amounts } from '../features/budgets/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
+import { FORK_LABEL } from '../features/workflows/fork-label.js';
 import type { ExportedWorkflow, RecordQuery, RecordSource, WorkflowRecord } from '../features/workflows/record.js';
 import { batchesOf } from './batches.js';
 import { codeOf, typesOf } from './code.js';
@@ -81,10 +82,14 @@ export async function rehearseRecords(
   };
 }
 
-/** The completed workflows, and those that failed after a refusal. Other failures have no outcome to compare with. */
+/**
+ * The completed workflows, and those that failed after a refusal. Other failures have no outcome to compare with,
+ * and a fork repeats the request of its original.
+ */
 async function* requestsOf(source: RecordSource, { last, ...query }: RecordQuery): AsyncIterable<ExportedWorkflow> {
   let count = 0;
   for await (const record of source({ ...query, phases: ['completed', 'failed'] })) {
+    if ('labels' in record && record.labels?.[FORK_LABEL] !== undefined && query.ids === undefined) continue;
     if (record.phase === 'failed' && ('unreadable' in record || !hasRefusal(new Recording(record, []).take))) continue;
     yield record;
     if (++count === last) return;

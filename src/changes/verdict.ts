@@ -16,6 +16,8 @@ export interface Performance {
   /** The recorded actions that it took, and those for which it asked a person. */
   readonly used: ReadonlySet<RecordedAction | undefined>;
   readonly approvals: ReadonlySet<RecordedAction>;
+  /** The first action that it took before an approval which the record has before that action. */
+  readonly early: readonly [action: Action, approval: Action] | undefined;
   readonly isLive: (step: string) => boolean;
 }
 
@@ -51,6 +53,9 @@ function groupOf(recording: Recording, performance: Performance, progress: Progr
   if (first?.difference === 'unrecorded')
     return ['different', `Diverges at ${actionText(first)}, which the record lacks.`];
   if (first !== undefined) return ['different', `Omits ${actionText(first)}.`];
+  const { early } = performance;
+  if (early !== undefined)
+    return ['different', `Begins ${actionText(early[0])} before the approval '${early[1].name}'.`];
   const unasked = recording.actions.find((each) => each.approval && used.has(each) && !approvals.has(each));
   return unasked ? ['different', `Calls ${actionText(unasked.action)} without asking for approval.`] : ['same', ''];
 }

@@ -234,6 +234,24 @@ describe('a rehearsal', () => {
     ]);
   });
 
+  it('notices a step that no longer waits for its approval, and leaves out forks', async () => {
+    const code = (waits: boolean) =>
+      workflow('pay', async (_, flow) => {
+        const approved = flow.approval('pay');
+        if (waits) await approved;
+        return [await flow.step('transfer', () => ran.push('transfer')), await approved];
+      });
+    await offer(code(true));
+    const id = await start('pay');
+    await world.until(world.client.approve(id));
+    await result(id);
+    await result((await world.until(world.client.workflows.fork(id, 'pay'))).id);
+    expect((await rehearse(code(true))).inOrder).toEqual(['same']);
+    expect((await rehearse(code(false))).takes).toMatchObject([
+      { group: 'different', reason: "Begins step 'transfer' before the approval 'pay'." },
+    ]);
+  });
+
   it('reports a model that fails', async () => {
     await record();
     const error = Object.assign(new Error('Invalid API key'), { statusCode: 401, isRetryable: false });

@@ -124,11 +124,34 @@ describe('a renamed step', () => {
     expect(ran).toEqual(['debit']);
     await stopAgents();
     await replay(id);
-    expect(await check(code('charge'))).toContain('behind: charge');
+    expect(await check(code('charge'))).toEqual(['behind: charge']);
     await deploy(code('charge'), { strict: true });
     await world.advance(120_000);
     expect(ran).toEqual([]);
     expect(await logOf(id)).toEqual([expect.stringContaining("'charge' is new")]);
+  });
+
+  it('is held behind an undone step, unless that step then has another result', async () => {
+    const code =
+      (name: string, booking?: string): Code =>
+      async (flow, step) => {
+        const booked = await flow.step('book', () => booking, { undo: () => undefined });
+        await (booked === undefined ? step(name) : step('voucher'));
+        if (name === 'debit' && booked === undefined) throw final('out of stock');
+      };
+    const [same, other] = [await begin(code('debit')), await start('order')];
+    await world.advance(60_000);
+    await stopAgents();
+    await replay(other);
+    expect(await check(code('debit'))).toEqual([]);
+    expect(await check(code('charge'))).toEqual(['behind: charge', 'unreached: debit']);
+    await deploy(code('debit', 'B-7'), { strict: true });
+    await result(other);
+    expect([ran, await logOf(other)]).toEqual([['voucher'], []]);
+    await deploy(code('charge'), { strict: true });
+    await replay(same);
+    await world.advance(120_000);
+    expect([ran, await logOf(same)]).toEqual([[], [expect.stringContaining("'charge' is new")]]);
   });
 
   it('is found behind an approval whose question has changed too', async () => {

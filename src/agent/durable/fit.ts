@@ -8,8 +8,9 @@
 //   - the history shows that code began later than this step would have, so that write would have named it in `doing`.
 //
 // Invariant: unchanged code is never reported, as long as it awaits only steps.
+import { isDeepStrictEqual } from 'node:util';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import { isInternal, type Numbered, type Progress, type StepEntry } from '../../features/workflows/history.js';
+import { isInternal, type Numbered, type Progress, placeOf, type StepEntry } from '../../features/workflows/history.js';
 import type { Mismatch } from '../../features/workflows/mismatch.js';
 import { isAiStep, isBookkeeping } from '../../features/workflows/model-steps.js';
 import type { StoredWorkflow } from '../../features/workflows/store.js';
@@ -182,12 +183,9 @@ export class Fit {
     this.#release ??= this.#deps.hold?.();
   }
 
-  onDelivered({ name, at = 0, output, number }: Numbered<StepEntry>): void {
-    const first = this.#deps.progress.askedAgain.get(name);
-    // The other decision leads elsewhere.
-    if (first !== undefined && first.output !== output)
-      for (const each of this.unreached)
-        if (each.place > first.place && each.place < number) this.#frontier.reach(each.name);
+  onDelivered(step: Numbered<StepEntry>): void {
+    const { name, at = 0 } = step;
+    this.#forgetBranchOf(step);
     this.#deliveries += 1;
     this.#deliveredAt = at;
     this.#place = Math.max(this.#place, this.#places.get(name) ?? 0);
@@ -228,6 +226,15 @@ export class Fit {
     this.#lastProgress = this.progress;
     this.#isStopped = true;
     this.#suspects.clear();
+    this.#review();
+  }
+
+  /** A repeated step with another outcome may lead elsewhere, so the code need not reach what began after its earlier end. */
+  #forgetBranchOf(step: Numbered<StepEntry>): void {
+    const earlier = this.#deps.progress.earlierEnds.get(step.name)?.find((end) => !isSameOutcome(end, step));
+    if (earlier === undefined) return;
+    for (const { name, place, beganAt } of this.unreached)
+      if (place > placeOf(earlier) && place < step.number && beganAt >= (earlier.at ?? 0)) this.#frontier.reach(name);
     this.#review();
   }
 
@@ -284,18 +291,22 @@ export const ordinaryOf = (landmarks: readonly Landmark[], { mismatches }: Progr
   landmarks.filter(({ name }) => !mismatches.has(name));
 
 /**
- * A step that is repeated after it had a result may have another, so the code need not reach what began after its first
- * end. Nothing has depended on a failure that is repeated. `muster/ai` has its own rules for calls without a result, and
- * for the steps that keep its books.
+ * The landmarks that unchanged code reaches. A repeated step starts anyway. `muster/ai` has its own rules for calls
+ * without a result, and for the steps that keep its books.
  */
-export function owed(landmarks: readonly Landmark[]): Landmark[] {
-  const optional = { from: Infinity, untilNumber: 0 };
-  return landmarks.filter(({ name, kind, number, beganAt, hasResult, revokedAt }) => {
-    const isOwed = number !== Infinity && (number >= optional.untilNumber || beganAt < optional.from);
-    if (revokedAt !== undefined) {
-      optional.from = Math.min(optional.from, revokedAt);
-      optional.untilNumber = Math.max(optional.untilNumber, number);
-    }
-    return isOwed && !isBookkeeping(name) && !(!hasResult && kind === 'step' && isAiStep(name));
-  });
+export const owed = (landmarks: readonly Landmark[]): Landmark[] =>
+  landmarks.filter(
+    ({ name, kind, number, hasResult }) =>
+      number !== Infinity && !isBookkeeping(name) && !(!hasResult && kind === 'step' && isAiStep(name)),
+  );
+
+/** The ticket of a lock is new each time, and means nothing to the code. */
+function isSameOutcome(a: StepEntry, b: StepEntry): boolean {
+  const seen = ({ kind, error, output, state, decision }: StepEntry) => [
+    error,
+    kind === 'lock' || output,
+    state,
+    decision?.data,
+  ];
+  return isDeepStrictEqual(seen(a), seen(b));
 }

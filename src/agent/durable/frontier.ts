@@ -14,8 +14,6 @@ export interface Landmark {
   readonly number: number;
   readonly beganAt: number;
   readonly hasResult: boolean;
-  /** See Progress.revokedAt. */
-  readonly revokedAt?: number | undefined;
 }
 
 /** In the order of their places. After a handoff, only those that belong to `capability` for certain. */
@@ -29,7 +27,7 @@ export function landmarksOf(progress: Progress, capability: string, firstType: s
   }
   for (const { step: name, for: kind, number, at, nested } of waits.values())
     if (!nested) found.set(name, { name, kind, place: number, number, beganAt: at, hasResult: false });
-  for (const [name, { place }] of askedAgain)
+  for (const [name, place] of askedAgain)
     if (found.has(name)) found.set(name, { ...found.get(name)!, place, number: place });
   for (const [name, { place, beganAt }] of places)
     found.set(name, {
@@ -40,10 +38,6 @@ export function landmarksOf(progress: Progress, capability: string, firstType: s
       beganAt,
       hasResult: false,
     });
-  for (const [name, at] of progress.revokedAt) {
-    const repeated = found.get(name);
-    if (repeated !== undefined && repeated.number !== repeated.place) found.set(name, { ...repeated, revokedAt: at });
-  }
   const isOwn = ({ name, kind }: Landmark): boolean =>
     !['event', 'approval'].includes(kind) &&
     !isInternal(name) &&

@@ -7,6 +7,7 @@ import type { History } from './history.js';
 import type { Host } from './host.js';
 import { defersTask } from './run-code.js';
 import type { TaskView } from './task-view.js';
+import { trialOf } from './trial.js';
 
 /** The tag for the `repeat` entry of an attempt that fails with this error. */
 export async function tagOfFailure(host: Host, view: TaskView, error: unknown): Promise<{ after?: FailingAttempt }> {
@@ -18,8 +19,8 @@ export async function tagOfFailure(host: Host, view: TaskView, error: unknown): 
 /** Call before the code runs. */
 export async function reinstateLostFailure(host: Host, view: TaskView, history: History): Promise<void> {
   const failing = history.progress.failingAttempt;
-  // A task that was stored again has no record of its earlier attempts and deaths.
-  if (failing === undefined || history.wasDead) return;
+  // A task that was stored again, or copied for a check, has no record of its earlier attempts and deaths.
+  if (failing === undefined || history.wasDead || trialOf(host) !== undefined) return;
   // Not `failed_attempts`, which is reset when a workflow makes progress.
   const past = await view.call(() => host.client.instance.ports.tasks.history(host.id));
   if (past.some(({ attempt, error }) => attempt >= failing.attempt && error.code !== 'AGENT_LOST')) return;

@@ -34,7 +34,7 @@ export function patchLandmarks(
 /** The place that the code has reached when it receives the end of a step. 0: the step does not show that. */
 export function placeAfter({ mismatches, askedAgain }: Progress, step: Numbered<StepEntry>): number {
   if (step.within !== undefined || mismatches.get(step.name) === 'behind') return 0;
-  return askedAgain.get(step.name)?.place ?? placeOf(step);
+  return askedAgain.get(step.name) ?? placeOf(step);
 }
 
 /** clients/python/src/muster/_changes.py has the same rule, since a turn would take too long. */

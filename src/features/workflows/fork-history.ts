@@ -10,7 +10,7 @@ import { CALL } from '../tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { CannotFork, WorkflowNotFound } from './errors.js';
 import { type Entry, type MessageEntry, type Numbered, Progress, placeOf, type StepEntry } from './history.js';
-import { readableName } from './model-steps.js';
+import { modelResultOf, readableName } from './model-steps.js';
 import type { RestorePoint } from './restore.js';
 import type { FileChange, SavedFiles } from './saved-files.js';
 import type { StoredWorkflow } from './store.js';
@@ -90,17 +90,17 @@ export class ForkHistory {
     return [...texts, ...closing.map((entry) => JSON.stringify(entry))];
   }
 
-  /** The code would give such a step another name in the fork, and so run it again. A chosen id may be a common word. */
+  /** With its own id, the fork's code would not recognize such a step. A short id may be a common word. */
   #refuseOwnId(): void {
     const { id } = this.#source.original;
-    const named = [...this.#kept.values()].find(
-      ({ name, kind }) =>
-        name.includes(id) && kind !== 'lock' && !name.startsWith('#result:') && !name.startsWith('#unlock '),
-    );
-    if (named === undefined || id.length < MIN_DISTINCT_ID) return;
+    const hasId = ({ name, output }: StepEntry): boolean =>
+      !/^#(result:|lock |unlock )/.test(name) &&
+      JSON.stringify([name, modelResultOf(name, output)?.messages]).includes(id);
+    const found = id.length < MIN_DISTINCT_ID ? undefined : [...this.#kept.values()].find(hasId);
+    if (found === undefined) return;
     throw CannotFork(
       id,
-      `the name of its step '${named.name}' contains its id, which differs in a fork`,
+      `the name or the prompt of its step '${readableName(found.name)}' contains its id, which differs in a fork`,
       'Fork it from an earlier step, or from 0',
     );
   }

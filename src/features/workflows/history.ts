@@ -269,8 +269,8 @@ export class Progress {
   readonly retries = new Map<string, RetryEntry>();
   /** Steps that are repeated and have not ended again, by name: their places, and when they began the first time. */
   readonly places = new Map<string, { readonly place: number; readonly beganAt: number }>();
-  /** When the repeated steps that had a result first ended. Steps that began later may have depended on it. */
-  readonly revokedAt = new Map<string, number>();
+  /** By step that was repeated although it had a result: those ends, the first one first. */
+  readonly earlierEnds = new Map<string, Numbered<StepEntry>[]>();
   /** By name. */
   readonly events = new Map<string, Numbered<MessageEntry>>();
   /** The latest decision on each approval, by key. */
@@ -289,8 +289,8 @@ export class Progress {
   readonly mismatches = new Map<string, Mismatch['kind']>();
   /** The step before which the workflow is held, until any step ends. */
   heldAt: string | undefined;
-  /** Approvals that were requested again with another question after they had ended: their first ends. */
-  readonly askedAgain = new Map<string, { readonly place: number; readonly output: unknown }>();
+  /** Approvals that were requested again with another question after they had ended: their first places. */
+  readonly askedAgain = new Map<string, number>();
   /** How many times steps were undone. */
   undone = 0;
   /** The position of the last `undo` entry. */
@@ -383,7 +383,9 @@ export class Progress {
           if (entry.keepsKeys && !entry.outdated && this.steps.has(name) && this.steps.get(name)!.error === undefined)
             this.#discarded.add(name);
           if (entry.keepsPlaces) this.#keepPlace(name);
-          const first = entry.keepsPlaces ? undefined : this.#firstDecision(name);
+          const end = this.#keepEnd(name);
+          const first =
+            end?.kind === 'approval' && !entry.keepsPlaces ? (this.askedAgain.get(name) ?? placeOf(end)) : undefined;
           this.#drop(name, entry.keepsKeys === true);
           if (first !== undefined) this.askedAgain.set(name, first);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
@@ -405,6 +407,7 @@ export class Progress {
         this.outdated = [...new Set([...this.outdated, ...this.#dependentsOf(entry.names)])];
         for (const name of [...(this.hasLocks ? this.#sectionsAround(entry.names) : []), ...entry.names]) {
           if (entry.keepsPlaces) this.#keepPlace(name);
+          this.#keepEnd(name);
           this.#undos.set(name, this.timesUndone(name) + 1);
           this.#drop(name);
         }
@@ -528,10 +531,12 @@ export class Progress {
     this.heldAt = heldAt ?? this.heldAt;
   }
 
-  #firstDecision(name: string): { readonly place: number; readonly output: unknown } | undefined {
+  /** Returns the end of a step that is about to be dropped, if it has a result. */
+  #keepEnd(name: string): Numbered<StepEntry> | undefined {
     const step = this.steps.get(name);
-    if (step?.kind !== 'approval' || step.error !== undefined) return undefined;
-    return this.askedAgain.get(name) ?? { place: placeOf(step), output: step.output };
+    if (step === undefined || step.error !== undefined) return undefined;
+    this.earlierEnds.set(name, [...(this.earlierEnds.get(name) ?? []), step]);
+    return step;
   }
 
   #keepPlace(name: string): void {
@@ -539,7 +544,6 @@ export class Progress {
     if (step?.at === undefined) return;
     const beganAt = (step.place !== undefined && this.#firstBeganAt.get(name)) || step.at - (step.ms ?? 0);
     this.#firstBeganAt.set(name, beganAt);
-    if (step.error === undefined && !this.revokedAt.has(name)) this.revokedAt.set(name, step.at);
     this.places.set(name, { place: placeOf(step), beganAt });
   }
 
@@ -580,6 +584,7 @@ export class Progress {
     }
     const timers = [...this.waits.values(), ...dropped.flatMap(({ name }) => this.#timers.get(name) ?? [])];
     for (const { name } of dropped) this.#drop(name);
+    for (const [name, [first]] of this.earlierEnds) if (placeOf(first!) > last) this.earlierEnds.delete(name);
     this.waits.clear();
     this.retries.clear();
     for (const [name, { place }] of this.places) if (place > last) this.places.delete(name);
