@@ -175,7 +175,7 @@ export class CheckTrial implements Case {
     const hasFailed = [...(execution?.progress.steps.values() ?? [])].some(
       ({ name, error }) => error !== undefined && this.#asked.has(name) && !execution!.progress.isFinal(name),
     );
-    if (hasFailed && this.record.phase === 'running') return;
+    if (hasFailed && this.record.phase !== 'waiting') return;
     const isBehind = execution === undefined || execution.fit!.unreached.length > 0;
     if (this.#lastPlaceholder !== undefined) {
       const step = this.#lastPlaceholder;

@@ -51,7 +51,9 @@ export async function checkCode(
   const beganAt = systemClock.monotonic();
   const types = typesOf(code, query);
   const summary = new Summary();
-  const records = source({ ...query, types, phases: query.phases ?? UNFINISHED, subtasks: false });
+  // A dead workflow runs again only if an operator replays it, who can then name it.
+  const phases = query.phases ?? (query.ids === undefined ? UNFINISHED : [...UNFINISHED, 'failed' as const]);
+  const records = source({ ...query, types, phases, subtasks: false });
   for await (const batch of batchesOf(records, BATCH_SIZE)) {
     const check = async (sandbox: Sandbox, record: ExportedWorkflow): Promise<void> => {
       const checked = await checkOne(code, sandbox, record, signal);

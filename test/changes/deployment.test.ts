@@ -39,9 +39,9 @@ async function deploy(code: Code, options = {}): Promise<void> {
   ran.length = 0;
   await offer(order(code, options));
 }
-async function check(code: Code, options = {}) {
+async function check(code: Code, options = {}, ids?: string[]) {
   const before = [...ran];
-  const { findings } = await checkWorkflows(order(code, options), { from: world.client });
+  const { findings } = await checkWorkflows(order(code, options), { from: world.client, ids });
   expect(ran).toEqual(before);
   return findings.map(({ kind, steps, message }) => `${kind}: ${steps.join(', ') || message}`).sort();
 }
@@ -122,10 +122,10 @@ describe('a renamed step', () => {
         ]);
     const id = await begin(code('debit'));
     expect(ran).toEqual(['debit']);
-    await stopAgents();
-    await replay(id);
-    expect(await check(code('charge'))).toEqual(['behind: charge']);
+    expect(await check(code('charge'))).toEqual([]);
+    expect(await check(code('charge'), {}, [id])).toEqual(['behind: charge']);
     await deploy(code('charge'), { strict: true });
+    await replay(id);
     await world.advance(120_000);
     expect(ran).toEqual([]);
     expect(await logOf(id)).toEqual([expect.stringContaining("'charge' is new")]);
@@ -141,11 +141,10 @@ describe('a renamed step', () => {
       };
     const [same, other] = [await begin(code('debit')), await start('order')];
     await world.advance(60_000);
-    await stopAgents();
-    await replay(other);
-    expect(await check(code('debit'))).toEqual([]);
-    expect(await check(code('charge'))).toEqual(['behind: charge', 'unreached: debit']);
+    expect(await check(code('debit'), {}, [other])).toEqual([]);
+    expect(await check(code('charge'), {}, [other])).toEqual(['behind: charge', 'unreached: debit']);
     await deploy(code('debit', 'B-7'), { strict: true });
+    await replay(other);
     await result(other);
     expect([ran, await logOf(other)]).toEqual([['voucher'], []]);
     await deploy(code('charge'), { strict: true });

@@ -164,8 +164,6 @@ export interface HistoryRecorder {
   answers(id: string, answers: readonly { key: string; text: string; isRefusal: boolean }[]): Promise<void>;
   /** Never rejects: a task can be cancelled while the history store is unavailable. */
   end(id: string): Promise<void>;
-  /** Never rejects: the task runs again in any case. */
-  replayed(id: string): Promise<void>;
 }
 
 export interface TaskCommandsDeps {
@@ -757,7 +755,7 @@ export class TaskCommands {
         const [{ capability, attempt } = await this.#waiting(redrive.id)] = answer.ready;
         emitter.emit('task.redriven', { task: redrive.id, capability, attempt });
         this.release(answer.ready);
-        await (this.#deps.backup?.replayed(redrive.id, capability) ?? this.#deps.history.replayed(redrive.id));
+        await this.#deps.backup?.replayed(redrive.id, capability);
       }
       return answer;
     }

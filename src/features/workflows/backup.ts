@@ -10,9 +10,10 @@ import type { Task, TaskMessage } from '../tasks/contract.js';
 import { placeOf } from '../tasks/lineage.js';
 import type { SubmittedWith, TaskBackup } from '../tasks/recovery/backup.js';
 import { undoneBy } from '../tasks/rules/of-workflow.js';
+import { isFinalState } from '../tasks/rules/states.js';
 import type { ApprovalAnswer, NewTask } from '../tasks/store-types.js';
 import { WorkflowNotSaved } from './errors.js';
-import { recordEnd, recordReplay } from './outside.js';
+import { recordEnd } from './outside.js';
 import { writeOwn } from './ownership.js';
 import { answerInHistory } from './recovered-approvals.js';
 import { recover, recoverBudget, type Submission, submissionOf } from './recovery.js';
@@ -152,10 +153,15 @@ export class WorkflowBackup implements TaskBackup {
   async replayed(id: string, capability: string): Promise<void> {
     const { ports, emitter } = this.#instance;
     const record = async (): Promise<void> => {
-      const [body, saved] = await Promise.all([ports.tasks.body(id), submissionOf(this.#instance, id)]);
-      if (body !== undefined && saved !== undefined && body !== saved.body)
+      // Read the history first: if an attempt begins after the read, the token is stale and the write is rejected.
+      const history = await ports.workflows.find(id);
+      const [task, body] = await Promise.all([ports.tasks.find(id), ports.tasks.body(id)]);
+      const saved = await submissionOf(this.#instance, id);
+      if (history === undefined || task === undefined || body === undefined || saved === undefined) return;
+      if (body !== saved.body)
         await ports.workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body }) } });
-      await recordReplay(this.#instance, id);
+      if (history.ended?.as === 'failed' && !isFinalState(task.status))
+        await ports.workflows.write(id, { token: history.token, set: { status: 'running', ended: null } });
     };
     // The task runs again in any case, so the replay must not be reported as failed.
     await this.#ifWorkflow(capability, record).catch((error) => reportFailure(emitter, 'record a replay', error));

@@ -117,18 +117,7 @@ export function historyRecorder(instance: Instance): HistoryRecorder {
             resolve();
           });
       }),
-    replayed: (id) =>
-      recordReplay(instance, id).catch((error) => reportFailure(instance.emitter, 'record a replay', error)),
   };
-}
-
-/** Makes the history of a replayed task unfinished again, without waiting for an agent. */
-export async function recordReplay({ ports }: Instance, id: string): Promise<void> {
-  // Read the history first: if an attempt begins after the read, the token is stale and the write is rejected.
-  const history = await ports.workflows.find(id);
-  const task = history?.ended?.as === 'failed' ? await ports.tasks.find(id) : undefined;
-  if (task !== undefined && !isFinalState(task.status))
-    await ports.workflows.write(id, { token: history!.token, set: { status: 'running', ended: null } });
 }
 
 /** Records the end of a task in its history, if it has one, and emits `workflow.ended` once for each end. */

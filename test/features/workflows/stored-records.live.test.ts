@@ -11,7 +11,6 @@ import { connect } from '../../../src/client/connect.js';
 import { keysFor } from '../../../src/features/catalog.js';
 import { type RecordSource, UNFINISHED, type WorkflowRecord } from '../../../src/features/workflows/record.js';
 import { storedRecords } from '../../../src/features/workflows/stored-records.js';
-import { environmentOf, muster } from '../../cli/terminal.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
 import { type Settings, world } from '../../support/world.js';
@@ -152,24 +151,6 @@ function suite(open: () => Promise<Fleet>): void {
 
 describe('in memory', () => suite(inMemory));
 describe('in Redis', () => suite(onServers));
-
-it('counts a replayed workflow as unfinished before an agent has started it', async () => {
-  const w = await world();
-  try {
-    await w.manager();
-    const running = await w.join('ann', offers);
-    const id = await settled(w.client, w.client.submit('order', { end: 'fail' }));
-    await running.stop();
-    expect(await idsOf(sourceOf(w.client), { phases: UNFINISHED })).toEqual([]);
-    await eventually(
-      () => muster(['dlq', 'replay', id], environmentOf(w)),
-      ({ code }) => code === 0,
-    );
-    expect(await idsOf(sourceOf(w.client), { phases: UNFINISHED })).toEqual([id]);
-  } finally {
-    await w.close();
-  }
-});
 
 describeWithPostgres('with PostgreSQL', () => {
   const withPostgres = async (more: Settings = {}) => onServers({ MUSTER_POSTGRES_URL: await postgresUrl(), ...more });
