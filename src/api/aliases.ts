@@ -12,10 +12,18 @@ import type { Call, Route, RouteResponse } from './route.js';
 type Sent = Pick<Call, 'body' | 'headers'>;
 
 /** Rejects with INVALID_INPUT, or with the error of a lookup. */
-export async function translateRequest(route: Route, { body, headers }: Sent, instance: Instance): Promise<Sent> {
+export async function translateRequest(
+  route: Route,
+  { body, headers, params }: Sent & { readonly params: unknown },
+  instance: Instance,
+): Promise<Sent> {
   const table = route.body && REQUEST_ALIASES[REQUEST_SCHEMAS.get(route.body)?.id ?? ''];
   if (table === undefined || !isFields(body)) return { body, headers };
-  const own = await fromAliases(table, route.body as z.ZodObject, body, lookupIn(instance), namedAgent(headers));
+  const { session_id: session } = params as { readonly session_id?: string };
+  const own = await fromAliases(table, route.body as z.ZodObject, body, lookupIn(instance), {
+    actingAgent: namedAgent(headers),
+    session,
+  });
   return { body: own.body, headers: { ...headers, [ACTING_AGENT]: own.actingAgent } };
 }
 

@@ -13,7 +13,6 @@ import { webhookHeaders } from '../base/net/webhook-signature.js';
 import { withSpan } from '../base/telemetry/tracing.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
-import type { ResponseEvent } from '../features/requests/contract.js';
 import { RequestFailed } from '../features/requests/errors.js';
 
 const MAX_PENDING = 1000;
@@ -66,7 +65,7 @@ export class Callbacks {
   }
 
   /** Posts the result of `respond` in the background. Throws like check(). */
-  start(callback: Callback, respond: () => Promise<ResponseEvent>): void {
+  start(callback: Callback, respond: () => Promise<object>): void {
     this.check(callback.url, callback.by, 1);
     const pending = { ...callback, attempts: 0 };
     this.#pending.add(pending);
@@ -88,7 +87,7 @@ export class Callbacks {
     });
   }
 
-  async #run(callback: PendingCallback, respond: () => Promise<ResponseEvent>): Promise<void> {
+  async #run(callback: PendingCallback, respond: () => Promise<object>): Promise<void> {
     const { ports } = this.#client.instance;
     const { id, traceparent } = callback;
     const url = new URL(callback.url);

@@ -11,6 +11,7 @@ import {
   type Outcome,
   type RelayedRequest,
   readRequest,
+  requestFor,
   respondOrReport,
 } from '../agent/http/request-relay.js';
 import { onAbort } from '../base/async/on-abort.js';
@@ -30,6 +31,7 @@ import type { AgentRecord } from '../features/registry/contract.js';
 import { responseEvent } from '../features/requests/contract.js';
 import { isPushed, requestDelivery } from '../features/requests/delivery.js';
 import { BAD_RESPONSE, LOST } from '../features/requests/reply.js';
+import { errorInText } from '../wire/agent-events.js';
 
 const MAX_POSTS = 1000;
 /** As for an SDK agent, the limit is the agent's capacity if that is greater. */
@@ -41,9 +43,7 @@ const NOT_STARTED = new Set([401, 403, 404, 405, 429, 501, 503]);
 const servesRequests = (agent: AgentRecord): boolean => agent.kind === 'http' && requestDelivery(agent) !== 'none';
 
 const answer = responseEvent.pick({ status: true, result: true, untrusted: true }).extend({
-  error: z
-    .union([responseEvent.shape.error, z.string().transform((message) => ({ code: 'ERROR', message }))])
-    .optional(),
+  error: z.union([responseEvent.shape.error, errorInText]).optional(),
 });
 
 export class RequestPusher {
@@ -139,7 +139,7 @@ export class RequestPusher {
       reply(busy(id, refusal));
       return;
     }
-    const post = this.#post(id, url, relayed).then((outcome) => {
+    const post = this.#post(agent, url, relayed).then((outcome) => {
       this.#posts.delete(post);
       reply(outcome);
     });
@@ -157,11 +157,13 @@ export class RequestPusher {
   }
 
   /** Never rejects. Nothing of a body that is not a response event reaches the caller, since any server may send it. */
-  async #post(agent: string, url: URL, { request, traceparent, chain }: RelayedRequest): Promise<Outcome> {
+  async #post(record: AgentRecord, url: URL, { request, traceparent, chain }: RelayedRequest): Promise<Outcome> {
     const { ports, config } = this.#instance;
-    const body = Buffer.from(JSON.stringify(request));
+    const agent = record.agent_id;
+    const event = requestFor(record, request);
+    const body = Buffer.from(JSON.stringify(event));
     const headers = {
-      ...webhookHeaders(config.MUSTER_CALLBACK_SECRET, ports.clock, request.event_id, body),
+      ...webhookHeaders(config.MUSTER_CALLBACK_SECRET, ports.clock, event.event_id, body),
       traceparent,
       'muster-chain': chain,
     };

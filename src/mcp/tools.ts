@@ -10,6 +10,7 @@ import { ACTION_TYPES, CATEGORIES, type Finding, MAX_EVIDENCE } from '../feature
 import { CHOICES } from '../features/votes/contract.js';
 import { requirePermission } from './access.js';
 import type { McpAgent } from './agent.js';
+import { voteOn } from './proposal-vote.js';
 
 /** The maximum wait for a task. Clients time out after a minute or less. */
 export const MAX_WAIT_S = 15;
@@ -56,6 +57,9 @@ function tool<I extends z.ZodObject, O extends z.ZodObject>(
 const text = z.string();
 const about = (description: string) => text.meta({ description });
 const session_id = text;
+
+/** The result of an action's vote, in words that a model cannot mistake for its status. */
+const ADVICE = { approved: 'for', rejected: 'against', expired: 'undecided' } as const;
 
 export const SWARM_TOOLS: readonly Tool[] = [
   tool({
@@ -105,7 +109,7 @@ export const SWARM_TOOLS: readonly Tool[] = [
     input: z.strictObject({
       session_id,
       category: z.enum(CATEGORIES),
-      content: text,
+      content: z.union([text, z.looseObject({})]),
       confidence: z.number().meta({ description: '0 to 1' }),
       evidence: z
         .array(z.strictObject({ source: text, query: text.optional(), result: json.optional() }))
@@ -114,8 +118,11 @@ export const SWARM_TOOLS: readonly Tool[] = [
       answers: about('Your focus, if this answers it').optional(),
     }),
     output: z.object({ finding_id: text }),
-    run: async (agent, { session_id: id, ...finding }) => ({
-      finding_id: await agent.client().sessions.at(id).post(finding),
+    run: async (agent, { session_id: id, content, ...finding }) => ({
+      finding_id: await agent
+        .client()
+        .sessions.at(id)
+        .post({ ...finding, content: typeof content === 'string' ? content : JSON.stringify(content) }),
     }),
   }),
   tool({
@@ -203,7 +210,8 @@ export const SWARM_TOOLS: readonly Tool[] = [
   }),
   tool({
     name: 'swarm.propose_action',
-    description: 'Propose a change or call before you make it. Repeat while status is proposed. If approved, act once.',
+    description:
+      'Propose a change or call for a vote. Repeat while status is proposed. Act once, only if status is approved.',
     input: z.strictObject({
       session_id,
       type: z.enum(ACTION_TYPES),
@@ -211,16 +219,22 @@ export const SWARM_TOOLS: readonly Tool[] = [
       parameters: z.looseObject({}).optional(),
       requires_approval: z.boolean().optional(),
     }),
-    output: z.object({ action_id: text, status: text, reason: text.optional() }),
+    output: z.object({
+      action_id: text,
+      status: text,
+      reason: text.optional(),
+      vote_id: text.optional(),
+      advice: text.optional(),
+    }),
     async run(agent, { session_id: id, parameters, ...action }) {
       const proposed = { ...action, parameters: parameters as Record<string, never> | undefined };
       // No tool reports that an action was carried out.
-      const {
-        id: action_id,
-        status,
-        reason,
-      } = await agent.client().sessions.at(id).propose(proposed, { useOnce: true });
-      return { action_id, status, reason };
+      const found = await agent.client().sessions.at(id).propose(proposed, { useOnce: true });
+      const { id: action_id, status, reason } = found;
+      // A person has decided. The call has used up an approval, so nothing that can fail may follow.
+      if (found.requires_approval && status !== 'proposed') return { action_id, status, reason };
+      const { id: vote_id, decision } = await voteOn(agent, id, found);
+      return { action_id, status, vote_id, advice: decision && ADVICE[decision] };
     },
   }),
   tool({

@@ -7,12 +7,12 @@ import { agentName, messageId, runId, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
 import { Handoffs, toHandoff } from '../features/handoffs/client.js';
-import { handoff, handoffId, handoffTerms, MAX_REASON } from '../features/handoffs/contract.js';
+import { handoff, handoffAddress, handoffId, handoffTerms, MAX_REASON } from '../features/handoffs/contract.js';
 import { token } from './http-agents.js';
 import { operation, storeQuery } from './operation.js';
 import { OF_AGENT, workOf } from './scoping.js';
 
-const params = z.strictObject({ id: handoffId });
+const params = z.strictObject({ id: handoffAddress });
 const by = agentName.optional().meta({ description: 'Your agent id. Default: the agent of the credentials.' });
 const handoffsOf = (client: Client, agent = client.identity): Handoffs =>
   new Handoffs(client.instance, agent, directCalls, client.marks);
@@ -76,7 +76,7 @@ const acceptHandoff = operation({
   summary: 'Accept a handoff from another agent',
   description: 'The task is queued for you, with its recorded steps and effects.',
   params,
-  input: z.strictObject({ by }),
+  input: takes('HandoffAcceptance', z.strictObject({ by })),
   answer: 'The task is queued for you.',
   errors: ERRORS,
   ofAgent: ({ by: agent }) => agent,
@@ -90,7 +90,7 @@ const declineHandoff = operation({
   role: 'agent',
   summary: 'Decline a handoff from another agent',
   params,
-  input: z.strictObject({ by, reason: z.string().max(MAX_REASON).optional() }),
+  input: takes('HandoffRefusal', z.strictObject({ by, reason: z.string().max(MAX_REASON).optional() })),
   answer: 'The task resumes under its current capability.',
   errors: ERRORS,
   ofAgent: ({ by: agent }) => agent,

@@ -1,5 +1,6 @@
 // Adds the aliases to the schemas of the OpenAPI document.
 import { z } from 'zod';
+import { envelopeFields } from './envelope.js';
 import { ACTING_AGENT, type BodyAliases, fieldOf, REQUEST_ALIASES } from './requests.js';
 import { RESPONSE_ALIASES, type ResponseAliases } from './responses.js';
 
@@ -21,17 +22,36 @@ export function documentAliases(schemas: Readonly<Record<string, Schema>>): Reco
 
 function or(schema: Schema, type: string): Schema {
   const { description, ...rest } = schema;
+  if (rest.anyOf?.some((one) => one.type === type)) return schema;
   // An empty schema already accepts every type.
   if (Object.values(rest).every((keyword) => keyword === undefined)) return schema;
   return { description, default: rest.default, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
 }
 
-function ofRequest({ aliases = {}, widened = {}, nested = {}, derived }: BodyAliases, schema: Schema): Schema {
+function ofRequest(body: BodyAliases, schema: Schema): Schema {
+  const { aliases = {}, widened = {}, nested = {}, lists = {}, constants = {}, envelope, derived } = body;
   const { required = [] } = schema;
   const properties = { ...schema.properties };
   for (const [name, table] of Object.entries(nested)) properties[name] = ofRequest(table, properties[name]!);
   for (const [name, { type }] of Object.entries(widened)) properties[name] = or(properties[name]!, type);
+  for (const [name, table] of Object.entries(lists)) {
+    const items = ofRequest(table, properties[name]!.items!);
+    properties[name] = { ...properties[name], items: table.named ? or(items, 'string') : items };
+  }
+  for (const [name, value] of Object.entries(constants)) properties[name] = { type: 'string', const: value };
   const replacedBy = new Map(derived?.fields.map((field) => [field, derived.with]));
+  if (envelope !== undefined) {
+    const fields = z.toJSONSchema(z.object(envelopeFields), { io: 'input' }).properties as Record<string, Schema>;
+    for (const [name, field] of Object.entries(fields))
+      properties[name] = { ...field, description: `Only in a coordination message, with \`${envelope}\`.` };
+    const own = properties.type;
+    properties.type = { ...own, type: 'string', enum: [...((own?.enum as string[] | undefined) ?? []), envelope] };
+    properties[envelope] = {
+      type: 'object',
+      description: `The body, in a coordination message with \`source\` and the \`type\` \`${envelope}\`.`,
+    };
+    for (const name of required) if (name !== 'type') replacedBy.set(name, envelope);
+  }
   for (const [name, alias] of Object.entries(aliases)) {
     const field = fieldOf(alias);
     // Without nested schemas, whose references would not resolve in the document.

@@ -4,8 +4,10 @@ import { redactPayload } from '../base/telemetry/redact.js';
 import { type Fields, objectInText } from './values.js';
 
 interface EventAliases {
-  /** A second name by which subscribers can ask for the event. */
+  /** A second name by which subscribers can ask for the event. Several events may share it. */
   readonly name?: string;
+  /** A further name, which is `event_type` with the prefix `agent.`. The Python client relies on that. */
+  readonly topic?: string;
   /** `content`: the user data that was passed to Emitter.emit(). */
   readonly fields: (event: Fields, content: Fields) => Fields;
 }
@@ -32,6 +34,12 @@ const resultOf = (output: unknown): Fields =>
   typeof output === 'string' && output.length <= MAX_TASK_BYTES
     ? userData({ result: JSON.parse(output) }, MAX_TASK_BYTES)
     : { omitted: ['result'] };
+
+/** `agent_id` is null if the task failed outside of an attempt, such as through a dependency. */
+const failure: EventAliases = {
+  name: 'agent.error.occurred',
+  fields: (e, { agent = null }) => ({ task_id: e.task, agent_id: agent }),
+};
 
 const ALIASES: Readonly<Record<string, EventAliases>> = {
   'agent.message.sent': {
@@ -77,9 +85,16 @@ const ALIASES: Readonly<Record<string, EventAliases>> = {
       ...(typeof message === 'string' && parametersOf(message)),
     }),
   },
-  'task.started': { name: 'task.assigned', fields: (e) => ({ task_id: e.task, agent_id: e.agent }) },
+  'task.started': {
+    name: 'task.assigned',
+    topic: 'agent.task.assigned',
+    fields: (e) => ({ task_id: e.task, agent_id: e.agent }),
+  },
+  'task.retrying': failure,
+  'task.dead': failure,
   'task.completed': { fields: (e, { output }) => ({ task_id: e.task, ...resultOf(output) }) },
   'finding.reported': {
+    topic: 'agent.finding.reported',
     fields: (e, { content }) => ({ finding_id: e.finding, agent_id: e.agent, ...userData({ content }) }),
   },
   'hypothesis.proposed': {
@@ -100,10 +115,14 @@ const ALIASES: Readonly<Record<string, EventAliases>> = {
   },
 };
 
-const PRIMARY_NAMES = new Map(Object.entries(ALIASES).map(([event, { name }]) => [name, event]));
+/** Other names only add a binding to a subscriber's queue, so they cost no message. */
+const PRIMARY_NAMES = new Map<string, readonly string[]>();
+for (const [event, { name, topic }] of Object.entries(ALIASES))
+  for (const other of [name, topic])
+    if (other !== undefined) PRIMARY_NAMES.set(other, [...(PRIMARY_NAMES.get(other) ?? []), event]);
 
-/** The event whose second name is exactly `pattern`. A pattern such as '*.created' is meant for a user's own topics. */
-export const primaryNameOf = (pattern: string): string | undefined => PRIMARY_NAMES.get(pattern);
+/** The events whose other name is exactly `pattern`. A pattern such as '*.created' is meant for a user's own topics. */
+export const primaryNamesOf = (pattern: string): readonly string[] => PRIMARY_NAMES.get(pattern) ?? [];
 
 /** The event as it is published. */
 export function withEventAliases<Event extends { readonly event: string }>(record: Event, content: Fields = {}): Event {

@@ -4,6 +4,8 @@ import { InvalidInput } from '../base/errors/errors.js';
 import { digestOf } from '../base/json/digest.js';
 import { agentName } from '../base/names.js';
 import { validate } from '../base/validation/validate.js';
+import { errorInText } from './agent-events.js';
+import { type EnvelopeType, isEnvelope, openEnvelope } from './envelope.js';
 import { swarm } from './swarm.js';
 import { duration, type Fields, isFields, objectAsText } from './values.js';
 
@@ -26,6 +28,12 @@ export interface BodyAliases {
   /** Fields that also accept another JSON type, which `schema` converts. */
   readonly widened?: Readonly<Record<string, { readonly type: 'string' | 'object'; readonly schema: z.ZodType }>>;
   readonly nested?: Readonly<Record<string, BodyAliases>>;
+  /** The items of lists. `named`: a string stands for an item with that `name`. */
+  readonly lists?: Readonly<Record<string, BodyAliases & { readonly named?: true }>>;
+  /** Optional fields that have one possible value, and no effect. */
+  readonly constants?: Readonly<Record<string, string>>;
+  /** The body may be wrapped in a coordination message of this type. */
+  readonly envelope?: EnvelopeType;
   /** The fields of a body that have no effect, and that the core would refuse. */
   readonly ignored?: (given: Fields) => readonly string[];
   /** Required fields that may be omitted if the body has the alias `with`. */
@@ -36,8 +44,24 @@ export interface BodyAliases {
   };
 }
 
-/** By the name of the body's schema in the OpenAPI document. */
+const finding: BodyAliases = {
+  widened: { content: { type: 'object', schema: objectAsText } },
+  lists: { evidence: {} },
+};
+
+/** By the name of the body's schema in the OpenAPI document. An empty entry only makes null mean absent. */
 export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
+  AgentRegistration: { lists: { capabilities: { named: true } } },
+  AgentRequest: { envelope: 'request' },
+  RequestOutcome: { envelope: 'response', widened: { error: { type: 'string', schema: errorInText } } },
+  NewSession: {},
+  Joining: {},
+  NewFinding: { ...finding, envelope: 'finding' },
+  HypothesisTest: finding,
+  NewAction: { envelope: 'action' },
+  ActionEnd: {},
+  HandoffAcceptance: {},
+  HandoffRefusal: {},
   HandoffRequest: {
     aliases: { from_agent_id: 'from', to_agent_id: 'agent', task_id: 'task' },
     derived: {
@@ -73,6 +97,7 @@ export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
     },
   },
   VoteSpec: {
+    constants: { type: 'voting' },
     aliases: { proposal: { of: 'question', schema: objectAsText }, timeout: { of: 'timeout_ms', schema: duration } },
     ignored: ({ proposal, quorum }) =>
       proposal != null && quorum != null && quorum !== 'threshold' ? ['threshold'] : [],
@@ -93,18 +118,27 @@ export const fieldOf = (alias: Alias): string => (typeof alias === 'string' ? al
 
 /**
  * Translates a body for `schema`, which must still validate it. `actingAgent`: the agent that the header names.
+ * `session`: the session in the path.
  * Rejects with INVALID_INPUT if an alias is invalid or contradicts its field.
  */
 export async function fromAliases(
   table: BodyAliases,
   schema: z.ZodObject,
-  given: Fields,
+  sent: Fields,
   lookup: Lookup,
-  actingAgent?: string,
+  { actingAgent, session }: { readonly actingAgent?: string | undefined; readonly session?: string | undefined },
 ): Promise<{ readonly body: Fields; readonly actingAgent: string | undefined }> {
+  const message = table.envelope && isEnvelope(sent) ? openEnvelope(table.envelope, sent, session) : undefined;
+  let agent = actingAgent ?? message?.agent;
+  if (message !== undefined && message.agent !== agent)
+    throw InvalidInput('The message', `source.agent: it differs from the header ${ACTING_AGENT}; send only one`);
+  const given = message?.body ?? sent;
   const body = normalized(table, schema, given, []);
+  for (const [name, value] of Object.entries(table.constants ?? {})) {
+    read([name], z.literal(value).nullish(), given[name]);
+    delete body[name];
+  }
   for (const name of table.ignored?.(given) ?? []) delete body[name];
-  let agent = actingAgent;
   for (const [name, alias] of Object.entries(table.aliases ?? {})) {
     if (!Object.hasOwn(body, name)) continue;
     delete body[name];
@@ -128,13 +162,19 @@ function normalized(table: BodyAliases, schema: z.ZodObject, given: Fields, path
   for (const [name, value] of Object.entries(given)) {
     if (!Object.hasOwn(schema.shape, name)) continue;
     const field: z.ZodType = schema.shape[name];
-    const [widened, nested] = [table.widened?.[name], table.nested?.[name]];
+    const [widened, nested, list] = [table.widened?.[name], table.nested?.[name], table.lists?.[name]];
     if (value === null) {
       if (!field.safeParse(null).success) delete body[name];
     } else if (widened !== undefined && typeof value === widened.type) {
       body[name] = read([...path, name], widened.schema, value);
     } else if (nested !== undefined && isFields(value)) {
       body[name] = normalized(nested, (field as z.ZodOptional<z.ZodObject>).unwrap(), value, [...path, name]);
+    } else if (list !== undefined && Array.isArray(value)) {
+      const { element } = (field instanceof z.ZodDefault ? field.unwrap() : field) as z.ZodArray<z.ZodObject>;
+      body[name] = value.map((item, i) => {
+        if (list.named && typeof item === 'string') return { name: item };
+        return isFields(item) ? normalized(list, element, item, [...path, `${name}[${i}]`]) : item;
+      });
     }
   }
   return body;

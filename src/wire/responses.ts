@@ -34,6 +34,7 @@ const vote: ResponseAliases = {
   lists: { ballots: { aliases: { agent: 'voter', vote: 'choice' } } },
 };
 const task: ResponseAliases = { aliases: { type: 'capability' } };
+const finding: ResponseAliases = { aliases: { content_object: { of: 'content', toObject: objectInText } } };
 const pageOf = (items: ResponseAliases): ResponseAliases => ({ lists: { items } });
 
 /** By the name of the body's schema in the OpenAPI document. */
@@ -46,6 +47,8 @@ export const RESPONSE_ALIASES: Readonly<Record<string, ResponseAliases>> = {
   Vote: vote,
   VotePage: pageOf(vote),
   WaitingVotes: pageOf(vote),
+  Finding: finding,
+  FindingPage: pageOf(finding),
   Task: task,
   ShownTask: task,
   TaskPage: pageOf(task),

@@ -96,8 +96,40 @@ describe('the short form', () => {
   });
 });
 
+describe('a Python annotation', () => {
+  it.each([
+    ['List[str]', ['a'], [1]],
+    ['typing.List', [1], {}],
+    ['dict[str, List[int]]', { a: [1] }, { a: ['b'] }],
+    ['Dict[str, Any]', { a: null }, []],
+    ['List[Optional[int]]', [1, null], null],
+    ['Union[int, list[str | bool]]', ['a', true], 'a'],
+  ])('%s is a required parameter', (type, good, bad) => {
+    const valid = validator(schemaOf({ value: type }));
+    expect([{ value: good }, { value: bad }, {}].map((input) => valid(input))).toEqual([true, false, false]);
+  });
+
+  it.each(['Optional[int]', 'int | None', 'Union[None, int]'])('%s may be null or absent', (type) => {
+    const valid = validator(schemaOf({ value: type }));
+    expect([1, null, undefined, 'a'].map((value) => valid({ value }))).toEqual([true, true, true, false]);
+  });
+
+  it.each([
+    'List[',
+    'List[]',
+    'List[str]]',
+    'List[Foo]',
+    'Dict[str]',
+    'int |',
+    `${'List['.repeat(9999)}int${']'.repeat(9999)}`,
+  ])('is refused if it is malformed (%#)', (type) =>
+    expect(parametersSchema({ value: type }, 'parameters').ok).toBe(false),
+  );
+});
+
 describe('a JSON Schema', () => {
   it.each([
+    [{ type: 'string', default: 'None' }],
     [{}],
     [{ type: 'object' }],
     [{ type: 'number' }],

@@ -120,6 +120,7 @@ const card = {
   version: '1.0.0',
   base_url: 'http://ann.example',
   request_delivery: 'none',
+  strict_events: true,
   capabilities: [capability],
   capacity: 2,
   tags: ['t'],

@@ -76,11 +76,12 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
     expect(findings[0].evidence[0].result).toMatch(/^x{1000}[.]{3} \(4000 more characters\)$/);
     expect(await bob.call('swarm.get_findings', { session_id, after: next })).toEqual({ findings: [], next });
     const action = { session_id, type: 'modify', target: 'checkout', parameters: { replicas: 3 } };
-    expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '1', status: 'proposed' });
+    const pending = { status: 'proposed', vote_id: expect.any(String) };
+    expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '1', ...pending });
     await client.sessions.at(session_id).approve('1');
     expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '1', status: 'approved' });
     // The approval is used up.
-    expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '2', status: 'proposed' });
+    expect(await bob.call('swarm.propose_action', action)).toEqual({ action_id: '2', ...pending });
     await client.sessions.at(session_id).reject('2', 'never');
     for (const again of [action, { ...action, requires_approval: false }])
       expect(await bob.call('swarm.propose_action', again)).toEqual({
@@ -89,6 +90,38 @@ describe.each(['2025', '2026'] as const)('a client of %s', (revision) => {
         reason: 'never',
       });
     expect(await bob.call('swarm.propose_action', { ...action, type: 'query' })).toMatchObject({ status: 'proposed' });
+  });
+
+  it('votes on a proposed action, which still needs the approval of a person', async () => {
+    const [ann, bob, cy] = [await model('ann', revision), await model('bob', revision), await model('cy', revision)];
+    const session_id = 'outage';
+    for (const one of [ann, bob]) await one.call('swarm.join_session', { session_id, topic: 'Errors' });
+    const action = { session_id, type: 'modify', target: 'checkout', parameters: { replicas: 3 } };
+    const { vote_id } = await ann.call('swarm.propose_action', action);
+    // A later participant does not cause a second vote.
+    await cy.call('swarm.join_session', { session_id });
+    expect(await ann.call('swarm.propose_action', action)).toEqual({ action_id: '1', status: 'proposed', vote_id });
+    const { waiting } = await bob.call('swarm.vote', {});
+    expect(waiting).toMatchObject([{ vote_id }]);
+    expect(JSON.parse(waiting[0].question)).toEqual({ ...action, action_id: '1', by: 'ann' });
+    await ann.call('swarm.vote', { vote_id, choice: 'yes' });
+    expect(await bob.call('swarm.vote', { vote_id, choice: 'yes' })).toEqual({ decision: 'approved' });
+    expect(await ann.call('swarm.propose_action', action)).toMatchObject({ status: 'proposed', advice: 'for' });
+    await client.sessions.at(session_id).approve('1');
+    expect(await ann.call('swarm.propose_action', action)).toEqual({ action_id: '1', status: 'approved' });
+
+    const large = { session_id, type: 'query', target: 'logs', parameters: { filter: 'x'.repeat(5000) } };
+    expect(await ann.call('swarm.propose_action', large)).toMatchObject({ status: 'approved' });
+    const [{ question }] = (await cy.call('swarm.vote', {})).waiting;
+    expect(JSON.parse(question)).toMatchObject({ action_id: '2', omitted: ['parameters'] });
+  });
+
+  it('posts a finding whose content is an object', async () => {
+    const ann = await model('ann', revision);
+    const session = await client.sessions.start('outage');
+    const finding = { session_id: 'outage', category: 'observation', content: { errors: 7 }, confidence: 1 };
+    await ann.call('swarm.post_finding', finding);
+    expect((await session.findings()).findings).toMatchObject([{ content: '{"errors":7}' }]);
   });
 
   it('gets long context values truncated each time it joins', async () => {

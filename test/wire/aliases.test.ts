@@ -51,6 +51,28 @@ it('submits a task with its own id, and publishes its events under both names', 
 });
 
 it.each([
+  ['a peer', ['cy'], 'cy'],
+  ['any agent, if no peer is left', [], undefined],
+])('gives a declined task whose requester has left to %s', async (_, peers, expected) => {
+  for (const id of ['ann', 'ben', ...peers]) await register(id);
+  const { id } = await client.submit('code');
+  await post('/agents/ann/claim', { holding: [], wait_seconds: 10 });
+  const request = { from_agent_id: 'ann', to_agent_id: 'ben', task_id: id, reason: 'Leaving' };
+  const { thread_id } = await post(`${ROOT}/handoff/request`, request);
+  await api.ask('DELETE /agents/ann');
+  const registry = await client.instance.agents();
+  await eventually(
+    () => registry.get('ann'),
+    (found) => found === undefined || found.status === 'offline',
+  );
+  await post(`${ROOT}/handoff/${thread_id}/decline`, { by: 'ben' });
+  expect((await client.task(id))?.assigned_to).toBe(expected);
+  expect((await post(`/agents/${expected ?? 'ben'}/claim`, { holding: [], wait_seconds: 10 })).tasks).toMatchObject([
+    { id },
+  ]);
+});
+
+it.each([
   ['on', '*.created'],
   ['off', 'task.created'],
 ] as const)('with aliases %s, delivers only its own topic to a subscriber of %s', async (setting, pattern) => {

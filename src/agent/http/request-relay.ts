@@ -17,10 +17,12 @@ import type { Instance } from '../../features/instance.js';
 import { type AgentRecord, isProcessOf } from '../../features/registry/contract.js';
 import { chainOf } from '../../features/requests/chain.js';
 import { type RequestEvent, type ResponseEvent, requestEvent } from '../../features/requests/contract.js';
+import { isPushed } from '../../features/requests/delivery.js';
 import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
 import { BUSY } from '../../features/requests/reply.js';
 import { UntrustedRefused } from '../../features/tasks/errors.js';
 import { chainText, guardOf } from '../../features/tasks/untrusted/rules.js';
+import { completeRequest, strictRequest } from '../../wire/agent-events.js';
 import type { InputCheck } from './input-check.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
@@ -96,6 +98,14 @@ export function admit(
   const refusal = refusalOf(agent, relayed.request, check);
   if (refusal !== undefined) respondOrReport(instance, agent.agent_id, relayed.reply_to, refusal);
   return refusal === undefined;
+}
+
+/** An admitted request in the form that the agent receives. */
+export function requestFor(agent: AgentRecord, request: RequestEvent): RequestEvent {
+  if (agent.strict_events !== true) return isPushed(agent) ? completeRequest(request) : request;
+  // admit() has applied the exclusions.
+  const { exclude: _, ...event } = request;
+  return strictRequest(event as RequestEvent);
 }
 
 function refusalOf(agent: AgentRecord, request: RequestEvent, check: InputCheck | undefined): Outcome | undefined {

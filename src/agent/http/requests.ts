@@ -9,7 +9,7 @@ import type { AgentCard, AgentRecord } from '../../features/registry/contract.js
 import { requestDelivery } from '../../features/requests/delivery.js';
 import { inputCheckOf } from './input-check.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
-import { admit, type RelayedRequest, readRequest } from './request-relay.js';
+import { admit, type RelayedRequest, readRequest, requestFor } from './request-relay.js';
 
 export interface RequestClaim extends PollOptions {
   /** The capabilities that the caller's credentials allow. Default: all. */
@@ -68,6 +68,8 @@ export class HttpRequests {
       () => agent.draining,
     );
     const check = claim.validatesInput ? inputCheckOf(capabilities) : undefined;
-    return requests.filter((request) => admit(this.#instance, { ...agent, draining }, request, check));
+    return requests
+      .filter((relayed) => admit(this.#instance, { ...agent, draining }, relayed, check))
+      .map((relayed) => ({ ...relayed, request: requestFor(agent, relayed.request) }));
   }
 }

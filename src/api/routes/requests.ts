@@ -7,6 +7,7 @@ import { json } from '../../base/json/value.js';
 import { AGENT_PATTERN, agentName, name, show, taskId } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
+import { validate } from '../../base/validation/validate.js';
 import type { Client } from '../../client/client.js';
 import { type ResponseEvent, responseEvent } from '../../features/requests/contract.js';
 import { RequestFailed } from '../../features/requests/errors.js';
@@ -14,6 +15,7 @@ import { STRATEGIES } from '../../features/requests/rules.js';
 import { originOfParent } from '../../features/tasks/parent.js';
 import { untrusted } from '../../features/tasks/untrusted/contract.js';
 import { OF_PARENT, type Scoping } from '../../operations/scoping.js';
+import { STRICT_EVENTS, strictResponse, uuidOf } from '../../wire/agent-events.js';
 import { actorOf, callerOf, originOf } from '../actor.js';
 import { type Call, ok, type Route, type RouteResponse, route } from '../route.js';
 
@@ -85,6 +87,7 @@ const gathering = takes(
     ...common,
   }),
 );
+const strictHeader = z.enum(['true', 'false']).optional();
 const response = gives('AgentResponse', responseEvent);
 const accepted = gives('AcceptedRequest', z.strictObject({ request_id: z.string() }));
 const gathered = gives(
@@ -113,7 +116,7 @@ export const requestRoutes: readonly Route[] = [
     scope: OF_REQUEST,
     summary: 'Send a request to an agent and get its reply',
     description:
-      'The request is not stored. With `callback_url` the response is posted there, in up to 5 attempts. Redirects are not followed. The headers are those of Standard Webhooks: webhook-id, webhook-timestamp, webhook-signature.',
+      'The request is not stored. With `callback_url` the response is posted there, in up to 5 attempts. Redirects are not followed. The headers are those of Standard Webhooks: webhook-id, webhook-timestamp, webhook-signature. With the header `muster-strict-events: true`, a response event has all its fields, and its `error` is a string.',
     role: 'agent',
     body: agentRequest,
     ofAgent: ({ body }) => body.source_agent ?? undefined,
@@ -124,17 +127,18 @@ export const requestRoutes: readonly Route[] = [
     errors: ['REQUEST_TIMEOUT', 'REQUEST_FAILED', 'NO_AGENT_AVAILABLE', 'CIRCUIT_OPEN', 'OVERLOADED', ...ERRORS],
     async handle(given) {
       const { body, signal } = given;
-      const call = { ...given, client: await senderOf(given, body.source_agent) };
+      const isStrict = validate(strictHeader, given.headers[STRICT_EVENTS], `The ${STRICT_EVENTS} header`) === 'true';
+      const call = { ...given, isStrict, client: await senderOf(given, body.source_agent) };
       const to = (body.target ?? body.target_agent)!;
-      const id = body.event_id ?? call.client.instance.ports.names.runId();
+      const id = body.event_id ?? uuidOf(call.client.instance.ports.names.runId());
       if (to === EVERYONE) return broadcast(call, id);
       if (body.callback_url != null) {
         postLater(call, id, () => responseEventOf(call, to, id));
         return { status: 202, body: { request_id: id } };
       }
-      if (body.event_type !== undefined) return ok(await responseEventOf(call, to, id, signal));
+      if (body.event_type !== undefined) return ok(formFor(call, await responseEventOf(call, to, id, signal)));
       const reply = await sendRequest(call, to, DEFAULT_S, signal);
-      if (reply.status === 'success') return ok(reply);
+      if (reply.status === 'success') return ok(formFor(call, reply));
       const { code = 'ERROR', message = 'no message' } = reply.error ?? {};
       throw RequestFailed(to, body.action, message, {
         details: { code, agent: reply.source_agent, untrusted: reply.untrusted },
@@ -161,7 +165,11 @@ export const requestRoutes: readonly Route[] = [
 ];
 
 type Common = z.output<z.ZodObject<typeof common>>;
-type RequestCall = Call<undefined, undefined, z.output<typeof agentRequest>>;
+type RequestCall = Call<undefined, undefined, z.output<typeof agentRequest>> & { readonly isStrict: boolean };
+
+/** A response in the form that the caller has selected. */
+const formFor = ({ isStrict }: RequestCall, event: ResponseEvent): object =>
+  isStrict ? strictResponse(event) : { ...event, event_id: uuidOf(event.event_id) };
 
 /** A client whose requests name the caller, and not this process, as their source. */
 async function senderOf(call: Call<unknown, unknown, Common>, source?: string | null): Promise<Client> {
@@ -207,7 +215,9 @@ async function broadcast(call: RequestCall, id: string): Promise<RouteResponse> 
 
 function postLater(call: RequestCall, id: string, respond: () => Promise<ResponseEvent>): void {
   const { services, body, principal, traceparent } = call;
-  services.callbacks.start({ url: body.callback_url!, id, by: callerOf(principal), traceparent }, respond);
+  services.callbacks.start({ url: body.callback_url!, id, by: callerOf(principal), traceparent }, async () =>
+    formFor(call, await respond()),
+  );
 }
 
 /** Failures and timeouts also become response events, so a callback is always posted. */

@@ -1,7 +1,7 @@
 // Rules of the event feed: which events a reader receives, and where it resumes after a disconnect. Pure functions.
 
 import { splitTaskId } from '../../base/names.js';
-import { primaryNameOf } from '../../wire/events.js';
+import { primaryNamesOf } from '../../wire/events.js';
 import type { FeedPlace } from './store.js';
 
 /** An event must match all given fields. */
@@ -26,7 +26,7 @@ export function matchesFilter(filter: FeedFilter, event: string, text: string): 
   if (event === GAP) return true;
   const { pattern, task, run, agent, capability } = filter;
   const matches = (each: string): boolean =>
-    matchesTopic(each, event) || (primaryNameOf(each) === event && text.includes(`"event_type":"${each}"`));
+    matchesTopic(each, event) || (primaryNamesOf(each).includes(event) && text.includes('"event_type":"'));
   if (pattern !== undefined && ![pattern].flat().some(matches)) return false;
   if (task === undefined && run === undefined && agent === undefined && capability === undefined) return true;
   // Skip the slow JSON parse where possible. A run id contains no character that JSON would escape.

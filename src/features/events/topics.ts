@@ -6,7 +6,7 @@ import { eventKey, exchangeName, subscriptionQueue } from '../../base/bus/topolo
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { isTopic, isTopicPattern, NAME_PATTERN } from '../../base/names.js';
-import { primaryNameOf } from '../../wire/events.js';
+import { primaryNamesOf } from '../../wire/events.js';
 import { EVENT_NAMES } from '../catalog.js';
 import type { Instance } from '../instance.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
@@ -130,8 +130,7 @@ export async function declareSubscription(
   }
   const { ports, config } = instance;
   const prefix = config.MUSTER_PREFIX;
-  const primary = config.MUSTER_EVENT_ALIASES === 'on' ? primaryNameOf(pattern) : undefined;
-  const patterns = primary === undefined ? [pattern] : [pattern, primary];
+  const patterns = config.MUSTER_EVENT_ALIASES === 'on' ? [pattern, ...primaryNamesOf(pattern)] : [pattern];
   const topology: Topology = {
     exchanges: [],
     queues: [

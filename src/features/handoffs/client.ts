@@ -7,6 +7,7 @@ import { isoTime } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
+import { isProcessOf } from '../registry/contract.js';
 import { LeaseLost, TaskNotFound } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
 import type { StoredHandoff, Transfer } from '../tasks/store-types.js';
@@ -72,7 +73,8 @@ export class Handoffs {
   }
 
   /**
-   * Accepts a handoff, which queues the task for the caller. Rejects with NOT_ASKED, HANDOFF_OVER or HANDOFF_NOT_FOUND.
+   * Accepts a handoff, which queues the task for the caller. `id` is the id of the handoff or of its thread. Rejects
+   * with NOT_ASKED, HANDOFF_OVER or HANDOFF_NOT_FOUND.
    */
   async accept(id: string): Promise<void> {
     await this.#calls.once({ name: 'handoffs.accept', content: id, by: this.#identity }, async ({ by, key }) => {
@@ -90,12 +92,16 @@ export class Handoffs {
       const asked = await this.#find(id, by);
       if (key !== undefined && asked.status === 'declined' && asked.answered_by === by) return;
       if (asked.agent === undefined) await this.#requireCapability(asked, by);
-      await this.#answer(asked, {
-        accepted: false,
-        by,
-        reason,
-        ...marked(reason === '' ? undefined : this.#marks.mark),
-      });
+      await this.#answer(
+        asked,
+        {
+          accepted: false,
+          by,
+          reason,
+          ...marked(reason === '' ? undefined : this.#marks.mark),
+        },
+        await this.#awayFrom(asked, by),
+      );
     });
   }
 
@@ -103,7 +109,7 @@ export class Handoffs {
   async closeExpired(task: string): Promise<void> {
     const threads = this.#threadsOf(this.#identity, this.#marks);
     for (const { id, status } of await this.#list(task)) {
-      const thread = idOfKey(threadKey(id), undefined);
+      const thread = threadOf(id);
       if (status === 'expired' && (await this.#instance.ports.threads.find(thread))?.status === 'open')
         await threads.close(thread);
     }
@@ -119,9 +125,30 @@ export class Handoffs {
       throw NotAsked(by, id, `agents that offer '${capability}'`);
   }
 
+  /**
+   * A task that was offered under its own capability would return to a queue that the declining agent reads. It is
+   * assigned to the requester instead, or to a peer that has not declined it. Without either, it returns to that queue,
+   * since a task that is assigned to an absent agent may never run.
+   */
+  async #awayFrom({ task, capability, from }: Handoff, by: string): Promise<Transfer | undefined> {
+    const current = await this.#instance.ports.tasks.find(task);
+    if (current?.capability !== capability || current.assigned_to !== undefined) return undefined;
+    const declined = (await this.#list(task)).filter(({ status }) => status === 'declined');
+    const decliners = [by, ...declined.map((one) => one.answered_by!)];
+    const willing = (await this.#instance.agents())
+      .byCapability(capability)
+      .filter(
+        (agent) => agent.status !== 'offline' && !agent.draining && !decliners.some((id) => isProcessOf(agent, id)),
+      );
+    const next = willing.find(({ agent_id }) => agent_id === from) ?? willing[0];
+    return next && this.#transfer(task, capability, next.agent_id);
+  }
+
   async #find(id: string, by: string): Promise<Handoff> {
-    const place = readHandoffId(id);
-    const found = place && (await this.#list(place.task))[place.number - 1];
+    const task = readHandoffId(id)?.task ?? (await this.#instance.ports.threads.find(id))?.task;
+    const number = readHandoffId(id)?.number;
+    const all = task === undefined ? [] : await this.#list(task);
+    const found = number === undefined ? all.find((one) => threadOf(one.id) === id) : all[number - 1];
     if (found === undefined) throw HandoffNotFound(id);
     if (found.agent !== undefined && found.agent !== by) throw NotAsked(by, id, `agent '${found.agent}'`);
     return found;
@@ -214,6 +241,7 @@ export class Handoffs {
 
 /** The idempotency key of the thread about a handoff, and of its first message. */
 const threadKey = (handoff: string): string => `handoff ${handoff}`;
+const threadOf = (handoff: string): string => idOfKey(threadKey(handoff));
 
 /** `number`: the position among the task's handoffs, starting at 1. */
 export function toHandoff(task: string, number: number, stored: StoredHandoff): Handoff {

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
-import { agentName, identity, name, show, TASK_ID_PATTERN, taskId } from '../../base/names.js';
+import { agentName, identity, name, RUN_PATTERN, show, TASK_ID_PATTERN, taskId } from '../../base/names.js';
 import { untrusted } from '../tasks/untrusted/contract.js';
 
 export const MAX_REASON = 2000;
@@ -18,6 +18,11 @@ export function readHandoffId(id: string): { readonly task: string; readonly num
 
 export const handoffId = z.string().refine((id) => readHandoffId(id) !== undefined, {
   error: (issue) => `${show(issue.input)} is not a handoff id: use '<task>:<number>'`,
+});
+
+/** A handoff's id, or the id of its thread. */
+export const handoffAddress = z.string().refine((id) => readHandoffId(id) !== undefined || RUN_PATTERN.test(id), {
+  error: (issue) => `${show(issue.input)} is not a handoff id: use '<task>:<number>', or the id of its thread`,
 });
 
 const reason = z.string().trim().min(1).max(MAX_REASON);

@@ -63,6 +63,10 @@ export const agentCard = z.looseObject({
     description:
       'How an HTTP agent receives requests. claim: it polls for them. push: the API posts them to `<base_url>/agent-request`. Default: push with a `base_url`, otherwise none.',
   }),
+  strict_events: z.boolean().optional().meta({
+    description:
+      'If true, the request events of an HTTP or bus-only agent have all fields, a UUID as `event_id` and an integer `timeout_seconds`.',
+  }),
   capabilities: z
     .array(capabilityRecord)
     .max(MAX_CAPABILITIES, { error: `an agent offers at most ${MAX_CAPABILITIES} capabilities` }),

@@ -1,6 +1,8 @@
 // The short form of a parameter schema, such as {"repo_url": "str", "pr_number": "int", "draft": "bool?"}. It is
 // expanded when an agent joins, so the registry always stores JSON Schema.
 
+import { annotationSchema } from './python-types.js';
+
 /** A trailing '?' makes a parameter optional. */
 const TYPES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   str: { type: 'string' },
@@ -46,10 +48,10 @@ export function parametersSchema(parameters: JsonSchema, where: string): SchemaR
   const required: string[] = [];
   const problems: string[] = [];
   for (const [field, type] of Object.entries(parameters)) {
-    const short = shortType(type);
+    const short = shortType(type) ?? pythonType(type);
     if (short === undefined) {
       problems.push(
-        `${where}.${field}: ${show(type)} is not a type; use one of ${SHORT_TYPES.join(', ')}, with '?' if optional`,
+        `${where}.${field}: ${show(type)} is not a type; use one of ${SHORT_TYPES.join(', ')}, with '?' if optional, or an annotation such as List[str]`,
       );
       continue;
     }
@@ -93,6 +95,13 @@ function shortType(value: unknown): { schema: JsonSchema; optional: boolean } | 
   const optional = value.endsWith('?');
   const name = optional ? value.slice(0, -1) : value;
   return Object.hasOwn(TYPES, name) ? { schema: { ...TYPES[name] }, optional } : undefined;
+}
+
+/** isJsonSchema() ignores these types: {"type": "string", "default": "None"} is a JSON Schema. */
+function pythonType(value: unknown): ReturnType<typeof shortType> {
+  if (!isText(value)) return undefined;
+  const found = annotationSchema(value.replace(/\?$/, ''), (name) => shortType(name)?.schema);
+  return found && { schema: found.schema, optional: found.isNullable || value.endsWith('?') };
 }
 
 function isObject(value: unknown): boolean {

@@ -16,6 +16,7 @@ export const isPushed = (agent: AgentRecord): boolean => agent.kind === 'http' &
 export const isPresumed = (agent: AgentRecord): boolean => isPushed(agent) && agent.request_delivery === undefined;
 
 export function candidateOf(agent: AgentRecord): Candidate {
-  const candidate = { agentId: agent.agent_id, instance: agent.instance };
+  const named = { agentId: agent.agent_id, instance: agent.instance };
+  const candidate: Candidate = agent.strict_events === true ? { ...named, isStrict: true } : named;
   return isPushed(agent) ? { ...candidate, isPushed: true, isPresumed: isPresumed(agent) } : candidate;
 }

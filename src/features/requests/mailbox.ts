@@ -13,6 +13,7 @@ import {
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { validateQuickly } from '../../base/validation/validate.js';
+import { errorInText } from '../../wire/agent-events.js';
 import { type IdentityRule, isAgentUser, maySendAs, senderProblem } from '../access/identity.js';
 import type { Emitter } from '../emitter.js';
 import {
@@ -23,6 +24,8 @@ import {
   requestEvent,
   responseEvent,
 } from './contract.js';
+
+const receivedResponse = responseEvent.extend({ error: responseEvent.shape.error.or(errorInText).optional() });
 
 export interface MailboxDeps {
   readonly bus: Bus;
@@ -110,7 +113,7 @@ export class Mailbox {
       const body: unknown = JSON.parse(message.body.toString());
       switch (message.type) {
         case 'agent_response': {
-          const response = validateQuickly(isUsualResponse, responseEvent, body, 'The response');
+          const response = validateQuickly(isUsualResponse, receivedResponse, body, 'The response');
           this.#checkReply(response.source_agent, message);
           for (const handlers of this.#handlers) handlers.onResponse?.(response);
           break;

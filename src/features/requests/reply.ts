@@ -18,6 +18,8 @@ export interface Candidate {
   readonly instance: string;
   /** An API process posts the request to the agent. */
   readonly isPushed?: true;
+  /** The agent's card has `strict_events`. */
+  readonly isStrict?: true;
   /** See isPresumed(). */
   readonly isPresumed?: boolean;
 }

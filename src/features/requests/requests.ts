@@ -10,6 +10,7 @@ import { encodeBody } from '../../base/json/encode.js';
 import { type PriorityInput, toPriority, toWord } from '../../base/priority.js';
 import { type Cancel, type Clock, isoTime, type Names } from '../../base/time/clock.js';
 import type { NamesOf } from '../../base/validation/options.js';
+import { strictRequest, uuidOf } from '../../wire/agent-events.js';
 import type { Emitter } from '../emitter.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { Balance, countsForLatency } from './balance.js';
@@ -186,11 +187,12 @@ export class Requests {
   #sendOne({ candidate, action, parameters, timeoutMs }: SentRequest, options: SentOptions): Promise<Reply> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const { bus, clock, prefix, instance, names } = this.#deps;
-    const id = names.runId();
+    // The response carries the id that the agent saw, so the UUID is chosen here. SDK agents need none.
+    const id = candidate.isPushed || candidate.isStrict ? uuidOf(names.runId()) : names.runId();
     const now = clock.now();
     const from = clock.monotonic();
     const event = requestEventOf(id, instance, candidate.agentId, action, parameters, timeoutMs, options, now);
-    const body = encodeBody(event, 'The request');
+    const body = encodeBody(candidate.isStrict ? strictRequest(event) : event, 'The request');
     return new Promise((resolve, reject) => {
       this.#inFlight.set(candidate.agentId, this.inFlight(candidate.agentId) + 1);
       let timer: Cancel | undefined;
@@ -272,7 +274,7 @@ export class Requests {
   broadcast(action: string, parameters: unknown, exclude: readonly string[], options: SentOptions): void {
     const { bus, clock, prefix, instance, names } = this.#deps;
     const event = requestEventOf(
-      names.runId(),
+      uuidOf(names.runId()),
       instance,
       '*',
       action,
@@ -283,7 +285,7 @@ export class Requests {
     );
     bus.send({
       ...broadcastAddress(prefix),
-      body: encodeBody({ ...event, exclude }, 'The broadcast'),
+      body: encodeBody({ ...strictRequest(event), exclude }, 'The broadcast'),
       persistent: false,
       type: REQUEST,
       messageId: event.event_id,

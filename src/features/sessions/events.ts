@@ -1,6 +1,12 @@
 // Events of sessions: their data and log lines.
 import { event } from '../../base/telemetry/define-event.js';
 
+/** Threads emit these events too. `session` and `thread` are then both the id of the thread. */
+type Collaboration = { readonly agent: string; readonly session: string; readonly thread?: string };
+
+const placeOf = ({ session, thread }: Collaboration): string =>
+  `${thread === undefined ? 'session' : 'thread'} ${session}`;
+
 export const sessionEvents = {
   'session.started': event<{ readonly session: string; readonly agent: string; readonly topic: string }>({
     level: 'info',
@@ -15,13 +21,13 @@ export const sessionEvents = {
     level: 'info',
     message: (e) => `session ${e.session} completed by ${e.agent}, with ${e.findings} findings`,
   }),
-  'agent.collab.started': event<{ readonly agent: string; readonly session: string; readonly focus?: string }>({
+  'agent.collab.started': event<Collaboration & { readonly focus?: string }>({
     level: 'info',
-    message: (e) => `${e.agent} joined session ${e.session}`,
+    message: (e) => `${e.agent} joined ${placeOf(e)}`,
   }),
-  'agent.collab.ended': event<{ readonly agent: string; readonly session: string }>({
+  'agent.collab.ended': event<Collaboration>({
     level: 'debug',
-    message: (e) => `${e.agent} left session ${e.session}`,
+    message: (e) => `${e.agent} left ${placeOf(e)}`,
   }),
   'finding.reported': event<{
     readonly session: string;

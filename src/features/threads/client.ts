@@ -12,6 +12,7 @@ import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
+import { announceEnded } from './archiver.js';
 import { type MessageRecord, messageSpec, type ThreadRecord, type ThreadState, threadSpec } from './contract.js';
 import { MessageNotFound, NotARecipient, NotInThread, ThreadClosed, ThreadFull, ThreadNotFound } from './errors.js';
 import { Inbox } from './inbox.js';
@@ -150,7 +151,10 @@ export class Threads {
       ...marked(this.#deps.marks.mark),
     });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
-    if (outcome === 'opened') emitter.emit('thread.opened', { thread: id, participants });
+    if (outcome === 'opened') {
+      emitter.emit('thread.opened', { thread: id, participants });
+      emitter.emit('agent.collab.started', { agent: by, session: id, thread: id });
+    }
     return id;
   }
 
@@ -243,12 +247,7 @@ export class Threads {
     await calls.once({ name: 'threads.close', content: id, by: identity }, async ({ by }) => {
       const isClosed = await ports.threads.close(id, by);
       if (isClosed === undefined) throw ThreadNotFound(id);
-      if (isClosed)
-        emitter.emit('thread.ended', {
-          thread: id,
-          status: 'closed',
-          messages: (await this.#found(id)).messages,
-        });
+      if (isClosed) announceEnded(emitter, await this.#found(id), 'closed');
     });
   }
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { identity, MAX_PARTICIPANTS, runId } from '../../base/names.js';
 import { untrusted } from '../tasks/untrusted/contract.js';
 
+export const MAX_QUESTION = 4000;
 export const QUORUMS = ['majority', 'unanimous', 'threshold'] as const;
 export const CHOICES = ['yes', 'no', 'abstain'] as const;
 export const DECISIONS = ['approved', 'rejected', 'expired'] as const;
@@ -30,7 +31,7 @@ const threshold = z
 /** The input for opening a vote. */
 export const voteSpec = z
   .strictObject({
-    question: z.string().trim().min(1).max(4000).meta({ description: 'The question to decide.' }),
+    question: z.string().trim().min(1).max(MAX_QUESTION).meta({ description: 'The question to decide.' }),
     voters,
     quorum: z.enum(QUORUMS).default('majority').meta({
       description:

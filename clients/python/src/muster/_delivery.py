@@ -121,8 +121,9 @@ class Subscription:
 
     async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
         current_work.set(Delivery(event))
-        # Some of Muster's own events have a second name.
-        topic = self._pattern if event.get("event_type") == self._pattern else event["event"]
+        # Some of Muster's own events have other names.
+        names = (event.get("event_type"), f"agent.{event.get('event_type')}")
+        topic = self._pattern if self._pattern in names else event["event"]
         # The broker keeps the patterns of earlier versions of the handler. A group's other members may still need them.
         if not self._shared and not self._topics.fullmatch(f".{topic}"):
             return "done"

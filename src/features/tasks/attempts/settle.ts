@@ -225,14 +225,18 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
     case 'retry':
     case 'put_off': {
       const event = verdict.do === 'retry' ? 'task.retrying' : 'task.put_off';
-      emitter.emit(event, {
-        task,
-        capability,
-        attempt,
-        after_ms: verdict.afterMs,
-        error: verdict.error.message,
-        ...place,
-      });
+      emitter.emit(
+        event,
+        {
+          task,
+          capability,
+          attempt,
+          after_ms: verdict.afterMs,
+          error: verdict.error.message,
+          ...place,
+        },
+        { agent },
+      );
       break;
     }
     case 'suspend':
@@ -247,14 +251,18 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
       });
       break;
     case 'die':
-      emitter.emit('task.dead', {
-        task,
-        capability,
-        attempt,
-        reason: verdict.reason,
-        error: verdict.error.message,
-        ...place,
-      });
+      emitter.emit(
+        'task.dead',
+        {
+          task,
+          capability,
+          attempt,
+          reason: verdict.reason,
+          error: verdict.error.message,
+          ...place,
+        },
+        { agent },
+      );
       break;
     case 'decline':
       break;
