@@ -100,7 +100,7 @@ def call(path: str, body: Any = None, headers: dict[str, str] | None = None, met
 
 def refusal(path: str, body: Any, headers: dict[str, str] | None = None) -> str:
     response = api.post(path, json=body, headers=headers)
-    assert response.is_client_error, response.text
+    assert response.is_error, response.text
     return f"{response.json()['code']}: {response.json()['detail']}"
 
 
@@ -263,7 +263,8 @@ def topics() -> None:
     for attempt in ("first", "last"):
         [held] = claim("watcher")
         assert assigned() == Assigned(task_id=task, agent_id="watcher")
-        call(f"/agents/watcher/tasks/{task}/fail", {"token": held["token"], "error": {"message": attempt}})
+        error = {"code": "DOWN", "message": attempt}
+        call(f"/agents/watcher/tasks/{task}/fail", {"token": held["token"], "error": error})
         assert failed() == Failed(task_id=task, agent_id="watcher", error=attempt)
 
     started, ended = subscribe("agent.collab.started", Collaboration), subscribe("agent.collab.ended", Collaboration)

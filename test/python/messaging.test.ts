@@ -98,6 +98,7 @@ it("receives Muster's own events", async () => {
   expect(await fleet.client.result(task)).toEqual({ doubled: 2, requester: null });
   await python.printed(`completed ${task.id}`);
   await python.printed(`created ${task.id}`);
+  await python.printed(`agent.task.assigned ${task.id}`);
 });
 
 it('gets an event again after a failure, and those published while it was down', async () => {

@@ -1,10 +1,8 @@
 // Events of sessions: their data and log lines.
 import { event } from '../../base/telemetry/define-event.js';
 
-/** Threads emit these events too. `session` and `thread` are then both the id of the thread. */
-type Collaboration = { readonly agent: string; readonly session: string; readonly thread?: string };
-
-const placeOf = ({ session, thread }: Collaboration): string =>
+/** Threads emit agent.collab.* too. `session` and `thread` are then both the id of the thread. */
+const placeOf = ({ session, thread }: { readonly session: string; readonly thread?: string }): string =>
   `${thread === undefined ? 'session' : 'thread'} ${session}`;
 
 export const sessionEvents = {
@@ -21,11 +19,16 @@ export const sessionEvents = {
     level: 'info',
     message: (e) => `session ${e.session} completed by ${e.agent}, with ${e.findings} findings`,
   }),
-  'agent.collab.started': event<Collaboration & { readonly focus?: string }>({
+  'agent.collab.started': event<{
+    readonly agent: string;
+    readonly session: string;
+    readonly thread?: string;
+    readonly focus?: string;
+  }>({
     level: 'info',
     message: (e) => `${e.agent} joined ${placeOf(e)}`,
   }),
-  'agent.collab.ended': event<Collaboration>({
+  'agent.collab.ended': event<{ readonly agent: string; readonly session: string; readonly thread?: string }>({
     level: 'debug',
     message: (e) => `${e.agent} left ${placeOf(e)}`,
   }),

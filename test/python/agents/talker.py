@@ -86,6 +86,11 @@ async def created(event: Event[dict[str, Any]]) -> None:
     print(f"created {event.data['task_id']}")
 
 
+@agent.on("agent.task.assigned")
+async def assigned(event: Event[dict[str, Any]]) -> None:
+    print(f"{event.topic} {event.data['task_id']}")
+
+
 @agent.on_message
 async def answer(message: Message) -> str:
     if message.text == "poison":
