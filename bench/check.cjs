@@ -47,7 +47,7 @@ function check(code, file, settings) {
   const began = performance.now();
   const env = { ...process.env, ...settings, REPORTS_RSS: 'yes' };
   const { stdout, stderr, status } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
-  if (status !== 0 && status !== 1) throw new Error(stderr);
+  if (!stderr.includes('rss ')) throw new Error(`Exit code ${status}: ${stdout}${stderr}`);
   const { checked, unsafe } = JSON.parse(stdout);
   const [seconds, rss_mb] = [(performance.now() - began) / 1000, /rss (\d+)/.exec(stderr)[1] / 1024].map(Math.round);
   console.log(JSON.stringify({ code, checked, unsafe, seconds, rss_mb }));

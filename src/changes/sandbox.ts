@@ -3,6 +3,7 @@
 // Invariant: nothing in it reaches a fleet. It has its own stores and queues, ignores the environment, and offers only
 // workflows, whose steps a trial answers (agent/durable/trial.ts).
 import type { Trial } from '../agent/durable/trial.js';
+import { onAbort } from '../base/async/on-abort.js';
 import { loadConfig } from '../base/process/config.js';
 import { Client } from '../client/client.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -116,10 +117,11 @@ export class Sandbox {
       return;
     }
     // The task may die before its code runs, such as under a spent budget.
-    const died = client
-      .result(record.id, { signal: AbortSignal.any([over.signal, signal ?? []].flat()), timeoutMs: MAX_MS })
-      .catch(failed);
+    const died = client.result(record.id, { signal: over.signal, timeoutMs: MAX_MS }).catch(failed);
+    // AbortSignal.any() would keep the sandbox in memory, through the stack of its reason.
+    const off = onAbort(signal, (reason) => over.abort(reason));
     await trial.ended;
+    off();
     over.abort();
     await died;
     await client.cancel(record.id);

@@ -1,4 +1,6 @@
 // What a deployment of changed code does to a running workflow, and what the check says about it beforehand.
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { capability, type Flow, workflow } from 'muster';
 import { checkWorkflows } from 'muster/testing';
 import { checkRecords } from '../../src/changes/check.js';
@@ -14,6 +16,7 @@ import {
   useManualWorld,
   world,
 } from '../agent/manual-workflows.js';
+import { eventually } from '../support/eventually.js';
 
 useManualWorld();
 
@@ -420,6 +423,21 @@ describe('the check', () => {
     await offer(capability('echo').handle(() => null));
     await begin(code);
     expect(await check(code)).toEqual([expect.stringContaining("waits for a task of 'echo' through its client")]);
+  });
+
+  it('keeps nothing of a batch in memory', async () => {
+    await begin(charging('debit'));
+    let sandbox: WeakRef<object> | undefined;
+    await check((flow, step) => {
+      sandbox = new WeakRef(flow.context.client.instance.ports.workflows);
+      return charging('debit')(flow, step);
+    });
+    setFlagsFromString('--expose-gc');
+    const isCollected = (): boolean => {
+      runInNewContext('gc')();
+      return sandbox!.deref() === undefined;
+    };
+    expect(await eventually(isCollected, Boolean)).toBe(true);
   });
 
   it('takes a history of format 1, which has no version, for one of the first', async () => {
