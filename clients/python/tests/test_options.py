@@ -97,7 +97,8 @@ def test_the_options_of_a_capability(muster_world: World, document: Any, decorat
     muster_world.start(agent)
     [found] = httpx.get(f"{muster_world.url}/agents", trust_env=False).json()["items"]
     known = declared(body_of(document, "/register")["properties"]["capabilities"]["items"], document)
-    assert known - sent(found["capabilities"][0]) == OMITTED_FOR_CAPABILITIES.keys()
+    of_workflows = set() if decorator == "workflow" else {"workflow_versions"}
+    assert known - sent(found["capabilities"][0]) == OMITTED_FOR_CAPABILITIES.keys() | of_workflows
 
 
 def test_the_options_of_a_schedule_and_a_conversation(muster_world: World, document: Any) -> None:
