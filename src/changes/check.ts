@@ -1,5 +1,6 @@
 // Checks code against the histories of unfinished workflows, and sums up what a deployment would do to them.
 import type { Offer } from '../agent/capability.js';
+import { InvalidInput } from '../base/errors/errors.js';
 import { systemClock } from '../base/time/clock.js';
 import {
   type ExportedWorkflow,
@@ -13,7 +14,7 @@ import { codeOf, typesOf } from './code.js';
 import type { CheckedWorkflow, CheckOptions, CheckReport, Finding, FindingGroup, FindingKind } from './contract.js';
 import { type Code, Sandbox } from './sandbox.js';
 
-/** Changed code leaves a workflow idle for a second or more, so many run concurrently. */
+/** Changed code leaves a workflow idle for a second or more, which is why a batch is large. */
 const BATCH_SIZE = 500;
 const MAX_GROUPS = 200;
 const MAX_EXAMPLES = 5;
@@ -54,7 +55,9 @@ export async function checkCode(
   // A dead workflow runs again only if an operator replays it, who can then name it.
   const phases = query.phases ?? (query.ids === undefined ? UNFINISHED : [...UNFINISHED, 'failed' as const]);
   const records = source({ ...query, types, phases, subtasks: false });
+  const missing = new Set(query.ids);
   for await (const batch of batchesOf(records, BATCH_SIZE)) {
+    for (const { id } of batch) missing.delete(id);
     const check = async (sandbox: Sandbox, record: ExportedWorkflow): Promise<void> => {
       const checked = await checkOne(code, sandbox, record, signal);
       if (signal?.aborted) return;
@@ -66,6 +69,12 @@ export async function checkCode(
     });
     signal?.throwIfAborted();
   }
+  // A mistyped id must not pass as safe.
+  for (const id of missing)
+    throw InvalidInput(
+      `The id '${id}'`,
+      `no unfinished or dead workflow of this code has it. Run 'muster workflow show ${id}' to see its type and status`,
+    );
   return { ...summary.report(), types, duration_ms: Math.round(systemClock.monotonic() - beganAt) };
 }
 

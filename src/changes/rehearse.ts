@@ -35,6 +35,7 @@ const settings = z.object({
   budget: amounts.refine((each) => Object.keys(each).length > 0, 'it needs a unit, as in { usd: 5 }'),
   ignore: z.array(z.string().regex(/^.+\..+$/, "it must name a tool and a field, as in 'refund.reason'")).default([]),
   concurrency: z.int().min(1).max(100).default(4),
+  score: z.custom((given) => typeof given === 'function', 'it must be a function').optional(),
 });
 
 export interface RehearseRecordsOptions extends RehearsalOptions<readonly Offer[]> {
@@ -108,8 +109,8 @@ class Rehearsal {
 
   constructor(options: RehearseRecordsOptions) {
     this.#options = options;
-    const { budget, ignore, concurrency } = options;
-    this.settings = validate(settings, { budget, ignore, concurrency }, 'The rehearsal');
+    const { budget, ignore, concurrency, score } = options;
+    this.settings = validate(settings, { budget, ignore, concurrency, score }, 'The rehearsal');
   }
 
   async run(

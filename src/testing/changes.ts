@@ -1,8 +1,10 @@
 // `muster workflow check` and `muster workflow rehearse` as functions, for tests.
+import { z } from 'zod';
 import type { Offer } from '../agent/capability.js';
 import type { AgentDefinition } from '../agent/define.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { checkOptions } from '../base/validation/options.js';
+import { validate } from '../base/validation/validate.js';
 import { checkRecords } from '../changes/check.js';
 import { checkText } from '../changes/check-text.js';
 import type { CheckOptions, CheckReport, RehearsalOptions, RehearsalReport } from '../changes/contract.js';
@@ -34,7 +36,10 @@ export async function checkWorkflows(
 ): Promise<Printable<CheckReport>> {
   checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true }, 'strict');
   const { from, types, tenant, ids, last, ...rest } = options;
-  const report = await checkRecords(offersOf(code), sourceOf(from), { ...rest, query: { types, tenant, ids, last } });
+  const report = await checkRecords(offersOf(code), sourceOf(from), {
+    ...rest,
+    query: queryOf({ types, tenant, ids, last }),
+  });
   return { ...report, text: checkText(report) };
 }
 
@@ -49,13 +54,25 @@ export async function rehearseWorkflows(
   const report = await rehearseRecords(offersOf(code), sourceOf(from), {
     ...rest,
     baseline: baseline && offersOf(baseline),
-    query: { types, tenant, ids, last },
+    query: queryOf({ types, tenant, ids, last }),
   });
   return { ...report, text: rehearsalText(report) };
 }
 
-const offersOf = (code: WorkflowCode): Offer[] =>
-  [code].flat().flatMap((each) => ('offers' in each ? each.offers : each));
+const selection = z.object({
+  types: z.array(z.string()).min(1).optional(),
+  tenant: z.string().optional(),
+  ids: z.array(z.string()).min(1).optional(),
+  last: z.int().min(1).optional(),
+});
+
+const queryOf = (given: RecordQuery): RecordQuery => validate(selection, given, 'The selection of workflows');
+
+function offersOf(code: WorkflowCode): Offer[] {
+  const offers = [code].flat().flatMap((each) => (each as AgentDefinition)?.offers ?? (each as Offer));
+  if (offers.every((each) => typeof each?.invoke === 'function')) return offers;
+  throw InvalidInput('The code', 'it must be the result of workflow() or agent(), or an array of them');
+}
 
 function sourceOf(from: Histories['from']): RecordSource {
   if (typeof from === 'string') return fileRecords(from);

@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { capability, type Flow, workflow } from 'muster';
-import { checkWorkflows } from 'muster/testing';
+import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import { checkRecords } from '../../src/changes/check.js';
 import {
   delay,
@@ -456,6 +456,20 @@ describe('the check', () => {
     }
     const reports = ['1', '2'].map((version) => checkRecords([order(charging('debit'), { version })], source));
     expect(await Promise.all(reports)).toMatchObject([{ findings: [] }, { findings: [{ kind: 'version' }] }]);
+  });
+
+  it('refuses an unknown id and options of the wrong type, instead of passing', async () => {
+    await begin(charging('debit'));
+    const [code, from, budget] = [order(charging('debit')), world.client, { usd: 1 }];
+    const calls = [
+      () => checkWorkflows(code, { from, ids: ['mistyped'] }),
+      () => checkWorkflows(code, { from, ids: 'mistyped' as never }),
+      () => checkWorkflows(code, { from, last: 0 }),
+      () => checkWorkflows('agent.mjs' as never, { from }),
+      () => rehearseWorkflows(code, { from, budget, last: '1' as never }),
+      () => rehearseWorkflows(code, { from, budget, score: 'score.mjs' as never }),
+    ];
+    for (const call of calls) await expect(call()).rejects.toMatchObject({ code: 'INVALID_INPUT' });
   });
 
   it('refuses a plain handler, whose effects it could not withhold', async () => {
