@@ -18,6 +18,7 @@ const FOLDERS = [
   'changes',
   'a2a',
   'planner',
+  'repositories',
   'reference',
   'operations',
   'api',

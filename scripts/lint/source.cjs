@@ -15,7 +15,7 @@ const ENVIRONMENT = [
   'base/process/config.ts',
   // Programs started from here inherit it, or a named part of it.
   'local/',
-  'reference/command.ts',
+  'repositories/command.ts',
   'cli/fleet/fleet.ts',
   'cli/commands/agent/run.ts',
   // Passed to loadConfig(), where explicit settings override it.

@@ -2,8 +2,8 @@
 import { copyFile, readFile, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { z } from 'zod';
+import { type CommandResult, runCommand } from '../repositories/command.js';
 import { type Checker, type CheckOptions, NotRun } from './checks.js';
-import { type CommandResult, runCommand } from './command.js';
 import { readManifest } from './dependencies.js';
 import { readPython } from './python.js';
 import type { Finding } from './risk-rules.js';

@@ -1,8 +1,8 @@
 // Runs one checker on the changed files, and reports what it found and what it left unchecked.
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { ReferenceFailure } from '../repositories/errors.js';
 import type { Dependencies } from './dependencies.js';
-import { ReferenceFailure } from './errors.js';
 import type { Finding } from './risk-rules.js';
 import { fileList } from './source-files.js';
 

@@ -3,9 +3,11 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { type CommandResult, runCommand } from '../repositories/command.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { changedFiles, checkout, listFiles, mergeBase, resolveCommit } from '../repositories/repository.js';
 import { nodeCheck } from './checkers.js';
 import { type CheckReport, runChecker } from './checks.js';
-import { type CommandResult, runCommand } from './command.js';
 import {
   commitFields,
   deliver,
@@ -17,8 +19,6 @@ import {
   targetOf,
 } from './context.js';
 import { type Dependencies, provideDependencies, readManifest } from './dependencies.js';
-import { quoted, ReferenceFailure } from './errors.js';
-import { changedFiles, checkout, listFiles, mergeBase, resolveCommit } from './repository.js';
 import { testCounts, testCountsSchema } from './test-counts.js';
 
 export const runTestsInput = z.object({

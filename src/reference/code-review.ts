@@ -3,6 +3,14 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';
+import {
+  type ChangedFile,
+  changedFiles,
+  checkout,
+  diffText,
+  mergeBase,
+  resolveCommit,
+} from '../repositories/repository.js';
 import { checkers, nodeCheck, syntaxError } from './checkers.js';
 import { type CheckReport, runChecker } from './checks.js';
 import {
@@ -20,7 +28,6 @@ import type { LanguageModel } from './language-model.js';
 import { reviewByModel } from './model-review.js';
 import { type AddedLine, addedLines } from './patch.js';
 import { inside } from './paths.js';
-import { type ChangedFile, changedFiles, checkout, diffText, mergeBase, resolveCommit } from './repository.js';
 import { reviewReport } from './review-report.js';
 import { type Finding, riskFindings } from './risk-rules.js';
 import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';

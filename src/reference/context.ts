@@ -3,8 +3,8 @@
 import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { quoted, ReferenceFailure } from './errors.js';
-import { openRepository, resolveCommit, type SourceRepository } from './repository.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { openRepository, resolveCommit, type SourceRepository } from '../repositories/repository.js';
 
 /** The part of the SDK's task context that the reference handlers use. */
 export interface ReferenceContext {

@@ -1,9 +1,9 @@
 // Creates the demo's git repository. Its commit ids are deterministic, regardless of the user's git settings.
 import { mkdir, readdir, realpath, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { git } from '../repositories/repository.js';
 import { changeFiles, mainFiles, plumsFiles, unstyledFiles } from './demo-files.js';
-import { quoted, ReferenceFailure } from './errors.js';
-import { git } from './repository.js';
 
 export interface DemoRepository {
   /** Absolute path. */

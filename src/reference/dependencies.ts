@@ -3,7 +3,7 @@
 import { cp, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { runCommand } from './command.js';
+import { runCommand } from '../repositories/command.js';
 import { exists } from './paths.js';
 
 export interface DependencyOptions {

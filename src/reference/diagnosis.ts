@@ -2,7 +2,7 @@
 // posts its finding to a session.
 import { z } from 'zod';
 import type { Context } from '../agent/attempt/context.js';
-import { ReferenceFailure } from './errors.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 import { languageModel } from './language-model.js';
 import { filesBelow } from './paths.js';
 import { checkSiteOutput, damagedFiles, repairs } from './sites.js';

@@ -1,6 +1,6 @@
 // The edits of the apply-change capability: their schema, and how they are applied to a file's content.
 import { z } from 'zod';
-import { quoted, ReferenceFailure } from './errors.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
 
 const file = z.string().min(1).max(1024).describe('Path relative to the repository');
 

@@ -4,18 +4,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import {
-  commitFields,
-  deliver,
-  keptDirectory,
-  outputDirectoryField,
-  type ReferenceContext,
-  refField,
-  repoField,
-} from './context.js';
-import { applyEdit, type Edit, editField } from './edits.js';
-import { quoted, ReferenceFailure } from './errors.js';
-import { exists, inside } from './paths.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import {
   assertSafeRef,
   changedFiles,
@@ -26,7 +15,18 @@ import {
   resolveCommit,
   runGit,
   type SourceRepository,
-} from './repository.js';
+} from '../repositories/repository.js';
+import {
+  commitFields,
+  deliver,
+  keptDirectory,
+  outputDirectoryField,
+  type ReferenceContext,
+  refField,
+  repoField,
+} from './context.js';
+import { applyEdit, type Edit, editField } from './edits.js';
+import { exists, inside } from './paths.js';
 
 export const applyChangeInput = z.object({
   repo: repoField,

@@ -2,6 +2,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { checkout } from '../repositories/repository.js';
 import {
   commitFields,
   headField,
@@ -14,7 +15,6 @@ import {
 import { type Manifest, readManifest } from './dependencies.js';
 import { deploymentSections } from './deployment-guide.js';
 import { inside } from './paths.js';
-import { checkout } from './repository.js';
 import { code } from './review-report.js';
 import { readCheckout } from './shared-checkout.js';
 import { maxSourceBytes } from './source-files.js';

@@ -3,8 +3,10 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { runCommand } from '../repositories/command.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { checkout } from '../repositories/repository.js';
 import { isUntested, runTestsOutput } from './cicd.js';
-import { runCommand } from './command.js';
 import {
   commitFields,
   headField,
@@ -15,8 +17,6 @@ import {
 } from './context.js';
 import { provideDependencies, readManifest } from './dependencies.js';
 import { type WriteDocsOutput, writeDocs, writeDocsInput } from './documentation.js';
-import { quoted, ReferenceFailure } from './errors.js';
-import { checkout } from './repository.js';
 import { checkSchema } from './site-health.js';
 import { assembleSite, newRelease } from './site-release.js';
 import { publish } from './sites.js';

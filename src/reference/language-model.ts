@@ -8,7 +8,7 @@ import { errorRecord } from '../base/errors/record.js';
 import { adviceOf } from '../base/errors/retry-advice.js';
 import { type Clock, sleep } from '../base/time/clock.js';
 import { MAX_MODEL_NAME } from '../features/costs/contract.js';
-import { ReferenceFailure } from './errors.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 
 export interface LanguageModel {
   readonly name: string;

@@ -1,7 +1,7 @@
 // Adds a language model's summary and comments to a code review. They are attributed to the model and do not affect the
 // verdict.
 import { z } from 'zod';
-import { ReferenceFailure } from './errors.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 import type { LanguageModel } from './language-model.js';
 import type { Finding } from './risk-rules.js';
 

@@ -2,7 +2,7 @@
 // symbolic link can escape the task's directory.
 import { copyFile, lstat, mkdir, readdir, realpath } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
-import { quoted, ReferenceFailure } from './errors.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
 
 /**
  * Resolves `name` under `root`, for reading or creating. Throws `UNSAFE_PATH` for absolute paths, `..`, `.git`, NUL, or

@@ -1,7 +1,7 @@
 // Compiles Python files and lists their public names, with the parser of python3. The files are not executed.
 import { dirname } from 'node:path';
-import { runCommand } from './command.js';
-import { ReferenceFailure } from './errors.js';
+import { runCommand } from '../repositories/command.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 import type { ScannedFile } from './export-scan.js';
 import type { Unparsed } from './source-files.js';
 

@@ -1,8 +1,8 @@
 // Shares one checkout among an agent's concurrent tasks that read the same commit.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { checkout, listFiles, type SourceRepository } from '../repositories/repository.js';
 import type { ReferenceContext } from './context.js';
-import { checkout, listFiles, type SourceRepository } from './repository.js';
 
 interface Made {
   readonly directory: string;

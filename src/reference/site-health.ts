@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { ReferenceFailure } from './errors.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 import { contentType } from './site-server.js';
 
 export const checkSchema = z.object({

@@ -1,8 +1,8 @@
 // Runs a site in a child process that can be restarted at the same address.
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
-import { cleanEnvironment } from './command.js';
-import { ReferenceFailure } from './errors.js';
+import { cleanEnvironment } from '../repositories/command.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 import type { FromSite, ToSite } from './site-process.js';
 
 const maxLogBytes = 8 * 1024;

@@ -4,8 +4,8 @@ import { mkdir, mkdtemp, readFile, realpath, stat, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { docsHtml, htmlName } from './docs-html.js';
-import { quoted, ReferenceFailure } from './errors.js';
 import { copyFiles, exists, filesBelow, inside } from './paths.js';
 
 export interface AssembleOptions {

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { quoted } from './errors.js';
+import { quoted } from '../repositories/errors.js';
 import { contains } from './paths.js';
 
 export interface Site {

@@ -1,6 +1,6 @@
 // The sections of a user guide: the user-facing parts of the README, the programs' --help output and the examples.
 import { extname } from 'node:path';
-import { type CommandResult, runCommand } from './command.js';
+import { type CommandResult, runCommand } from '../repositories/command.js';
 import { provideDependencies } from './dependencies.js';
 import { fenced } from './docs-markdown.js';
 import { type GuideSource, type Section, textOf } from './guides.js';

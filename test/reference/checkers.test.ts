@@ -4,8 +4,8 @@
 import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { type CodeReviewOutput, codeReview, codeReviewInput } from '../../src/reference/code-review.js';
-import { runCommand } from '../../src/reference/command.js';
-import { git } from '../../src/reference/repository.js';
+import { runCommand } from '../../src/repositories/command.js';
+import { git } from '../../src/repositories/repository.js';
 import { aCommit, aContext, aDirectory, aRepository, type Files, never, withEnvironment } from './support.js';
 
 const review = async (repo: string, rest: object = {}) =>

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeReview, codeReviewInput, codeReviewOutput } from '../../src/reference/code-review.js';
 import { makeDemoRepository } from '../../src/reference/demo-repository.js';
-import { git } from '../../src/reference/repository.js';
+import { git } from '../../src/repositories/repository.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 
 const review = async (input: object, results: Record<string, unknown> = {}) => {

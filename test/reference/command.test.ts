@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, watch } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runCommand } from '../../src/reference/command.js';
+import { runCommand } from '../../src/repositories/command.js';
 import { eventually } from '../support/eventually.js';
 import { aDirectory, failure, never, withEnvironment } from './support.js';
 

@@ -2,7 +2,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { applyChange, applyChangeInput, applyChangeOutput } from '../../src/reference/feature-dev.js';
-import { git } from '../../src/reference/repository.js';
+import { git } from '../../src/repositories/repository.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 
 const apply = async (input: object) => {

@@ -12,7 +12,7 @@ import {
   mergeBase,
   openRepository,
   resolveCommit,
-} from '../../src/reference/repository.js';
+} from '../../src/repositories/repository.js';
 import { aCommit, aDirectory, aRepository, failure, never } from './support.js';
 
 describe('opening a repository', () => {

@@ -5,8 +5,8 @@ import { mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { ReferenceContext } from '../../src/reference/context.js';
-import type { ReferenceCode } from '../../src/reference/errors.js';
-import { git } from '../../src/reference/repository.js';
+import type { ReferenceCode } from '../../src/repositories/errors.js';
+import { git } from '../../src/repositories/repository.js';
 
 // In tests, the programs that the agents start are TypeScript files.
 process.execArgv.push('-r', resolve(__dirname, '../support/register.cjs'));

@@ -3,10 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Flow } from '../../agent/workflow/flow.js';
+import { ReferenceFailure } from '../../repositories/errors.js';
+import { defaultBase, fetchCommit, openRepository, resolveCommit } from '../../repositories/repository.js';
 import { makeDemoRepository } from '../demo-repository.js';
-import { ReferenceFailure } from '../errors.js';
 import { exists } from '../paths.js';
-import { defaultBase, fetchCommit, openRepository, resolveCommit } from '../repository.js';
 
 export interface WantedChange {
   readonly repo?: string | undefined;

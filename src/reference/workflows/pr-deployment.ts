@@ -6,6 +6,7 @@ import { capability } from '../../agent/capability.js';
 import { workflow } from '../../agent/workflow/workflow.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { readResource } from '../../features/locks/contract.js';
+import { ReferenceFailure } from '../../repositories/errors.js';
 import {
   checkSiteContract,
   codeReviewContract,
@@ -15,7 +16,6 @@ import {
 } from '../capabilities.js';
 import { isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
-import { ReferenceFailure } from '../errors.js';
 import { changeOf } from './change.js';
 
 export const prDeploymentInput = z.strictObject({

@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { makeDemoRepository } from '../../../reference/demo-repository.js';
-import { defaultBase, openRepository, resolveCommit, runGit } from '../../../reference/repository.js';
+import { defaultBase, openRepository, resolveCommit, runGit } from '../../../repositories/repository.js';
 
 export interface RepositoryOptions {
   /** The path of the user's repository. undefined: create one. */

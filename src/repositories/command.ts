@@ -1,4 +1,4 @@
-// Runs programs for the reference agents without a shell, with a minimal environment and bounded output. The program's
+// Runs programs without a shell, with a minimal environment and bounded output. The program's
 // whole process group is killed when the task ends.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { quoted, ReferenceFailure } from './errors.js';

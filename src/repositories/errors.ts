@@ -1,4 +1,4 @@
-// The errors of the reference agents. Each states the cause, the effect and the next step. Programs should check
+// The errors of agents that work on repositories. Each states the cause, the effect and the next step. Programs should check
 // `code`, not the message.
 import { type ErrorTraits, MusterError } from '../base/errors/muster-error.js';
 
@@ -38,7 +38,7 @@ export interface Explanation {
   readonly next: string;
 }
 
-/** Thrown by everything in `src/reference`. Its message is the explanation in one line. */
+/** Its message is the explanation in one line. */
 export class ReferenceFailure extends MusterError {
   declare readonly code: ReferenceCode;
   readonly explanation: Explanation;

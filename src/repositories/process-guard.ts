@@ -1,4 +1,4 @@
-// Kills a reference agent's child programs if the agent dies, even by SIGKILL. A small shell reads the ids of the
+// Kills an agent's child programs if the agent dies, even by SIGKILL. A small shell reads the ids of the
 // running process groups from stdin. When the agent dies, the kernel closes that pipe and the shell kills the groups.
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';

@@ -1,4 +1,4 @@
-// Git operations for the reference agents: reads a possibly untrusted local repository, copies commits into a workspace
+// Git operations: reads a possibly untrusted local repository, copies commits into a workspace
 // and compares them. Uses no shell, hooks, external diff programs, text conversions or prompts.
 import { mkdir, realpath, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute } from 'node:path';
