@@ -215,9 +215,17 @@ it('deploys nothing that the review or an approver rejects, and reports why', as
     status: 'review_refused',
     url: null,
     reason: expect.stringMatching(/the review found errors.*src\/discounts\.js:/),
+    feedback: expect.stringMatching(/^The review found errors:\nsrc\/discounts\.js:\d+: /),
   });
-  const { id } = await w.client.submit(prDeploymentContract, {});
+  const { id } = await w.client.submit(prDeploymentContract, { title: 'Sell plums' });
   await eventually(() => w.client.refuse(id, { reason: 'not on a Friday' }), Boolean, SLOW);
-  expect(await w.client.result(id)).toMatchObject({ status: 'not_approved', url: null });
+  expect(await w.client.result(id)).toMatchObject({
+    status: 'not_approved',
+    url: null,
+    feedback: null,
+    comment: 'not on a Friday',
+  });
+  const approval = (await w.client.workflows.steps(id)).find(({ name }) => name === 'approval');
+  expect(approval).toMatchObject({ question: 'Deploy?\n\nThe change: Sell plums', risk: 0 });
   expect(w.seen('task.submitted', { capability: 'deploy-site' })).toEqual([]);
 });

@@ -17,6 +17,7 @@ import {
 import { isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
 import { changeOf } from './change.js';
+import { feedbackOf, haveFailed } from './feedback.js';
 
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
@@ -29,6 +30,7 @@ export const prDeploymentInput = z.strictObject({
     .max(100)
     .optional()
     .describe('The site whose release this replaces; default: the repository path'),
+  title: z.string().max(2000).optional().describe('What the change is for; shown in the approval question'),
   expires_minutes: z
     .number()
     .positive()
@@ -48,6 +50,12 @@ export const prDeploymentOutput = z.object({
   unchecked: z.array(z.string()).default([]).describe('The checks that did not run, and why'),
   site: z.string().nullable().describe('The name of the site, for self-healing; null if nothing was deployed'),
   url: z.string().nullable().describe('The URL of the site'),
+  feedback: z
+    .string()
+    .nullable()
+    .default(null)
+    .describe('For review_refused and tests_failed: the errors of the review, and the end of the failing output'),
+  comment: z.string().nullable().default(null).describe("The approver's comment"),
 });
 
 export const prDeploymentContract = capability('pr-deployment', {
@@ -86,6 +94,8 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     unchecked,
     site: null,
     url: null,
+    feedback: status === 'review_refused' || status === 'tests_failed' ? feedbackOf(review, tests) : null,
+    comment: null,
   });
 
   if (review.verdict === 'request_changes') {
@@ -93,14 +103,14 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     const first = worst === undefined ? '' : ` First error: ${worst.file}:${worst.line}: ${worst.message}`;
     return ended('review_refused', `Not deployed, since the review found errors. ${review.summary}${first}`);
   }
-  if (tests.status === 'failed' || tests.status === 'timed_out')
-    return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
+  if (haveFailed(tests)) return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
   const expiresMs = input.expires_minutes * 60_000;
-  // Omit an unknown risk: autonomy rules cannot grant an approval that declares no risk.
-  const asked =
-    unchecked.length === 0 ? { risk } : { question: `Deploy although the risk is unknown? ${unchecked.join(' ')}` };
-  if (!(await flow.approval('approval', { expiresMs, ...asked })))
-    return ended('not_approved', `Not deployed: approval was denied or not given within ${input.expires_minutes} min.`);
+  const decision = await flow.decision('approval', { expiresMs, ...asked(input.title, risk, unchecked) });
+  const comment = decision.comment ?? null;
+  if (!decision.approved) {
+    const reason = `Not deployed: approval was denied or not given within ${input.expires_minutes} min.`;
+    return { ...ended('not_approved', reason), comment };
+  }
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
   const { site, release, url, problems } = await flow.context.lock(siteLock(input.site ?? repo), async () => {
@@ -118,8 +128,15 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   });
   if (problems.length > 0) throw broken(url, release, problems);
   const caveat = unchecked.length === 0 ? '' : ' It was approved although not everything was checked.';
-  return { ...ended('deployed', `Deployed at ${url}, and healthy.${caveat}`), site, url };
+  return { ...ended('deployed', `Deployed at ${url}, and healthy.${caveat}`), site, url, comment };
 });
+
+/** Omits an unknown risk: autonomy rules cannot grant an approval that declares no risk. */
+function asked(title: string | undefined, risk: number, unchecked: readonly string[]) {
+  const change = title ? `\n\nThe change: ${title}` : '';
+  if (unchecked.length > 0) return { question: `Deploy although the risk is unknown? ${unchecked.join(' ')}${change}` };
+  return title ? { risk, question: `Deploy?${change}` } : { risk };
+}
 
 /** A site name can be a path that is too long for a lock name. */
 function siteLock(site: string): string {
