@@ -10,6 +10,8 @@ export interface SourceRepository {
   /** Real absolute path. */
   readonly path: string;
   readonly objectFormat: string;
+  /** For a mirror: the remote's HEAD, branches and tags when it was fetched, which other tasks cannot change. */
+  readonly refs?: ReadonlyMap<string, string>;
 }
 
 export interface ChangedFile {
@@ -37,7 +39,7 @@ export interface CheckoutOptions {
 }
 
 const maxOutputBytes = 32 * 1024 * 1024;
-const FULL_ID = /^[0-9a-f]{40,64}$/;
+export const FULL_ID = /^[0-9a-f]{40,64}$/;
 
 // Overrides user and repository settings that could make git run programs or change its output.
 const settings = {
@@ -82,7 +84,7 @@ export async function resolveCommit(source: SourceRepository, ref: string, signa
   assertSafeRef(ref);
   const result = await runGit(
     source.path,
-    ['rev-parse', '--verify', '--quiet', '--end-of-options', `${ref}^{commit}`],
+    ['rev-parse', '--verify', '--quiet', '--end-of-options', `${source.refs?.get(ref) ?? ref}^{commit}`],
     signal,
   );
   const commit = result.stdout.trim();
@@ -121,7 +123,7 @@ const mainBranches = ['main', 'master', 'origin/main', 'origin/master'];
 
 /** The default base for a comparison: the merge base with the main branch or, on that branch, the previous commit. */
 export async function defaultBase(source: SourceRepository, head: string, signal: AbortSignal): Promise<string> {
-  for (const branch of mainBranches) {
+  for (const branch of source.refs === undefined ? mainBranches : ['HEAD']) {
     const tip = await resolveCommit(source, branch, signal).catch(() => undefined);
     if (tip === undefined) continue;
     const common = await mergeBase(source, tip, head, signal);
@@ -218,11 +220,13 @@ export function runGit(
   args: readonly string[],
   signal: AbortSignal,
   env: Readonly<Record<string, string>> = {},
+  timeoutMs = 120_000,
 ): Promise<CommandResult> {
   const flags = Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
   return runCommand('git', [...flags, ...args], {
     cwd: directory,
     signal,
+    timeoutMs,
     headBytes: maxOutputBytes,
     env: {
       GIT_TERMINAL_PROMPT: '0',
@@ -236,10 +240,12 @@ export function runGit(
   });
 }
 
+export const isSafeRef = (ref: string): boolean =>
+  ref !== '' && !/^[-:^/]|[\x00-\x20\x7f:?*[\\]|\.\.|@\{|\.lock$|\/$/.test(ref);
+
 /** Throws `UNSAFE_REF` if git could read the name as anything but a branch, tag or commit. */
 export function assertSafeRef(ref: string): void {
-  const odd = /^[-:^/]|[\x00-\x20\x7f:?*[\\]|\.\.|@\{|\.lock$|\/$/.test(ref);
-  if (ref !== '' && !odd) return;
+  if (isSafeRef(ref)) return;
   throw new ReferenceFailure('UNSAFE_REF', {
     why: `${quoted(ref)} is not a valid branch, tag or commit name.`,
     effect: 'It was not passed to git.',
@@ -280,7 +286,7 @@ function tooLarge(args: readonly string[]): ReferenceFailure {
   });
 }
 
-function firstLine(text: string): string {
+export function firstLine(text: string): string {
   const line = text.split('\n').find((each) => each.trim() !== '') ?? 'no message';
   return line
     .trim()

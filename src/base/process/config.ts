@@ -38,6 +38,9 @@ const hosts = (description: string) =>
     .default('')
     .meta({ description });
 
+const GIT_HOST = /^([a-z\d][a-z\d.-]*|\[[a-f\d:]+\])(:\d{1,5})?(\/[\w.~+-]+)*$/i;
+const areGitHosts = (text: string): boolean => text === '' || text.split(',').every((one) => GIT_HOST.test(one.trim()));
+
 /** Browsers send the origin in its canonical form, so any other spelling would never match. */
 const isOrigin = (text: string): boolean =>
   /^https?:\/\/[^*]+$/.test(text) && URL.canParse(text) && new URL(text).origin === text;
@@ -277,6 +280,15 @@ export const settings = z.object({
     .url({ protocol: /^https?$/ })
     .optional()
     .meta({ description: 'Loki URL, including any credentials. Log lines go to both Loki and stderr.' }),
+  MUSTER_GIT_HOSTS: z
+    .string()
+    .max(4000)
+    .refine(areGitHosts, 'must be hosts without a scheme, each with an optional port and path, such as github.com/acme')
+    .default('')
+    .meta({
+      description:
+        'Comma-separated hosts from which the sample agents may clone a `repo_url`: `HOST[:PORT][/OWNER[/REPOSITORY]]`. Default: none.',
+    }),
   MUSTER_LLM_URL: z
     .url({ protocol: /^https?$/ })
     .optional()

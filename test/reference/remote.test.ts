@@ -1,0 +1,176 @@
+/** Mirrors of remote repositories, against git servers on loopback. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { loadConfig } from '../../src/base/process/config.js';
+import { allowedUrl } from '../../src/repositories/git-url.js';
+import { type MirrorContext, mirrorOf, pullRequestCommit, remoteCommit } from '../../src/repositories/remote.js';
+import { checkout, defaultBase, git, listFiles, resolveCommit } from '../../src/repositories/repository.js';
+import { aGitServer, type GitServer } from './git-server.js';
+import { aCommit, aDirectory, aRepository, failure, never } from './support.js';
+
+const rules = (MUSTER_GIT_HOSTS: string) => loadConfig({ MUSTER_GIT_HOSTS }, '/');
+const contextFor = async (hosts: string): Promise<MirrorContext> => ({
+  workspace: join(await aDirectory(), 'task'),
+  signal: never,
+  client: { instance: { config: rules(hosts) } },
+});
+const run = async (repo: string, ...args: string[]) => (await git(repo, args, never)).trim();
+
+let server: GitServer;
+beforeAll(async () => {
+  server = await aGitServer();
+});
+
+async function served() {
+  const repo = await aRepository({ 'a.txt': 'a' });
+  return { repo, url: server.serve(repo), context: await contextFor(server.host) };
+}
+
+describe('a mirror', () => {
+  it('follows the branches, tags and default branch of the remote', async () => {
+    const { repo, url, context } = await served();
+    await run(repo, 'branch', 'topic');
+    await mirrorOf(url, context);
+    await run(repo, 'branch', '-D', 'topic');
+    await run(repo, 'checkout', '-b', 'topic/two');
+    const second = await aCommit(repo, { 'b.txt': 'b' });
+    await run(repo, '-c', 'user.name=T', '-c', 'user.email=t@x', 'tag', '-am', 'one', 'v1', 'main');
+
+    const mirror = await mirrorOf(url, context);
+    expect(await run(mirror.path, 'for-each-ref')).toBe(await run(repo, 'for-each-ref'));
+    expect(await run(mirror.path, 'symbolic-ref', 'HEAD')).toBe('refs/heads/topic/two');
+    expect(await run(mirror.path, 'remote', 'get-url', 'origin')).toBe(url);
+    expect(await resolveCommit(mirror, 'HEAD', never)).toBe(second);
+    expect(await remoteCommit(mirror, 'v1', never)).toBe(await run(repo, 'rev-parse', 'main'));
+    await expect(remoteCommit(mirror, 'topic', never)).rejects.toEqual(failure('UNKNOWN_COMMIT'));
+    await run(mirror.path, 'fsck');
+  });
+
+  it.each([false, true])('never moves or deletes a local muster/ branch (packed: %s)', async (packed) => {
+    const { repo, url, context } = await served();
+    const first = await run(repo, 'rev-parse', 'HEAD');
+    const { path } = await mirrorOf(url, context);
+    for (const name of ['muster/mine', 'muster/both']) await run(path, 'branch', name);
+    if (packed) await run(path, 'pack-refs', '--all');
+    const second = await aCommit(repo, { 'b.txt': 'b' });
+    for (const name of ['muster/theirs', 'muster/both']) await run(repo, 'branch', name);
+
+    const mirror = await mirrorOf(url, context);
+    const names = ['muster/mine', 'muster/both', 'muster/theirs', 'main'];
+    expect(await Promise.all(names.map((name) => remoteCommit(mirror, name, never)))).toEqual([
+      first,
+      first,
+      second,
+      second,
+    ]);
+  });
+
+  it.each(['refs/pull/7/head', 'refs/merge-requests/7/head'])('fetches %s, which is on no branch', async (ref) => {
+    const { repo, url, context } = await served();
+    await run(repo, 'branch', '-m', 'trunk');
+    await run(repo, 'checkout', '--detach');
+    await aCommit(repo, { 'b.txt': 'b' });
+    const head = await aCommit(repo, { 'c.txt': 'c' });
+    await run(repo, 'update-ref', ref, head);
+    await run(repo, 'checkout', 'trunk');
+
+    const mirror = await mirrorOf(url, context);
+    expect(await pullRequestCommit(mirror, 7, never)).toBe(head);
+    expect(await defaultBase(mirror, head, never)).toBe(await run(repo, 'rev-parse', 'trunk'));
+    const directory = await aDirectory();
+    await checkout({ source: mirror, commits: [head], directory, signal: never });
+    expect(await listFiles(directory, head, never)).toEqual(['a.txt', 'b.txt', 'c.txt']);
+    await expect(pullRequestCommit(mirror, 8, never)).rejects.toEqual(failure('UNKNOWN_COMMIT'));
+    await expect(remoteCommit(mirror, 'a'.repeat(40), never)).rejects.toEqual(failure('UNKNOWN_COMMIT'));
+  });
+
+  it('gives each of several concurrent callers a state that is no older than its call', async () => {
+    const { repo, url, context } = await served();
+    const calls: Promise<void>[] = [];
+    const commits: string[] = [];
+    for (let at = 0; at < 6; at++) {
+      commits.push(await aCommit(repo, { 'a.txt': `${at}` }));
+      const call = async () => {
+        const head = await resolveCommit(await mirrorOf(url, context), 'main', never);
+        expect(await run(repo, 'merge-base', head, commits[at]!)).toBe(commits[at]);
+      };
+      calls.push(call(), call());
+    }
+    await Promise.all(calls);
+    await run((await mirrorOf(url, context)).path, 'fsck');
+  });
+
+  it('recovers from a fetch that was interrupted, and ignores the locks of a killed git', async () => {
+    const { repo, url, context } = await served();
+    const { path } = await mirrorOf(url, context);
+    const head = await aCommit(repo, { 'b.txt': 'b' });
+    // The commit without its files, as a killed fetch leaves it.
+    const text = join(await aDirectory(), 'commit');
+    await writeFile(text, await git(repo, ['cat-file', 'commit', head], never));
+    expect(await run(path, 'hash-object', '-w', '-t', 'commit', text)).toBe(head);
+    for (const name of ['packed-refs', 'HEAD', 'config', 'refs/heads/main'])
+      await writeFile(join(path, `${name}.lock`), '');
+
+    await mirrorOf(url, context);
+    expect(await listFiles(path, 'main', never)).toEqual(['a.txt', 'b.txt']);
+  });
+
+  it('names the cause if the repository is missing or empty', async () => {
+    const context = await contextFor(server.host);
+    await expect(mirrorOf(`http://${server.host}/none.git`, context)).rejects.toThrow(
+      /none\.git.*not found.*Check the URL/,
+    );
+    await expect(mirrorOf(server.serve(await aRepository()), context)).rejects.toThrow('has no default branch');
+  });
+});
+
+describe('MUSTER_GIT_HOSTS', () => {
+  const hosts = 'Git.example/acme, all.example, port.example:8443, one.example/acme/shop.git';
+
+  it.each([
+    ['HTTPS://GIT.example:443/acme/shop.git/', 'https://git.example/acme/shop.git'],
+    ['git@git.example:acme/.github', 'git@git.example:acme/.github'],
+    ['ssh://git@all.example:22/a/b/c', 'ssh://git@all.example/a/b/c'],
+    ['https://port.example:8443/a', 'https://port.example:8443/a'],
+    ['https://one.example/acme/shop', 'https://one.example/acme/shop'],
+  ])('allows %s', (given, normalized) => {
+    expect(allowedUrl(given, rules(hosts))).toBe(normalized);
+    expect(() => allowedUrl(given, rules(''))).toThrow(/MUSTER_GIT_HOSTS does not allow.*add /);
+  });
+
+  it.each([
+    ['https://git.example/acme-two/shop', 'HOST_NOT_ALLOWED'],
+    ['https://git.example/acme.git/shop', 'HOST_NOT_ALLOWED'],
+    ['https://all.example.org/a', 'HOST_NOT_ALLOWED'],
+    ['https://all.example:8443/a', 'HOST_NOT_ALLOWED'],
+    ['https://port.example/a', 'HOST_NOT_ALLOWED'],
+    ['https://one.example/acme/shop2', 'HOST_NOT_ALLOWED'],
+    ['https://git.example/acme/../other/shop', 'UNSAFE_URL'],
+    ['https://git.example/acme/%2e%2e/other/shop', 'UNSAFE_URL'],
+    ['https://me:secret@all.example/a', 'UNSAFE_URL'],
+    ['https://secret@all.example/a', 'UNSAFE_URL'],
+    ['https://all.example/a?token=secret', 'UNSAFE_URL'],
+    ['https://all.example/a\n', 'UNSAFE_URL'],
+    ['http://all.example/a', 'UNSAFE_URL'],
+    ['ssh://root@all.example/a', 'UNSAFE_URL'],
+    ['git://all.example/a', 'UNSAFE_URL'],
+    ['file://all.example/a', 'UNSAFE_URL'],
+    ['/srv/shop', 'UNSAFE_URL'],
+  ] as const)('refuses %j', (given, code) => {
+    expect(() => allowedUrl(given, rules(hosts))).toThrow(failure(code));
+    expect(() => allowedUrl(given, rules(hosts))).not.toThrow('secret');
+  });
+
+  it('must not contain URLs', () => {
+    expect(() => rules('https://git.example')).toThrow('without a scheme');
+  });
+
+  it('also applies to redirects', async () => {
+    const [listed, other] = [await aGitServer(), await aGitServer()];
+    const url = listed.serve(await aRepository({ 'a.txt': 'a' }));
+    listed.intercept = (request, response) =>
+      !!response.writeHead(301, { location: `http://${other.host}${request.url}` }).end();
+    await expect(mirrorOf(url, await contextFor(listed.host))).rejects.toThrow('Redirects are not followed');
+    expect(other.connections).toBe(0);
+  });
+});
