@@ -1,10 +1,12 @@
 // The task context of the reference handlers. A handler takes its target commit from its input or from the results of
 // its dependencies.
-import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { openRepository, resolveCommit, type SourceRepository } from '../repositories/repository.js';
+
+export { keptDirectory } from '../repositories/kept.js';
 
 /** The part of the SDK's task context that the reference handlers use. */
 export interface ReferenceContext {
@@ -84,26 +86,6 @@ export async function deliver(
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, body);
   return path;
-}
-
-const KEPT_MS = 7 * 86_400_000;
-
-/**
- * A new directory beside the workspaces, for files whose path a result contains: the workspace itself is removed before
- * another task can read them. Directories that are a week old are deleted.
- */
-export async function keptDirectory({ workspace }: ReferenceContext): Promise<string> {
-  const place = join(dirname(workspace), 'muster-results');
-  await mkdir(place, { recursive: true });
-  const made = await mkdtemp(join(place, 'result-'));
-  const { mtimeMs: now } = await stat(made);
-  for (const name of await readdir(place)) {
-    // Another task may be deleting it.
-    const found = await stat(join(place, name)).catch(() => undefined);
-    if (found !== undefined && now - found.mtimeMs > KEPT_MS)
-      await rm(join(place, name), { recursive: true, force: true });
-  }
-  return made;
 }
 
 const dependencyResult = z.object({ commit: z.string().min(1), repo: z.string().min(1).optional() });

@@ -1,21 +1,19 @@
 // The apply-change capability: commits edits on a new branch. It is idempotent: if the branch already has the same
 // change, that commit is returned.
-import { createHash } from 'node:crypto';
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import {
-  assertSafeRef,
-  changedFiles,
-  checkout,
-  diffText,
-  git,
-  openRepository,
-  resolveCommit,
-  runGit,
-  type SourceRepository,
-} from '../repositories/repository.js';
+  authoredBy,
+  branchField,
+  branchName,
+  diffstatOf,
+  diffstatSchema,
+  keepCommit,
+  type Publication,
+} from '../repositories/branches.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { checkout, diffText, git, openRepository, resolveCommit, runGit } from '../repositories/repository.js';
 import {
   commitFields,
   deliver,
@@ -33,12 +31,9 @@ export const applyChangeInput = z.object({
   head: refField.describe('Commit to build on'),
   edits: z.array(editField).min(1).max(200),
   message: z.string().min(1).max(10_000).describe('Commit message'),
-  branch: z
-    .string()
-    .min(1)
-    .max(200)
-    .optional()
-    .describe('Name of the new branch, under muster/. Default: derived from the message and the edits'),
+  branch: branchField.describe(
+    'Name of the new branch, under muster/. Default: derived from the message and the edits',
+  ),
   push: z.boolean().default(false).describe('Whether to push the branch to the source repository'),
   outputDirectory: outputDirectoryField,
 });
@@ -48,23 +43,12 @@ export const applyChangeOutput = z.object({
   branch: z.string(),
   base: z.string().describe('Full id of the parent commit'),
   pushed: z.boolean(),
-  diffstat: z.object({
-    files: z.array(z.object({ file: z.string(), added: z.int(), deleted: z.int() })),
-    added: z.int(),
-    deleted: z.int(),
-  }),
+  diffstat: diffstatSchema,
   files: z.array(z.string()).describe('Absolute path of the written patch'),
 });
 
 export type ApplyChangeInput = z.infer<typeof applyChangeInput>;
 export type ApplyChangeOutput = z.infer<typeof applyChangeOutput>;
-
-const author = {
-  GIT_AUTHOR_NAME: 'Muster feature-dev',
-  GIT_AUTHOR_EMAIL: 'feature-dev@muster.invalid',
-  GIT_COMMITTER_NAME: 'Muster feature-dev',
-  GIT_COMMITTER_EMAIL: 'feature-dev@muster.invalid',
-};
 
 /**
  * Applies all edits or none. `repo` in the result is the repository that contains the commit: the source repository
@@ -74,7 +58,7 @@ const author = {
  */
 export async function applyChange(input: ApplyChangeInput, context: ReferenceContext): Promise<ApplyChangeOutput> {
   const { signal } = context;
-  const branch = branchName(input);
+  const branch = branchName(input.branch, input.message, [input.head, input.edits]);
   const source = await openRepository(input.repo, signal);
   const base = await resolveCommit(source, input.head, signal);
   const directory = join(context.workspace, 'checkout');
@@ -84,39 +68,19 @@ export async function applyChange(input: ApplyChangeInput, context: ReferenceCon
   await writeEdits(directory, input.edits);
   const own = await commitAll(directory, branch, input, signal);
   await context.progress(0.6, `committed on ${branch}`);
-  const commit = input.push ? await publishBranch({ source, directory, branch, commit: own, base, signal }) : own;
+  const publication = { source, directory, branch, commit: own, signal };
+  const commit = input.push ? await publishBranch(publication, base) : own;
   const output = async (): Promise<string> =>
     input.outputDirectory === undefined ? keptDirectory(context) : join(input.outputDirectory, 'apply-change');
-  const repo = input.push
-    ? source.path
-    : await keepCommit(source, directory, branch, join(await output(), 'repository.git'), signal);
+  const repo = input.push ? source.path : await keepCommit(publication, join(await output(), 'repository.git'));
 
-  const changed = await changedFiles(directory, base, own, signal);
+  const diffstat = await diffstatOf(directory, base, own, signal);
+  const changed = diffstat.files;
   const patch = await diffText(directory, base, own, signal);
   const file = await deliver(input.outputDirectory, 'apply-change', 'change.patch', patch);
-  const diffstat = {
-    files: changed.map(({ file: name, added, deleted }) => ({ file: name, added, deleted })),
-    added: changed.reduce((sum, each) => sum + each.added, 0),
-    deleted: changed.reduce((sum, each) => sum + each.deleted, 0),
-  };
   context.log.info('applied a change', { commit, branch, pushed: input.push, files: changed.length });
   await context.progress(1, `${changed.length} ${changed.length === 1 ? 'file' : 'files'} changed on ${branch}`);
   return { repo, commit, branch, base, pushed: input.push, diffstat, files: file === null ? [] : [file] };
-}
-
-function branchName(input: ApplyChangeInput): string {
-  const slug = input.message
-    .split('\n')[0]!
-    .toLowerCase()
-    .replace(/[^a-z0-9]+/g, '-')
-    .replace(/^-|-$/g, '');
-  const mark = createHash('sha256')
-    .update(JSON.stringify([input.head, input.edits]))
-    .digest('hex')
-    .slice(0, 8);
-  const name = input.branch?.replace(/^muster\//, '') ?? `${slug.slice(0, 40) || 'change'}-${mark}`;
-  assertSafeRef(name);
-  return `muster/${name}`;
 }
 
 async function writeEdits(directory: string, edits: readonly Edit[]): Promise<void> {
@@ -153,23 +117,19 @@ async function commitAll(
   await git(directory, ['add', '--', ...new Set(input.edits.map((edit) => edit.file))], signal);
   const staged = await runGit(directory, ['diff', '--cached', '--quiet', '--no-ext-diff'], signal);
   if (staged.exitCode === 0) throw emptyChange();
-  await git(directory, ['commit', '--quiet', '--no-verify', '--cleanup=verbatim', '-m', input.message], signal, author);
+  await git(
+    directory,
+    ['commit', '--quiet', '--no-verify', '--cleanup=verbatim', '-m', input.message],
+    signal,
+    authoredBy('feature-dev'),
+  );
   return (await git(directory, ['rev-parse', 'HEAD'], signal)).trim();
 }
 
-interface Publication {
-  readonly source: SourceRepository;
-  readonly directory: string;
-  readonly branch: string;
-  readonly commit: string;
-  readonly base: string;
-  readonly signal: AbortSignal;
-}
-
 /** Pushes the branch to the source repository, without force. Returns the branch's resulting commit. */
-async function publishBranch(publication: Publication): Promise<string> {
+async function publishBranch(publication: Publication, base: string): Promise<string> {
   const { source, directory, branch, commit, signal } = publication;
-  const earlier = await sameChangeThere(publication);
+  const earlier = await sameChangeThere(publication, base);
   if (earlier !== null) return earlier;
   const push = await runGit(
     directory,
@@ -178,7 +138,7 @@ async function publishBranch(publication: Publication): Promise<string> {
   );
   if (push.exitCode === 0) return commit;
   // The push may have been rejected because another attempt of this task pushed the same change.
-  const other = await sameChangeThere(publication);
+  const other = await sameChangeThere(publication, base);
   if (other !== null) return other;
   throw new ReferenceFailure('GIT_FAILED', {
     why: `The branch ${quoted(branch)} could not be pushed to ${quoted(source.path)}: ${push.stderr.trim().slice(0, 300)}.`,
@@ -188,8 +148,8 @@ async function publishBranch(publication: Publication): Promise<string> {
 }
 
 /** The commit that an earlier attempt pushed, or `null`. Throws `BRANCH_TAKEN` if the branch has a different change. */
-async function sameChangeThere(publication: Publication): Promise<string | null> {
-  const { source, directory, branch, base, signal } = publication;
+async function sameChangeThere(publication: Publication, base: string): Promise<string | null> {
+  const { source, directory, branch, signal } = publication;
   const there = await runGit(
     source.path,
     ['rev-parse', '--verify', '--quiet', `refs/heads/${branch}^{commit}`],
@@ -208,21 +168,6 @@ async function sameChangeThere(publication: Publication): Promise<string | null>
     effect: 'The branch is unchanged, and the new commit was not published.',
     next: 'Choose another branch name, or delete the old one.',
   });
-}
-
-/** Makes a bare clone of the source with the new branch, so that later tasks can read the commit and its history. */
-async function keepCommit(
-  source: SourceRepository,
-  directory: string,
-  branch: string,
-  bare: string,
-  signal: AbortSignal,
-): Promise<string> {
-  await rm(bare, { recursive: true, force: true });
-  await mkdir(dirname(bare), { recursive: true });
-  await git(directory, ['clone', '--quiet', '--bare', '--', source.path, bare], signal);
-  await git(directory, ['push', '--quiet', '--force', '--', bare, `HEAD:refs/heads/${branch}`], signal);
-  return bare;
 }
 
 function emptyChange(): ReferenceFailure {
