@@ -64,6 +64,8 @@ export type { Lock, LockMode } from './features/locks/contract.js';
 export type { HeldLock } from './features/locks/keeper.js';
 export type { Notifications } from './features/notifications/client.js';
 export type { NotificationRule, NotificationRuleSpec, NotificationTest } from './features/notifications/contract.js';
+export type { OutcomeOptions, RecentOutcome } from './features/outcomes/contract.js';
+export { describeOutcomes } from './features/outcomes/describe.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
 export type { LogLine, LogOptions } from './features/output/logs/contract.js';
 export { applyEntries } from './features/output/rules.js';

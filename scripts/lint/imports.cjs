@@ -72,6 +72,7 @@ const FEATURES = [
   'overview',
   'search',
   'approvals',
+  'outcomes',
   'notifications',
   'executions',
   'details',

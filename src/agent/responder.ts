@@ -361,6 +361,16 @@ class RequestContext implements Context {
   };
   readonly handoffs: Context['handoffs'] = async () => [];
 
+  readonly recentOutcomes: Context['recentOutcomes'] = async (given) => {
+    const { checkedOptions, readOutcomes } =
+      require('../features/outcomes/read.js') as typeof import('../features/outcomes/read.js');
+    const options = checkedOptions(given);
+    // A request does not name the tenant of the task for which it was sent.
+    if (this.#chain.hops > 0) return [];
+    const reader = { capability: this.#offer.name, untrusted: this.untrusted };
+    return readOutcomes(this.client.instance.ports.tasks, reader, options, async (mark) => this.#mark(mark));
+  };
+
   #step<Name extends keyof ReturnType<typeof requestSteps>>(name: Name): Context[Name] {
     return ((...args: unknown[]) => {
       // Loaded on first use, since most handlers never wait.

@@ -1,6 +1,7 @@
 // A record as a rehearsal reads it: the answers of its model calls, and its actions with their results.
 //
 // Invariant: each action answers one step, and only a step that asks for the same thing.
+import { isOutcomesStep } from '../agent/durable/context-steps.js';
 import type { Step } from '../agent/durable/step.js';
 import { decodeValue } from '../agent/durable/values.js';
 import { digestsIn } from '../ai/past.js';
@@ -209,6 +210,7 @@ const requestOf = (step: StepEntry): string | undefined => (isEmbedding(step) ? 
 
 function isAction(progress: Progress, { kind, name }: StepEntry): boolean {
   if (kind === 'sleep' || kind === 'update' || kind === 'lock' || /^#(unlock|extend) /.test(name)) return false;
+  if (isOutcomesStep(name)) return false;
   if (!isBookkeeping(name)) return true;
   // The report of a call that no tool ran has no tool name.
   return ![`tool ${callOf(name)}`, `tool - ${callOf(name)}`].some((each) => proposalOf(progress, each));

@@ -2,6 +2,7 @@
 //
 // Invariant: only model calls run, with the bookkeeping of `muster/ai` and the changes of flow.update(). Any other step
 // gets its recorded result, or ends the case.
+import { isOutcomesStep } from '../agent/durable/context-steps.js';
 import type { Execution } from '../agent/durable/execution.js';
 import type { Step, StepEnd } from '../agent/durable/step.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
@@ -122,6 +123,9 @@ export class RehearsalTrial implements Case {
       return this.#inTurn(recorded);
     }
     const { steps, waits } = this.#recording.progress;
+    // Reading is no action. A record without the list was made without outcomes.
+    if (isOutcomesStep(name))
+      return this.#inTurn(steps.get(name) ?? { kind, name, output: [], number: Number.POSITIVE_INFINITY });
     if (kind === 'sleep' && steps.get(name)?.kind === kind) return this.#inTurn(steps.get(name)!);
     if (
       waits.get(name)?.for === kind ||

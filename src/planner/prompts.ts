@@ -54,13 +54,17 @@ const reportOf = (steps: readonly StepReport[]): string =>
 export const REUSE_ADVICE =
   'To use a completed step\'s result, include the step unchanged, before any new step: a task with the same capability and input as a completed one then returns the earlier result. After a new step, such a task runs again if a condition reads its result, so never put a payment or a message there. Otherwise give it the field "again": true if its result may be outdated or caused the failure, or "again": false to keep the earlier result.';
 
-/** `plans` and `steps`: the earlier plans, which failed, and how their steps ended. */
+/**
+ * `plans` and `steps`: the earlier plans, which failed, and how their steps ended. `outcomes`: the description of the
+ * outcomes of other requests, or ''.
+ */
 export function planPrompt(
   request: string,
   catalog: readonly Usable[],
   plans: readonly Proposal[],
   steps: readonly StepReport[],
   reuseAdvice: string,
+  outcomes: string,
 ): Prompt {
   const system = `${LANGUAGE}\n\nCapabilities, one per line:\n${catalog.map((one) => JSON.stringify(one)).join('\n')}`;
   const replan = `
@@ -72,7 +76,8 @@ Their steps ended as follows:
 ${reportOf(steps)}
 
 Write a complete new plan that fulfils the whole request and avoids the failure, or no steps if there is none. Never drop or bypass a check that the request requires. ${reuseAdvice}`;
-  return { system, messages: [{ role: 'user', text: `Request: ${request}${plans.length === 0 ? '' : replan}` }] };
+  const text = `${outcomes && `${outcomes}\n\n`}Request: ${request}${plans.length === 0 ? '' : replan}`;
+  return { system, messages: [{ role: 'user', text }] };
 }
 
 export const repairPrompt = ({ system, messages }: Prompt, response: string, problems: readonly string[]): Prompt => ({

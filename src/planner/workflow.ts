@@ -7,6 +7,7 @@ import { errorRecord } from '../base/errors/record.js';
 import { name } from '../base/names.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
+import { describeOutcomes } from '../features/outcomes/describe.js';
 import { catalogOf } from './catalog.js';
 import { type Checked, checkResponse } from './check.js';
 import {
@@ -73,8 +74,9 @@ class Request {
   }
 
   async run(): Promise<PlanResult> {
+    const outcomes = this.#flow.patched('recent outcomes') ? await this.#recentOutcomes() : '';
     for (let number = 1; ; number++) {
-      const plan = await this.#propose(number);
+      const plan = await this.#propose(number, outcomes);
       if (typeof plan === 'string') return this.#end(number === 1 ? 'no_plan' : 'failed', this.#withSteps(plan));
       this.#plans.push(plan);
       if (this.#input.dry_run) return this.#end('planned', plan.explanation);
@@ -95,15 +97,28 @@ class Request {
     }
   }
 
+  /** They only improve a plan, so a failure to read them must not fail the request. */
+  async #recentOutcomes(): Promise<string> {
+    const { recentOutcomes, signal, log } = this.#flow.context;
+    try {
+      return describeOutcomes(await recentOutcomes());
+    } catch (error) {
+      const { code, message } = errorRecord(error);
+      if (signal.aborted || code === 'SUSPENDED') throw error;
+      log.warn(`Planning without the outcomes of earlier requests, which could not be read: ${message}`);
+      return '';
+    }
+  }
+
   /** The next plan, or the reason why there is none. */
-  async #propose(number: number): Promise<Proposal | string> {
+  async #propose(number: number, outcomes: string): Promise<Proposal | string> {
     const flow = this.#flow;
     const { client } = flow.context;
     const { request, capabilities: requested } = this.#input;
     const catalog = await flow.step(`list capabilities #${number}`, async () =>
       catalogOf(await client.instance.ports.agents.all(), { permitted: this.#permitted, requested }),
     );
-    let prompt = planPrompt(request, catalog, this.#plans, this.#steps, this.#rules.reuseAdvice);
+    let prompt = planPrompt(request, catalog, this.#plans, this.#steps, this.#rules.reuseAdvice, outcomes);
     for (let repairs = 0; ; repairs++) {
       const { text, ending } = await this.#ask(`plan #${number}.${repairs + 1}`, prompt);
       if (ending === 'refused') return 'The model refused to write a plan.';

@@ -182,6 +182,53 @@ it('runs nothing if the plan is refused', async () => {
   expect(ran).toEqual([]);
 });
 
+async function refusedRequest(reason: string, options: SubmitOptions = {}, from = client): Promise<void> {
+  server.next(plan({ a: deploy('live') }));
+  const task = await from.submit(planner(), { request: 'ship it' }, options);
+  await waiting('approve plan #1');
+  await client.refuse(task, { reason });
+  await client.result(task);
+}
+
+it('shows the comment of a refusal to the next request of its tenant, unless it answered untrusted work', async () => {
+  const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
+  await refusedRequest('Always test first', { tenant: 'acme' });
+  await refusedRequest('Of another tenant', { tenant: 'bits' });
+  await refusedRequest(
+    'Of a webhook',
+    { tenant: 'acme' },
+    client.onBehalfOf({ traceparent, untrusted: { source: 'webhook:pr' } }),
+  );
+  expect(sent(0) + sent(1)).not.toContain('recent_outcomes');
+  server.next(plan({ a: tests(42) }));
+  const task = await submit({ dry_run: true }, { tenant: 'acme' });
+  await client.result(task);
+  const [system, user] = server.calls[3]!.body.messages as { content: string }[];
+  expect(user!.content).toMatch(/"outcome":"refused".*"comment":"Always test first","question":".*deploy/);
+  expect(user!.content).not.toMatch(/another tenant|webhook/);
+  expect(system!.content).not.toContain('Always test first');
+  expect((await client.task(task))!.untrusted).toBeUndefined();
+});
+
+it('plans without outcomes, and logs why, if they cannot be read', async () => {
+  // A damaged record of an earlier request.
+  const damage = capability('plan-and-run').handle((_, { id, token }) =>
+    client.instance.ports.tasks.once(id, token, '#refusal:plan', '{'),
+  );
+  await agents.pop()!.stop();
+  const damaging = await agent('damaging', damage).start(client);
+  await client.result(await client.submit('plan-and-run', {}));
+  await damaging.stop();
+  await startPlanner();
+  server.next(plan({ a: tests(42) }));
+  const task = await submit();
+  await approve(task, 1);
+  expect(await client.result(task)).toMatchObject({ status: 'completed' });
+  const lines = [];
+  for await (const line of client.logs(task)) lines.push(line.message);
+  expect(lines).toEqual([expect.stringContaining('Planning without the outcomes of earlier requests')]);
+});
+
 it('replans with a new approval and repeats no finished task or model call, also on another agent', async () => {
   const all = { task: 'deploy', each: '${steps.regions}', input: { to: '${item}' } };
   server.next(

@@ -55,6 +55,8 @@ const plan = (steps: object): string => JSON.stringify({ explanation: 'A plan.',
       await w.client.approve(held!.task);
       expect(await w.client.result(task)).toMatchObject({ status: 'completed' });
       expect([ran, server.calls.length]).toEqual([['charge', 'fix', 'held', 'ship'], 3]);
+      const steps = await w.client.workflows.steps(task.id);
+      expect(steps.filter(({ name }) => name.includes('outcomes'))).toEqual([]);
     } finally {
       old.kill('SIGKILL');
       await Promise.all([gone, w.close(), server.stop()]);

@@ -423,6 +423,16 @@ export class Attempt implements Context, Host {
   readonly reserveUpTo: AttemptBudget['reserveUpTo'] = (...given) => this.#openBudget().reserveUpTo(...given);
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 
+  readonly recentOutcomes: Context['recentOutcomes'] = (options) => {
+    // Loaded on first use, since most handlers never read them.
+    const { recentOutcomes } = require('./outcomes.js') as typeof import('./outcomes.js');
+    try {
+      return markHandled(recentOutcomes(this, this.#resources.steps?.workflow?.steps, options));
+    } catch (error) {
+      return markHandled(Promise.reject(error));
+    }
+  };
+
   readonly artifact: Context['artifact'] = (name, content, options) => {
     // Loaded on first use, since most handlers store no files.
     const { writeArtifact } =

@@ -12,6 +12,7 @@ import type { UsageOptions } from '../../features/costs/contract.js';
 import type { Handoff } from '../../features/handoffs/contract.js';
 import type { LockOptions } from '../../features/locks/client.js';
 import type { HeldLock } from '../../features/locks/keeper.js';
+import type { OutcomeOptions, RecentOutcome } from '../../features/outcomes/contract.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { Vote } from '../../features/votes/contract.js';
 import type { Log } from '../../telemetry/handler-log.js';
@@ -200,6 +201,12 @@ export interface Context {
   artifact(this: void, name: string, content: BlobContent, options?: ArtifactOptions): Promise<Artifact>;
   /** The handoffs of this task, oldest first, each with its sender, reason and context. */
   handoffs(this: void): Promise<readonly Handoff[]>;
+  /**
+   * The recent failures, refusals and approval comments of this capability, newest first, for describeOutcomes(). They
+   * come only from tasks of the same tenant, outside caller and chat. The list is recorded, so a replay gets the same
+   * one. See docs/guides/outcomes.md.
+   */
+  recentOutcomes(this: void, options?: OutcomeOptions): Promise<readonly RecentOutcome[]>;
   /**
    * Calls an external service through a circuit breaker that all agents share. `name` identifies the service. While the
    * breaker is open, this rejects with CIRCUIT_OPEN without making the call. Let that error propagate: the task is then

@@ -6,6 +6,7 @@ import { canonical } from '../../base/json/digest.js';
 import { checkOptions } from '../../base/validation/options.js';
 import type { Client } from '../../client/client.js';
 import { failureOfOutcome, outcomeOf } from '../../client/typed.js';
+import type { RecentOutcome } from '../../features/outcomes/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../features/tasks/client.js';
 import type { TaskMessage, TaskOutcome } from '../../features/tasks/contract.js';
 import { runIdOfKey } from '../../features/tasks/prepare.js';
@@ -56,6 +57,7 @@ export class ContextSteps {
   readonly #requests = new Map<string, { readonly asked: string[]; isOpen: boolean }>();
   /** By key of once(): how often it has failed. */
   readonly #failedEffects = new Map<string, number>();
+  #outcomeReads = 0;
 
   constructor(deps: ContextStepsDeps) {
     this.#deps = deps;
@@ -188,11 +190,24 @@ export class ContextSteps {
     return engine.expose(result, [name]);
   }
 
+  /** recentOutcomes() in the code of a workflow. Each call is another step. */
+  outcomes(read: () => Promise<readonly RecentOutcome[]>): Promise<readonly RecentOutcome[]> {
+    return beginExposed(this.#deps.engine, () => ({
+      kind: 'step',
+      name: outcomesStep(++this.#outcomeReads),
+      act: read,
+      read: (entry) => decodeValue(entry) as RecentOutcome[],
+    }));
+  }
+
   #key(key: string): string {
     checkedKey(key);
     return this.#deps.scopedKey?.(key) ?? key;
   }
 }
+
+const outcomesStep = (number: number): string => `#outcomes ${number}:recent outcomes`;
+export const isOutcomesStep = (name: string): boolean => name.startsWith('#outcomes ');
 
 /** The members of a context that ContextSteps implements. */
 export type WaitingSteps = Pick<

@@ -183,6 +183,7 @@ class Replayer implements Engine {
     const replaced: Partial<Record<string | symbol, unknown>> = {
       __proto__: null,
       ...Object.fromEntries(names.map((name) => [name, steps[name].bind(steps)])),
+      recentOutcomes: () => steps.outcomes(() => this.#block()),
       handOff: () => this.#block(),
       spend: () => this.#block(),
       reserve: () => this.#block(),

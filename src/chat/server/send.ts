@@ -1,6 +1,11 @@
 // Turns a message, an edit, a request for a new answer or the results of a page's tools into a turn.
 import { clip } from '../../base/clip.js';
-import { type ChatMessage, ORDER_KEY_PREFIX, type Turn } from '../../features/conversations/contract.js';
+import {
+  type ChatMessage,
+  CONVERSATION_LABEL,
+  ORDER_KEY_PREFIX,
+  type Turn,
+} from '../../features/conversations/contract.js';
 import { ConversationBusy } from '../../features/conversations/errors.js';
 import {
   readTurns,
@@ -125,7 +130,10 @@ function submissionFor({ conversation, access }: Visit, { question, answer, isRe
   };
   const options = { tenant, budget, priority, limits, orderKey: ORDER_KEY_PREFIX + conversation.id };
   return {
-    spec: toSpec(conversation.chat, input, { ...options, labels: { ...labels, conversation: conversation.id } }),
+    spec: toSpec(conversation.chat, input, {
+      ...options,
+      labels: { ...labels, [CONVERSATION_LABEL]: conversation.id },
+    }),
     kept: answer?.parts?.length ?? 0,
     isRefused,
     results,

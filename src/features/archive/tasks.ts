@@ -4,7 +4,7 @@ import { splitTaskId } from '../../base/names.js';
 import { overlay } from '../../base/overlay.js';
 import { isFinal, type Task, type TaskOutcome } from '../tasks/contract.js';
 import { runOfOne, toPastAttempt } from '../tasks/records.js';
-import { QUESTION } from '../tasks/rules/approvals.js';
+import { answerKeysIn, QUESTION } from '../tasks/rules/approvals.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { Observed, PageFilter, StoredHandoff, TaskCount, TaskCursor, TaskPage } from '../tasks/store-types.js';
 import type { ArchiveAccess } from './access.js';
@@ -98,6 +98,13 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
         () => live.effects(id),
         never,
         ({ once = {} }) => new Map(Object.entries(once)),
+      ),
+    answerKeys: (id) =>
+      one(
+        id,
+        () => live.answerKeys(id),
+        hasItems,
+        ({ once = {} }) => answerKeysIn(Object.keys(once)),
       ),
     question: (id, approval) =>
       one(

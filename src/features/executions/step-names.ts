@@ -9,7 +9,7 @@ const MODEL = /^model (.+ )?\d+(\.\d+)?$/;
 const TOOL = /^tool \S+ .*\d$/;
 
 /** A step of `context` or an operator, such as '#sleep:pause' or '#approval 1:refund'. */
-const OF_CONTEXT = /^#(approval|checkpoint|lock|once|restore|sleep|task|tasks|vote)(?: \d+)?:(.*)$/s;
+const OF_CONTEXT = /^#(approval|checkpoint|lock|once|outcomes|restore|sleep|task|tasks|vote)(?: \d+)?:(.*)$/s;
 
 export function stepKind({ kind, name }: StepRecord): ExecutionNode['kind'] {
   if (kind !== 'step' && kind !== 'update') return kind;

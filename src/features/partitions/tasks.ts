@@ -30,6 +30,7 @@ const BY_ID = [
   'body',
   'cancel',
   'resetFailureCount',
+  'answerKeys',
   'countTasks',
   'dependencies',
   'effects',

@@ -644,6 +644,8 @@ export interface PageFilter extends TaskFilter {
   readonly labels?: Readonly<Record<string, string | null>> | undefined;
   /** Only the tasks of this tenant. The cursor then names only runs that have such a task. */
   readonly tenant?: string | undefined;
+  /** The tenant does not see the cursor, so the search may stop at the run of another tenant. */
+  readonly hidesCursor?: boolean;
   /** Only tasks of another tenant or of none. Has no index: also set `root` or `run`. */
   readonly exceptTenant?: string | undefined;
 }

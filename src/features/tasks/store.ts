@@ -223,6 +223,11 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   runningAttempt(id: string): Promise<RunningAttempt | undefined>;
   /** All that once() and the answers to its handler have stored with a task: JSON by key. Not atomic. */
   effects(id: string): Promise<ReadonlyMap<string, string>>;
+  /**
+   * The effect keys of the answers to a task's handler, sorted, for observe(). Some may be missing if the task has
+   * thousands of effects.
+   */
+  answerKeys(id: string): Promise<readonly string[]>;
   /** The handler's question for this approval. */
   question(id: string, approval: string): Promise<string | undefined>;
   /** The ids of the tasks that `holder` is running. */

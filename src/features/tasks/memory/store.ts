@@ -11,7 +11,7 @@ import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
 import type { Purge, Reviewed } from '../../retention/contract.js';
 import type { Run, Task } from '../contract.js';
-import { QUESTION } from '../rules/approvals.js';
+import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
 import type { TaskStore } from '../store.js';
 import type {
@@ -449,6 +449,10 @@ class MemoryTaskStore implements TaskStore {
 
   async effects(id: string): Promise<ReadonlyMap<string, string>> {
     return new Map(this.#model.tasks.get(id)?.effects ?? []);
+  }
+
+  async answerKeys(id: string): Promise<readonly string[]> {
+    return answerKeysIn(this.#model.tasks.get(id)?.effects?.keys() ?? []);
   }
 
   async question(id: string, approval: string): Promise<string | undefined> {

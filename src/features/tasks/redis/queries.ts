@@ -24,7 +24,7 @@ import {
   toPastAttempt,
   toRun,
 } from '../records.js';
-import { QUESTION } from '../rules/approvals.js';
+import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
@@ -67,6 +67,8 @@ const runTenants = taskScript('run-tenants');
 const PAGE = 100;
 /** The number of tasks read per call for a short page. */
 const MIN_PAGE = 20;
+/** The maximum number of effect keys that answerKeys() reads. */
+const MAX_EFFECT_KEYS = 5000;
 
 export class TaskQueries {
   protected readonly redis: Redis;
@@ -91,6 +93,13 @@ export class TaskQueries {
       const asked = await this.redis.hget(this.keys.once(id), QUESTION + approval);
       return asked === null ? undefined : JSON.parse(asked);
     });
+  }
+
+  answerKeys(id: string): Promise<readonly string[]> {
+    // HRANDFIELD returns every field of a smaller hash. Unlike HSCAN and HKEYS, the Redis users of agents may run it.
+    return query('answerKeys', async () =>
+      answerKeysIn((await this.redis.hrandfield(this.keys.once(id), MAX_EFFECT_KEYS)) as string[]),
+    );
   }
 
   effects(id: string): Promise<ReadonlyMap<string, string>> {
@@ -321,7 +330,8 @@ export class TaskQueries {
         }
         seen += found.length - (wanted.length - before) + (places.length - found.length) * PREFILTER_COST;
         const { id: _, offset, ...at } = places.at(-1)!;
-        if (seen >= PAGE_SCAN_LIMIT && tenant === filter.tenant) return until({ ...at, offset: offset + 1 });
+        if (seen >= PAGE_SCAN_LIMIT && (tenant === filter.tenant || filter.hidesCursor))
+          return until({ ...at, offset: offset + 1 });
       }
       return until();
     });

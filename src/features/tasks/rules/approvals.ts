@@ -1,5 +1,6 @@
 // The stored form of a handler's approval requests (risk, question and schema) and of their answers. Pure functions.
 import type { ApprovalAnswer, RequestedApproval, WaitingForApproval } from '../store-types.js';
+import { APPROVAL, REFUSAL } from './reserved-keys.js';
 
 /** The maximum length of a question. An approver sends it back with the decision, in a body of 1 MiB by default. */
 export const MAX_QUESTION = 250_000;
@@ -28,6 +29,10 @@ export function answerFields({ note, by, data }: ApprovalAnswer): string {
   const fields = JSON.stringify({ note, by, data }).slice(1, -1);
   return fields === '' ? '' : `,${fields}`;
 }
+
+/** Those of a task's effect keys that hold a StoredAnswer, sorted, so refusals come last. */
+export const answerKeysIn = (effects: Iterable<string>): string[] =>
+  [...effects].filter((key) => key.startsWith(`${APPROVAL}:`) || key.startsWith(`${REFUSAL}:`)).sort();
 
 /** An answer, stored as the effect '#approval:<key>' or '#refusal:<key>'. Format 1 has only `at` and `note`. */
 export interface StoredAnswer {
