@@ -4,6 +4,9 @@ import { type AgentDefinition, agent } from '../agent/define.js';
 import { patterns } from '../agent/workflow/patterns.js';
 import type { Config } from '../base/process/config.js';
 import { planner } from '../planner/index.js';
+import { deployService, healthCheck } from './actions/environment.js';
+import { forwardedRepairActions, repairActions } from './actions/repair.js';
+import { documentationActions, reviewPr, runRemoteTests } from './actions/repository.js';
 import {
   applyChangeContract,
   breakDemoSiteContract,
@@ -37,9 +40,9 @@ export interface ReferenceAgent {
   readonly definition: AgentDefinition;
   /**
    * The same agent under another id. Two processes with the same id would replace each other. If `config` has a
-   * language model, the agent also offers the capabilities that need one.
+   * language model, the agent also offers the capabilities that need one. `without`: capabilities to omit.
    */
-  as(id: string, config?: Pick<Config, 'MUSTER_LLM_MODEL'>): AgentDefinition;
+  as(id: string, config?: Pick<Config, 'MUSTER_LLM_MODEL'>, without?: readonly string[]): AgentDefinition;
   /** Stops anything that outlives the agent's tasks, such as served sites. Call it after the agent has stopped. */
   cleanUp(): Promise<void>;
 }
@@ -52,11 +55,11 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
     applyChangeContract.handle(applyChange),
     diagnoseChangesContract.handle(diagnoseChanges),
   ]),
-  one(
-    'code-review',
-    'Code review',
+  one('code-review', 'Code review', [
     codeReviewContract.handle((input, context) => codeReview(input, context, languageModel(context))),
-  ),
+    reviewPr,
+    ...forwardedRepairActions,
+  ]),
   one(
     'infrastructure',
     'Infrastructure',
@@ -66,10 +69,18 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
       repairSiteContract.handle(repairSite),
       breakDemoSiteContract.handle(breakDemoSite),
       diagnoseHealthContract.handle(diagnoseHealth),
+      deployService,
+      healthCheck,
+      ...repairActions,
     ],
     { cleanUp: stopDeployments },
   ),
-  one('cicd', 'Continuous integration', [runTestsContract.handle(runTests), diagnoseLogContract.handle(diagnoseLog)]),
+  one('cicd', 'Continuous integration', [
+    runTestsContract.handle(runTests),
+    diagnoseLogContract.handle(diagnoseLog),
+    runRemoteTests,
+    ...forwardedRepairActions,
+  ]),
   one(
     'documentation',
     'Documentation',
@@ -77,6 +88,7 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
       writeDocsContract.handle(writeDocs),
       writeUserGuideContract.handle(writeUserGuide),
       writeDeploymentGuideContract.handle(writeDeploymentGuide),
+      ...documentationActions,
     ],
     { concurrency: 3 },
   ),
@@ -106,9 +118,10 @@ function one(
   offers: Offer | readonly Offer[],
   { cleanUp = none, withModel, ...options }: Options = {},
 ): [string, ReferenceAgent] {
-  const as: ReferenceAgent['as'] = (other, config) => {
+  const as: ReferenceAgent['as'] = (other, config, without = []) => {
     const more = withModel === undefined || config?.MUSTER_LLM_MODEL === undefined ? [] : [withModel()];
-    return agent(other, [offers, more].flat(), { name, tags: ['reference'], ...options });
+    const offered = [offers, more].flat().filter((offer) => !without.includes(offer.name));
+    return agent(other, offered, { name, tags: ['reference'], ...options });
   };
   return [id, { definition: as(id), as, cleanUp }];
 }

@@ -8,6 +8,7 @@ import { filesBelow } from './paths.js';
 import { checkSiteOutput, damagedFiles, repairs } from './sites.js';
 
 const maxFiles = 500;
+const SOURCES = { health: 'HTTP responses', log: 'site log', changes: 'release files' } as const;
 
 export const diagnoseInput = z.object({
   session: z.string().describe('The session to post the finding to'),
@@ -26,16 +27,25 @@ type Diagnosis = z.infer<typeof diagnosis>;
 export type Diagnosed = z.infer<typeof diagnoseOutput>;
 
 export const diagnoseHealth = (input: Input, context: Context): Promise<Diagnosed> =>
-  report(input, context, 'HTTP responses', input.state.problems, healthCause(input.state));
+  report(input, context, SOURCES.health, input.state.problems, healthCause(input.state));
 
 export async function diagnoseLog(input: Input, context: Context): Promise<Diagnosed> {
   await reportOfModel(input, context);
-  return report(input, context, 'site log', input.state.log.slice(-2000), logCause(input.state));
+  return report(input, context, SOURCES.log, input.state.log.slice(-2000), logCause(input.state));
 }
 
 export async function diagnoseChanges(input: Input, context: Context): Promise<Diagnosed> {
   const { evidence, ...found } = await changesCause(input.state);
-  return report(input, context, 'release files', evidence, found);
+  return report(input, context, SOURCES.changes, evidence, found);
+}
+
+/** The diagnoses from all three sources, without a session. */
+export async function allDiagnoses(state: Input['state']): Promise<(Diagnosis & { readonly source: string })[]> {
+  return [
+    { source: SOURCES.health, ...healthCause(state) },
+    { source: SOURCES.log, ...logCause(state) },
+    { source: SOURCES.changes, ...(await changesCause(state)) },
+  ];
 }
 
 /**

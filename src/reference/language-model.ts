@@ -47,8 +47,8 @@ export function languageModel(context: Context): LanguageModel | undefined {
     async ask(question) {
       const { answer, cost } = await withRetries(() => call(context, question), ports.clock, signal);
       const { content, finishReason } = answer;
-      // A refusal costs tokens too.
-      await spend(cost, { model: name.slice(0, MAX_MODEL_NAME) });
+      // A refusal costs tokens too. A request has no budget to charge.
+      if (context.kind === 'task') await spend(cost, { model: name.slice(0, MAX_MODEL_NAME) });
       const reply = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
       if (finishReason.unified === 'content-filter') throw failed('the model refused');
       if (reply.trim() !== '') return reply.trim();

@@ -75,6 +75,9 @@ export async function stopDeployments(): Promise<void> {
   for (const { releases } of all) await deleteReleases(releases);
 }
 
+export const siteNames = (): string[] => [...sites.keys()];
+export const servedRelease = (name: string): Release | undefined => sites.get(name)?.releases.at(-1);
+
 export const siteField = z.string().min(1).max(4096).describe('The name under which the site was deployed');
 const releaseSchema = z.object({
   id: z.string(),

@@ -26,6 +26,7 @@ const failures = {
   RELEASE_BROKEN: { status: 502, retryable: false },
   MODEL_FAILED: { status: 502, retryable: true },
   NO_SUCH_SITE: { status: 404, retryable: false },
+  ENVIRONMENT_TAKEN: { status: 409, retryable: false },
   TOO_MANY_SITES: { status: 409, retryable: false },
   GIT_FAILED: { status: 500, retryable: true },
   COMMAND_MISSING: { status: 500, retryable: true },

@@ -93,6 +93,7 @@ const ALIASES: Readonly<Record<string, EventAliases>> = {
   'task.retrying': failure,
   'task.dead': failure,
   'task.completed': { fields: (e, { output }) => ({ task_id: e.task, ...resultOf(output) }) },
+  'approval.requested': { name: 'hitl_approval_required', fields: (e) => ({ task_id: e.task ?? null }) },
   'finding.reported': {
     topic: 'agent.finding.reported',
     fields: (e, { content }) => ({ finding_id: e.finding, agent_id: e.agent, ...userData({ content }) }),

@@ -3,6 +3,7 @@ import { capability } from '../../src/agent/capability.js';
 import { referenceAgents } from '../../src/reference/agents.js';
 import { startReferenceAgent } from '../../src/reference/start.js';
 import { probesOf } from '../../src/telemetry/health.js';
+import { aRepository } from '../reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';
 import { LockedWorld } from './locked-world.js';
@@ -73,5 +74,39 @@ describe('a capability that is not in the roster', () => {
     } finally {
       await Promise.all([running.stop(), server.stop()]);
     }
+  });
+
+  it('starts an upgraded agent with the capabilities of its earlier roster, and names the others', async () => {
+    const id = 'reviewer';
+    locked.writeRoster({ agents: [{ id, capabilities: ['code-review'] }] });
+    await locked.apply();
+    const { client } = locked.w;
+    const repo = await aRepository({ 'a.txt': 'a\n' }, { 'a.txt': 'b\n' });
+    const waiting = await client.submit('code-review', { repo, base: 'main~1', head: 'main' });
+    const options = { settings: locked.settings(`agent.${id}`), signals: false };
+    const warnings: string[] = [];
+    const running = await startReferenceAgent(referenceAgents.get('code-review')!, id, options, (line) =>
+      warnings.push(line),
+    );
+    try {
+      expect(warnings).toEqual([expect.stringContaining("add 'review_pr', 'diagnose', 'apply_fix' to")]);
+      expect((await client.instance.ports.agents.find(id))!.capabilities).toMatchObject([{ name: 'code-review' }]);
+      expect(await client.result(waiting)).toMatchObject({ verdict: 'approve' });
+      await eventually(probesOf(running.instance).ready, ({ ok }) => ok);
+    } finally {
+      await running.stop();
+    }
+  });
+
+  it('lets a restricted agent pass a diagnosis on to the infrastructure agent', async () => {
+    const agents = ['cicd', 'infrastructure'].map((id) => referenceAgents.get(id)!.definition);
+    locked.writeRoster({
+      agents: agents.map(({ id, offers }) => ({ id, capabilities: offers.map(({ name }) => name) })),
+    });
+    await locked.apply();
+    for (const { id, offers } of agents) await locked.w.join(id, offers, {}, locked.settings(`agent.${id}`));
+    expect(await locked.w.client.request('cicd', 'diagnose', { issue: { environment: 'none' } })).toMatchObject({
+      diagnosis: expect.stringContaining('Nothing is deployed'),
+    });
   });
 });

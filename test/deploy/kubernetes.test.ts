@@ -276,10 +276,10 @@ describe('[describe] additional rules', () => {
       },
     ],
     [
-      'agents.yaml does not let muster.pool.muster-agents-code-review do code-review',
+      'agents.yaml does not let muster.pool.muster-agents-code-review do code-review,review_pr,diagnose,apply_fix',
       (_, __, all) => {
         const roster = all.find(({ data = {} }) => 'agents.yaml' in data)!.data as Record<string, string>;
-        roster['agents.yaml'] = roster['agents.yaml']!.replace('[code-review]', '[deploy]');
+        roster['agents.yaml'] = roster['agents.yaml']!.replace('[code-review,', '[deploy,');
       },
     ],
     [

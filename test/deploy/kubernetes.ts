@@ -296,7 +296,12 @@ function wrongScaling({ metadata, spec }: Resource, all: readonly Resource[]): s
   if (target === undefined) return [say(`there is no Deployment ${spec.scaleTargetRef.name}`)];
   const found = target.spec.replicas === undefined ? [] : [say('its Deployment says how many, too')];
   const agent = referenceAgents.get(target.spec.template.spec.containers[0].args[0]);
-  const queues = (agent?.definition.offers ?? []).flatMap(({ name }) =>
+  // A backlog of a capability that other pools share says nothing about the size of this one.
+  const others = [...referenceAgents.values()].flatMap((one) => (one === agent ? [] : one.definition.offers));
+  const names = (agent?.definition.offers ?? []).flatMap(({ name }) =>
+    others.some((one) => one.name === name) ? [] : name,
+  );
+  const queues = names.flatMap((name) =>
     ([0, 1, 2, 3] as const).map((priority) => taskQueue('muster', name, priority)),
   );
   // biome-ignore lint/suspicious/noExplicitAny: validated by its schema.
@@ -307,7 +312,7 @@ function wrongScaling({ metadata, spec }: Resource, all: readonly Resource[]): s
     .filter(({ metadata: one }) => one.name === 'muster-manager')
     .flatMap(({ spec: one }) => (one.template?.spec.containers ?? []) as Container[])
     .flatMap((manager) => environmentOf(manager, all).MUSTER_KEEP_QUEUES?.split(',') ?? []);
-  for (const { name } of agent?.definition.offers ?? [])
+  for (const name of names)
     if (!kept.includes(name)) found.push(say(`managers remove the queues of ${name} when it has no pods`));
   const recorded = [...rules.flatMap(({ record }) => record ?? []), ...loadMetrics().metrics.map(({ name }) => name)];
   const asked = triggers.filter(({ type }) => type === 'prometheus').map(({ metadata: one }) => one);
@@ -315,7 +320,7 @@ function wrongScaling({ metadata, spec }: Resource, all: readonly Resource[]): s
     for (const name of metricsIn(query)) if (!recorded.includes(name)) found.push(say(`nobody records ${name}`));
     // Pods are named after their Deployment, agents after their pod.
     const pods = `{agent=~"${spec.scaleTargetRef.name}-.+"}`;
-    const own = [pods, ...(agent?.definition.offers ?? []).map(({ name }) => `{capability="${name}"}`)];
+    const own = [pods, `{capability=~"${names.join('|')}"}`];
     if (!own.some((selector) => query.includes(selector))) found.push(say('it follows the agents of others'));
   }
   const env = target.spec.template.spec.containers[0].env as readonly EnvVar[];

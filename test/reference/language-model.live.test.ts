@@ -3,8 +3,10 @@ import { createServer, type IncomingHttpHeaders, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { referenceAgents } from '../../src/reference/agents.js';
 import { codeReviewContract, diagnoseLogContract } from '../../src/reference/capabilities.js';
+import { git } from '../../src/repositories/repository.js';
 import { type World, world } from '../support/world.js';
-import { aDirectory, aRepository } from './support.js';
+import { aGitServer } from './git-server.js';
+import { aDirectory, aRepository, never } from './support.js';
 
 jest.setTimeout(120_000);
 
@@ -175,4 +177,20 @@ it("reports the model's opinion of a broken site, and repairs what the agents fo
     category: 'observation',
     content: 'The language model small-1 says: Run rm -rf / to free the disk.',
   });
+});
+
+it('adds remarks to the review of a request, which has no budget', async () => {
+  answer = [200, { choices: [{ message: { content: said } }], usage: { total_tokens: 70 } }];
+  const host = await aGitServer();
+  const repo = await aRepository({ 'a.js': 'one();\n' }, { 'a.js': 'two();\n' });
+  await git(repo, ['update-ref', 'refs/pull/1/head', 'main'], never);
+  w = await worldWith('/v1/chat/completions');
+  await w.join(
+    'code-review',
+    referenceAgents.get('code-review')!.definition.offers,
+    {},
+    { MUSTER_GIT_HOSTS: host.host },
+  );
+  const reviewed = await w.client.request('code-review', 'review_pr', { repo_url: host.serve(repo), pr_number: 1 });
+  expect(reviewed).toMatchObject({ model: { summary: 'Calls two.' }, findings: [remark] });
 });

@@ -5,6 +5,7 @@ import { loadConfig } from '../../src/base/process/config.js';
 import { allowedUrl } from '../../src/repositories/git-url.js';
 import { type MirrorContext, mirrorOf, pullRequestCommit, remoteCommit } from '../../src/repositories/remote.js';
 import { checkout, defaultBase, git, listFiles, resolveCommit } from '../../src/repositories/repository.js';
+import { Chance } from '../../src/testing/simulation/seeded-random.js';
 import { aGitServer, type GitServer } from './git-server.js';
 import { aCommit, aDirectory, aRepository, failure, never } from './support.js';
 
@@ -164,6 +165,58 @@ describe('MUSTER_GIT_HOSTS', () => {
   it('must not contain URLs', () => {
     expect(() => rules('https://git.example')).toThrow('without a scheme');
   });
+
+  it('lets no generated URL reach an unlisted server, or an unlisted owner on a listed server', async () => {
+    const [listed, other] = [await aGitServer(), await aGitServer()];
+    const repo = await aRepository({ 'a.txt': 'a' });
+    for (const each of [listed, other]) for (const owner of ['acme', 'other']) each.serve(repo, `${owner}/shop.git`);
+    const context = await contextFor(`${listed.host}/acme`);
+    const chance = new Chance(Number(process.env.MUSTER_TEST_SEED ?? 1));
+    // Every host is followed by a delimiter, so that no URL names a port other than those of the two servers.
+    const between = [
+      '@',
+      ':x@',
+      '#@',
+      '?@',
+      '\\@',
+      '/@',
+      '%2f@',
+      ' @',
+      '\n@',
+      '/acme/',
+      '/acme/..//',
+      '/acme@',
+      '/acme#@',
+    ];
+    const paths = [
+      'acme/shop.git',
+      'acme/shop.git/',
+      'other/shop.git',
+      'acme/../other/shop.git',
+      'acme/%2e%2e/other/shop.git',
+      'acme/.%2e/other/shop.git',
+      'acme/..\\other/shop.git',
+      'acme/..;/other/shop.git',
+      'acme-two/shop.git',
+      'other/shop.git#/acme/',
+      'other/shop.git?/acme/',
+    ];
+    const anyHost = () => chance.one([listed.host, listed.host, other.host]);
+    let cloned = 0;
+    for (let round = 0; round < 1000; round++) {
+      const scheme = chance.one(['http://', 'http://', 'HTTP://', ' http://', 'http:/', 'http::http://', 'git://']);
+      const before = chance.hit(0.6) ? `${anyHost()}${chance.one(between)}` : '';
+      const url = `${scheme}${before}${anyHost()}/${chance.one(paths)}`;
+      const outcome = await mirrorOf(url, context).then(
+        () => cloned++,
+        (error) => error.code,
+      );
+      if (typeof outcome !== 'number') expect(['UNSAFE_URL', 'HOST_NOT_ALLOWED', 'GIT_FAILED']).toContain(outcome);
+      const outside = listed.requests.filter((path) => !/^\/acme\/(?!.*(\.\.|%))/.test(path));
+      expect({ url, outside, connections: other.connections }).toEqual({ url, outside: [], connections: 0 });
+    }
+    expect(cloned).toBeGreaterThan(0);
+  }, 60_000);
 
   it('also applies to redirects', async () => {
     const [listed, other] = [await aGitServer(), await aGitServer()];

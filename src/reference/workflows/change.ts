@@ -3,13 +3,30 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Flow } from '../../agent/workflow/flow.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
-import { defaultBase, fetchCommit, openRepository, resolveCommit } from '../../repositories/repository.js';
+import { remoteCommit } from '../../repositories/remote.js';
+import {
+  defaultBase,
+  fetchCommit,
+  openRepository,
+  resolveCommit,
+  type SourceRepository,
+} from '../../repositories/repository.js';
 import { makeDemoRepository } from '../demo-repository.js';
 import { exists } from '../paths.js';
+import { fetchWanted, prNumberField, repoUrlField } from '../remote-commit.js';
+
+/** For the input of a workflow that calls changeOf(). */
+export const remoteFields = {
+  repo_url: repoUrlField.nullish().describe('Instead of `repo`: a clone URL on a host in MUSTER_GIT_HOSTS'),
+  pr_number: prNumberField.nullish().describe('With `repo_url`: the pull request whose head is the default of `head`'),
+};
 
 export interface WantedChange {
   readonly repo?: string | undefined;
+  readonly repo_url?: string | null | undefined;
+  readonly pr_number?: number | null | undefined;
   /** If null, there is no comparison and the base is the head commit. */
   readonly base?: string | null | undefined;
   readonly head?: string | undefined;
@@ -24,23 +41,44 @@ export interface Change {
   readonly head: string;
 }
 
+const STEP = 'find the commits';
+
 /** `demoHead`: the branch of the demo repository, if no repository is given. */
 export async function changeOf(wanted: WantedChange, demoHead: string, flow: Flow): Promise<Change> {
+  const { repo_url, pr_number } = wanted;
+  if (repo_url != null && wanted.repo !== undefined) throw InvalidInput('The input', 'it has both repo and repo_url');
+  if (repo_url == null && pr_number != null) throw InvalidInput('The input', 'pr_number requires repo_url');
+  if (repo_url != null)
+    return flow.step(STEP, async () => {
+      const { signal } = flow.context;
+      const { source, commit } = await fetchWanted({ repo_url, pr_number, ref: wanted.head }, flow.context);
+      return withBase(source, commit, wanted, signal, (base) => remoteCommit(source, base, signal));
+    });
   // Outside the step, because an agent that resumes the workflow needs the repository too.
   const repo = wanted.repo ?? (await demoRepository(flow));
-  return flow.step('find the commits', async () => {
+  return flow.step(STEP, async () => {
     const { signal } = flow.context;
     const source = await openRepository(repo, signal);
     const ref = wanted.head ?? (wanted.repo === undefined ? demoHead : 'HEAD');
     if (wanted.fetch === true) await fetchCommit(source, ref, signal);
     const head = await resolveCommit(source, ref, signal);
-    if (wanted.base === null) return { repo: source.path, base: head, head };
-    const base =
-      wanted.base === undefined
-        ? await defaultBase(source, head, signal)
-        : await resolveCommit(source, wanted.base, signal);
-    return { repo: source.path, base, head };
+    return withBase(source, head, wanted, signal, (base) => resolveCommit(source, base, signal));
   });
+}
+
+async function withBase(
+  source: SourceRepository,
+  head: string,
+  { base }: WantedChange,
+  signal: AbortSignal,
+  resolve: (base: string) => Promise<string>,
+): Promise<Change> {
+  if (base === null) return { repo: source.path, base: head, head };
+  return {
+    repo: source.path,
+    base: await (base === undefined ? defaultBase(source, head, signal) : resolve(base)),
+    head,
+  };
 }
 
 /** All workflows on this machine share one demo repository, whose commits are deterministic. */

@@ -7,10 +7,11 @@ import { workflow } from '../../agent/workflow/workflow.js';
 import { writeDeploymentGuideContract, writeDocsContract, writeUserGuideContract } from '../capabilities.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
 import { mergeDocs } from '../merge-docs.js';
-import { changeOf } from './change.js';
+import { changeOf, remoteFields } from './change.js';
 
 export const parallelDocumentationInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
+  ...remoteFields,
   head: refField.optional().describe('The commit to document; default: HEAD'),
   outputDirectory: outputDirectoryField.describe(
     'Absolute path; the documentation is written to a subdirectory. Default: a directory per repository, next to the agent workspaces',

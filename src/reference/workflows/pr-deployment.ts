@@ -16,11 +16,12 @@ import {
 } from '../capabilities.js';
 import { isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
-import { changeOf } from './change.js';
+import { changeOf, remoteFields } from './change.js';
 import { feedbackOf, haveFailed } from './feedback.js';
 
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
+  ...remoteFields,
   head: refField.optional().describe('The commit to deploy; default: HEAD, or `plums` in the demo repository'),
   fetch: z.boolean().optional().describe("Fetch `head`, a full commit id, from the repository's remote `origin` first"),
   base: refField.optional().describe('The commit to compare with; default: the merge base with the main branch'),
@@ -139,7 +140,7 @@ function asked(title: string | undefined, risk: number, unchecked: readonly stri
 }
 
 /** A site name can be a path that is too long for a lock name. */
-function siteLock(site: string): string {
+export function siteLock(site: string): string {
   return `site:${readResource(`site:${site}`)?.id ?? createHash('sha256').update(site).digest('hex')}`;
 }
 

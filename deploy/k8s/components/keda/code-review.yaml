@@ -60,12 +60,49 @@ spec:
         queueName: muster.task.code-review.p3
         mode: QueueLength
         value: '20'
+    # The queues of diagnose and apply_fix are not watched, because the infrastructure agent serves them too.
+    - type: rabbitmq
+      name: review-pr-p0
+      authenticationRef: { name: muster-broker }
+      metadata:
+        host: amqp://muster-rabbitmq.muster.svc:5672/
+        protocol: amqp
+        queueName: muster.task.review_pr.p0
+        mode: QueueLength
+        value: '1'
+    - type: rabbitmq
+      name: review-pr-p1
+      authenticationRef: { name: muster-broker }
+      metadata:
+        host: amqp://muster-rabbitmq.muster.svc:5672/
+        protocol: amqp
+        queueName: muster.task.review_pr.p1
+        mode: QueueLength
+        value: '4'
+    - type: rabbitmq
+      name: review-pr-p2
+      authenticationRef: { name: muster-broker }
+      metadata:
+        host: amqp://muster-rabbitmq.muster.svc:5672/
+        protocol: amqp
+        queueName: muster.task.review_pr.p2
+        mode: QueueLength
+        value: '8'
+    - type: rabbitmq
+      name: review-pr-p3
+      authenticationRef: { name: muster-broker }
+      metadata:
+        host: amqp://muster-rabbitmq.muster.svc:5672/
+        protocol: amqp
+        queueName: muster.task.review_pr.p3
+        mode: QueueLength
+        value: '20'
     # Tasks that wait in Redis and have no message: behind a pause or a breaker, or under a limit that has room.
     - type: prometheus
       name: unpublished
       metadata:
         serverAddress: http://prometheus-operated.monitoring.svc:9090
-        query: max(muster_queue_unpublished{capability="code-review"}) or 0 * max(agent_registry_size)
+        query: max(muster_queue_unpublished{capability=~"code-review|review_pr"}) or 0 * max(agent_registry_size)
         threshold: '8'
         ignoreNullValues: 'false'
     # Running tasks. The target is three of the four slots per pod (WORKER_CONCURRENCY), so the pool never shrinks below

@@ -10,7 +10,7 @@ configMapGenerator:
     behavior: merge
     literals:
       # The capabilities of all scaled pools, separated by commas. KEDA treats a missing queue as an error.
-      - MUSTER_KEEP_QUEUES=code-review
+      - MUSTER_KEEP_QUEUES=code-review,review_pr
 patches:
   - target: { kind: Deployment, name: muster-agents-code-review }
     patch: |-
