@@ -12,7 +12,7 @@ await client.triggers.set({
   },
   task: {
     capability: 'pr-deployment',
-    parameters: { repo: '/srv/shop', head: '${event.pull_request.head.sha}', fetch: true },
+    parameters: { repo_url: 'https://github.com/acme/shop.git', head: '${event.pull_request.head.sha}' },
     labels: { pr: '${event.number}' },
     budget: { usd: 2 },
   },
