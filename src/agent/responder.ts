@@ -230,6 +230,7 @@ class RequestContext implements Context {
   #traceparent: string | undefined;
   #workspace: Directory | undefined;
   #isOver = false;
+  #endListeners: (() => void)[] | undefined;
   readonly work = this.#asWork();
 
   constructor(deps: ResponderDeps, event: RequestEvent, message: IncomingMessage, offer: Offer) {
@@ -388,8 +389,16 @@ class RequestContext implements Context {
     // Like progress().
   }
 
+  /** See Lifetime.onEnd. */
+  onEnd(listener: () => void): void {
+    this.#endListeners ??= [];
+    if (this.#isOver) listener();
+    else this.#endListeners.push(listener);
+  }
+
   async dispose(): Promise<void> {
     this.#isOver = true;
+    for (const listener of this.#endListeners?.splice(0) ?? []) listener();
     await this.#workspace?.remove(this.#deps.emitter);
   }
 }

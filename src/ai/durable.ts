@@ -6,6 +6,8 @@ import { InvalidInput } from '../base/errors/errors.js';
 import type { Models } from './call.js';
 import { type DurableEmbeddingModel, durableEmbeddingModel, type EmbeddingOptions } from './embedding.js';
 import { explain } from './explain.js';
+import { type McpOptions, mcpTools } from './mcp.js';
+import type { McpClient } from './mcp-connection.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { EmbeddingModel, Model } from './protocol.js';
 import { rulesOf } from './rules.js';
@@ -15,6 +17,11 @@ import { type StreamSource, stream } from './stream.js';
 import { durableApproval } from './tool-approval.js';
 import { durableTools, type ToolsOptions } from './tools.js';
 
+/** ReturnType would give the generic tools() its widest result. */
+type McpTools<Client> = Client extends { tools(options?: { schemas?: 'automatic' }): Promise<infer Tools> }
+  ? Tools
+  : never;
+
 export interface Durable {
   /** Returns a model whose calls are steps. Pass it to generateText(), streamText() or an agent. */
   model<M extends Model>(this: void, models: Models<M>, options?: ModelOptions): DurableModel<M>;
@@ -22,6 +29,16 @@ export interface Durable {
   embeddingModel<M extends EmbeddingModel>(this: void, model: M, options?: EmbeddingOptions): DurableEmbeddingModel<M>;
   /** Returns tools whose calls are steps, together with a tool for each of `options.capabilities`. */
   tools<Tools extends Readonly<Record<string, object>>>(this: void, tools: Tools, options?: ToolsOptions): Tools;
+  /**
+   * Lists the tools of an outside MCP server in a step, and marks the task as untrusted. Pass them to tools().
+   * `connect` calls createMCPClient() of `@ai-sdk/mcp`. Muster calls it when a step needs the server, and closes the client.
+   */
+  mcpTools<Client extends McpClient>(
+    this: void,
+    server: string,
+    connect: () => PromiseLike<Client>,
+    options?: McpOptions,
+  ): Promise<McpTools<Client>>;
   /** Wraps the setting `toolApproval` of version 7 of the SDK, so that a call which needs a person waits for one. */
   toolApproval<const Policy extends object | undefined>(this: void, policy: Policy): Policy;
   /**
@@ -54,6 +71,7 @@ export function durable(target: Flow | Context): Durable {
     model: (models, options = {}) => durableModel(steps, session, models, options) as never,
     embeddingModel: (model, options = {}) => durableEmbeddingModel(steps, model, options) as never,
     tools: (tools, options = {}) => durableTools(steps, session.calls, tools, options) as never,
+    mcpTools: (server, connect, options = {}) => mcpTools(steps, session, server, connect, options) as never,
     toolApproval: (policy) => durableApproval(steps, session.calls, policy) as never,
     stream: (make) => stream(steps, session.pipes, make),
   };

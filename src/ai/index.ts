@@ -3,6 +3,8 @@ export type { ModelEntry } from './candidates.js';
 export type { Complexity } from './choice.js';
 export { type Durable, durable } from './durable.js';
 export type { DurableEmbeddingModel, EmbeddingOptions } from './embedding.js';
+export type { McpOptions } from './mcp.js';
+export type { McpClient } from './mcp-connection.js';
 export type { DurableModel, ModelOptions, ModelRecord } from './model.js';
 export type { Price } from './prices.js';
 export type { EmbeddingModel, Model } from './protocol.js';

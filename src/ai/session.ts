@@ -1,5 +1,6 @@
 // What the models and tools of one attempt share, however often the code calls durable().
 import { Conversations } from './conversations.js';
+import type { McpConnection } from './mcp-connection.js';
 import { Pipes } from './pipes.js';
 import type { Steps } from './steps.js';
 import { ToolCalls } from './tool-calls.js';
@@ -10,6 +11,10 @@ export class Session {
   readonly calls: ToolCalls;
   readonly pipes: Pipes;
   readonly demands = new Demands();
+  /** By the name that ai.mcpTools() received. */
+  readonly servers = new Map<string, McpConnection>();
+  /** By the step of a server's first list: how often the code has listed its tools, and in which Steps.pass(). */
+  readonly listings = new Map<string, { readonly count: number; readonly pass: object | undefined }>();
   /** By step: the errors of streamed calls whose answers the task needs. */
   readonly failedStreams = new Map<string, { readonly modelId: string; readonly error: unknown }>();
   /** The digest of the instructions of the last answer that the code has received. */

@@ -62,8 +62,11 @@ export interface Steps {
   wasInterrupted(pass: object | undefined): boolean;
   /** A step that keeps the books of a call. */
   code<T>(name: string, act: (idempotencyKey: string) => Promise<T>): Promise<T>;
-  /** code() for a model call or tool call: its start is recorded too, so the timeline shows an interrupted call. */
-  effect<T>(name: string, act: (idempotencyKey: string) => Promise<T>, role: AiRole, retry?: RetryPolicy): Promise<T>;
+  /**
+   * code() for a model call or tool call: its start is recorded too, so the timeline shows an interrupted call. Without
+   * a role, a rehearsal treats it as a step of the application.
+   */
+  effect<T>(name: string, act: (idempotencyKey: string) => Promise<T>, role?: AiRole, retry?: RetryPolicy): Promise<T>;
   decision(name: string, options: DecisionOptions): Promise<Decision>;
   task(name: string, capability: Named, input: unknown, options: OwnSubtaskOptions): Promise<unknown>;
   /** See Attempt.reportToolError. A request only logs it. */

@@ -14,6 +14,7 @@ import {
   type Named,
   taskResult,
 } from '../agent/durable/waits.js';
+import type { RetryPolicy } from '../base/async/retry.js';
 import { errorMessage } from '../base/errors/record.js';
 import { afterWait, inRound, type Round } from './aborts.js';
 import { Chunks, linkSubtask, streamIdOf, toolError, toolOutput } from './chunks.js';
@@ -37,6 +38,9 @@ const MAX_TOLD_CHARACTERS = 32_000;
 /** How long an idle source may keep a call from running, or from asking a person, because it has not shown the call. */
 const UNSHOWN_MS = { tool: 200, approval: 2000 };
 
+/** The key of a tool's retry policy. A tool without one is called once, and the model is told its error. */
+export const RETRY = Symbol('retry');
+
 export type ToolApproval = Pick<ApprovalStepOptions, 'expiresMs' | 'risk'>;
 
 /** The result of a tool step, as the timeline shows it. */
@@ -56,6 +60,7 @@ export interface CallOptions extends Caller {
 
 /** The parts of the SDK's tools that Muster uses. */
 export interface Tool {
+  readonly [RETRY]?: RetryPolicy;
   readonly inputSchema?: unknown;
   readonly providerOptions?: object;
   readonly execute?: (input: unknown, options: CallOptions) => unknown;
@@ -265,6 +270,7 @@ export class ToolRun {
           step,
           (key) => outsidePipes(() => this.#runCode(tool, input, { ...options, idempotencyKey: key })).catch(failed),
           { of: 'tool' },
+          tool[RETRY],
         ),
       );
     const output =

@@ -199,6 +199,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['ai-sdk', [['helpdesk', 'support']]],
+    ['mcp-client', [['helpdesk', 'support']]],
     ['streaming', [['ann', 'narrate']]],
     ['browsers', [['writer', 'answer']]],
     ['ordering', [['ann', 'reply']]],
@@ -226,6 +227,7 @@ const PAGES: Record<string, string> = {
   'ai-sdk': 'integrations/ai-sdk',
   browsers: 'integrations/browsers',
   langgraph: 'integrations/langgraph',
+  'mcp-client': 'integrations/ai-sdk',
   rehearsal: 'guides/changes',
   'inter-agent-events': 'guides/requests',
 };

@@ -7,6 +7,7 @@ const ALIASES = {
   'ai/test': 'ai-7/test',
   '@ai-sdk/anthropic': 'ai-7-anthropic',
   '@ai-sdk/mcp': 'ai-7-mcp',
+  '@ai-sdk/mcp/mcp-stdio': 'ai-7-mcp/mcp-stdio',
   '@ai-sdk/openai': 'ai-7-openai',
   '@ai-sdk/openai-compatible': 'ai-7-openai-compatible',
 };

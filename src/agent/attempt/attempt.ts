@@ -134,6 +134,11 @@ export class Attempt implements Context, Host {
     return this.#lifetime.signal;
   }
 
+  /** See Lifetime.onEnd. The context of a request has it too. */
+  onEnd(listener: () => void): void {
+    this.#lifetime.onEnd(listener);
+  }
+
   get workspace(): string {
     return this.#openDirectory().path;
   }

@@ -34,6 +34,7 @@ export class Lifetime {
   #handler: Promise<void> | undefined;
   #suspension: EarlyEnd | undefined;
   #cancelLinger: Cancel | undefined;
+  #endListeners: (() => void)[] | undefined;
 
   constructor(clock: Clock, { grant: { id, token }, message }: ClaimedTask) {
     this.#id = id;
@@ -83,6 +84,14 @@ export class Lifetime {
     this.#cancelLinger?.();
     this.lockHolder.end();
     this.#end = undefined;
+    for (const listener of this.#endListeners?.splice(0) ?? []) listener();
+  }
+
+  /** Calls `listener` when the attempt ends in any way, or immediately if it has ended. `listener` must not throw. */
+  onEnd(listener: () => void): void {
+    this.#endListeners ??= [];
+    if (this.isOpen) this.#endListeners.push(listener);
+    else listener();
   }
 
   /** The attempt ends only when its handler has returned, so that the next attempt does not overlap with it. */

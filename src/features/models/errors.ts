@@ -39,3 +39,18 @@ export const PriceUnknown = defineError(
   (model: string) =>
     `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens: ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
 );
+
+/** No tool has been called, so a retry is safe. */
+export const McpUnavailable = defineError(
+  'MCP_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (server: string, why: string) =>
+    `The MCP server '${server}' is unavailable: ${why}. No tool was called. Check its command or URL, and its credentials.`,
+);
+
+/** Not retryable, since the tool may have had an effect. The model is told the message. */
+export const McpCallFailed = defineError(
+  'MCP_CALL_FAILED',
+  { status: 502, retryable: false },
+  (tool: string, why: string) => `The MCP tool '${tool}' failed: ${why}`,
+);
