@@ -1,18 +1,24 @@
 // Converts the generated documentation to HTML. It supports only the Markdown that `docs-markdown.ts` writes, escapes
-// all text, and keeps only relative links.
+// all text, and keeps only links to other pages.
+import { posix } from 'node:path';
+import { decodedTarget } from './markdown-links.js';
+
+type IsPage = (target: string) => boolean;
 
 const style =
   'body{font:1rem/1.5 system-ui,sans-serif;max-width:50rem;margin:2rem auto;padding:0 1rem;color:#222;background:#fff}' +
   'pre{background:#f3f3f0;padding:.8rem;overflow:auto}code{font-family:ui-monospace,monospace}' +
   '@media(prefers-color-scheme:dark){body{color:#ddd;background:#181818}pre{background:#262626}a{color:#8cf}}';
 
-/** An HTML page. Links to `.md` files become links to the `.html` files, and README becomes index. */
-export function docsHtml(title: string, markdown: string): string {
+/** An HTML page. `name` is one of `pages`, the names of the `.md` files. Links to them lead to their htmlName(). */
+export function docsHtml(name: string, markdown: string, pages: readonly string[]): string {
+  const title = name.replace(/\.md$/, '');
+  const isPage: IsPage = (target) => pages.includes(posix.join(posix.dirname(name), decodedTarget(target)));
   return `<!doctype html>
 <html lang="en">
 <head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>${escaped(title)}</title><style>${style}</style></head>
 <body>
-${blocks(markdown).join('\n')}
+${blocks(markdown, isPage).join('\n')}
 </body>
 </html>
 `;
@@ -23,7 +29,7 @@ export function htmlName(name: string): string {
   return name.replace(/(^|\/)README\.md$/, '$1index.html').replace(/\.md$/, '.html');
 }
 
-function blocks(markdown: string): string[] {
+function blocks(markdown: string, isPage: IsPage): string[] {
   const rows = markdown.split('\n');
   const html: string[] = [];
   for (let at = 0; at < rows.length; at++) {
@@ -37,28 +43,28 @@ function blocks(markdown: string): string[] {
       at = last;
     } else if (heading !== null) {
       const level = heading[1]!.length;
-      html.push(`<h${level}>${inline(heading[2]!)}</h${level}>`);
+      html.push(`<h${level}>${inline(heading[2]!, isPage)}</h${level}>`);
     } else if (row.startsWith('- ')) {
       const items = [row];
       while (rows[at + 1]?.startsWith('- ')) items.push(rows[++at]!);
-      html.push(`<ul>${items.map((item) => `<li>${inline(item.slice(2))}</li>`).join('')}</ul>`);
+      html.push(`<ul>${items.map((item) => `<li>${inline(item.slice(2), isPage)}</li>`).join('')}</ul>`);
     } else if (row.trim() !== '') {
       const lines = [row];
       while (/^[^\s`#-]/.test(rows[at + 1] ?? '')) lines.push(rows[++at]!);
-      html.push(`<p>${inline(lines.join(' '))}</p>`);
+      html.push(`<p>${inline(lines.join(' '), isPage)}</p>`);
     }
   }
   return html;
 }
 
-function inline(text: string): string {
+function inline(text: string, isPage: IsPage): string {
   const pattern = /\[(`+[^`]*`+|[^\]`]*)\]\(([^()\s]*)\)|(`+)(.*?)\3(?!`)|\*\*([^*]+)\*\*/g;
   let html = '';
   let done = 0;
   for (const match of text.matchAll(pattern)) {
     html += escaped(text.slice(done, match.index));
     const [whole, label, target, ticks, code, strong] = match;
-    if (label !== undefined) html += link(label, target!);
+    if (label !== undefined) html += link(label, target!, isPage);
     else if (ticks !== undefined) html += `<code>${escaped(code!.trim())}</code>`;
     else html += `<strong>${escaped(strong!)}</strong>`;
     done = match.index + whole.length;
@@ -66,10 +72,10 @@ function inline(text: string): string {
   return html + escaped(text.slice(done));
 }
 
-function link(label: string, target: string): string {
-  const shown = label.startsWith('`') ? inline(label) : escaped(label);
+function link(label: string, target: string, isPage: IsPage): string {
+  const shown = label.startsWith('`') ? inline(label, isPage) : escaped(label);
   // A doc comment may contain any URL, so only relative links to other pages are kept.
-  const own = /^[\w./%-]+\.md$/.test(target) && !target.startsWith('/');
+  const own = /^[^/:][^:]*$/.test(target) && isPage(target);
   return own ? `<a href="${escaped(htmlName(target))}">${shown}</a>` : shown;
 }
 

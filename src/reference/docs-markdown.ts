@@ -1,7 +1,9 @@
 // Renders scanned exports as Markdown: one page per source file, and an index. Names and signatures come from the
 // repository, so they are always formatted as code.
 import type { DocComment } from './doc-comment.js';
+import { type LinksOf, withOwnAnchors } from './docs-links.js';
 import type { Exported, ScannedFile } from './export-scan.js';
+import { encodedPath, rewriteLinks } from './markdown-links.js';
 import { code } from './review-report.js';
 
 export interface DocumentedFile extends ScannedFile {
@@ -12,16 +14,15 @@ export interface DocumentedFile extends ScannedFile {
 }
 
 /** The page of a source file. */
-export function modulePage(file: DocumentedFile): string {
+export function modulePage(file: DocumentedFile, linksOf: LinksOf): string {
   const language = /\.[cm]?(js|ts|py)\w?$/.exec(file.source)![1]!;
   const home = `${'../'.repeat(file.page.split('/').length - 1)}README.md`;
   const parts = [
     `# ${code(file.source)}`,
     ...(file.intro === null || file.intro.description === '' ? [] : [file.intro.description]),
     ...file.exported.flatMap((each) => section(each, language)),
-    `[All modules](${home})`,
   ];
-  return `${parts.join('\n\n')}\n`;
+  return `${withOwnAnchors(rewriteLinks(parts.join('\n\n'), linksOf(file.source)))}\n\n[All modules](${home})\n`;
 }
 
 /** The index of all pages. `unread` has one sentence for each group of skipped source files. */
@@ -33,7 +34,7 @@ export function indexPage(
 ): string {
   const rows = files.map((file) => {
     const names = file.exported.filter((each) => each.kind !== 're-export').map((each) => code(each.name));
-    const link = file.page.split('/').map(encodeURIComponent).join('/');
+    const link = encodedPath(file.page);
     return `- [${code(file.source)}](${link}): ${names.length === 0 ? 're-exports only' : names.join(', ')}`;
   });
   const gaps = unread.length === 0 ? [] : ['## Not read', unread.map((text) => `- ${code(text)}`).join('\n')];

@@ -10,6 +10,7 @@ import {
   repoField,
   targetOf,
 } from './context.js';
+import { commitLinks } from './docs-links.js';
 import { type DocumentedFile, indexPage, modulePage } from './docs-markdown.js';
 import { scanExports } from './export-scan.js';
 import { copyFiles, inside } from './paths.js';
@@ -68,7 +69,7 @@ const notSource =
 export async function writeDocs(input: WriteDocsInput, context: ReferenceContext): Promise<WriteDocsOutput> {
   const { signal } = context;
   const { source, commit } = await targetOf(input, context);
-  const { documented, sources, skipped, unread } = await readCheckout(
+  const { documented, sources, skipped, unread, linksOf } = await readCheckout(
     source,
     commit,
     context,
@@ -76,12 +77,13 @@ export async function writeDocs(input: WriteDocsInput, context: ReferenceContext
       for (const folder of input.folders ?? []) await inside(directory, folder);
       await context.progress(0.2, 'checked out');
       const all = tracked.filter((file) => wanted(file, input.folders));
-      return scanAll(directory, all, input.maxFiles, signal);
+      const linksOf = await commitLinks(source, commit, tracked, signal);
+      return { ...(await scanAll(directory, all, input.maxFiles, signal)), linksOf };
     },
   );
   const pages = [
     { name: 'README.md', body: indexPage(basename(source.path), commit, documented, unread), exported: 0 },
-    ...documented.map((file) => ({ name: file.page, body: modulePage(file), exported: file.exported.length })),
+    ...documented.map((file) => ({ name: file.page, body: modulePage(file, linksOf), exported: file.exported.length })),
   ];
   const written = join(context.workspace, 'docs');
   await mkdir(written, { recursive: true });

@@ -14,6 +14,8 @@ import {
 } from './context.js';
 import { type Manifest, readManifest } from './dependencies.js';
 import { deploymentSections } from './deployment-guide.js';
+import { commitLinks, type LinksOf, withOwnAnchors } from './docs-links.js';
+import { headingsOf, rewriteLinks } from './markdown-links.js';
 import { inside } from './paths.js';
 import { code } from './review-report.js';
 import { readCheckout } from './shared-checkout.js';
@@ -44,6 +46,7 @@ export interface GuideSource {
   /** Relative to the checkout, sorted. */
   readonly files: readonly string[];
   readonly manifest: Manifest;
+  readonly linksOf: LinksOf;
   readonly signal: AbortSignal;
 }
 
@@ -51,6 +54,8 @@ export interface Section {
   readonly title: string;
   /** Markdown, whose headings begin with ###. */
   readonly body: string;
+  /** Of a README's section: the anchors that its title and headings had there. Such sections come first. */
+  readonly anchors?: readonly string[];
 }
 
 /** Writes a user guide from the README, the examples and the --help output of the package's programs, which it runs. */
@@ -69,7 +74,7 @@ async function writeGuide(
 ): Promise<WriteGuideOutput> {
   const { signal } = context;
   const { source, commit } = await targetOf(input, context);
-  const { manifest, sections } = await readCheckout(source, commit, context, async ({ directory, files }) => {
+  const { intro, sections } = await readCheckout(source, commit, context, async ({ directory, files }) => {
     await context.progress(0.3, 'checked out');
     const manifest = (await readManifest(directory)) ?? {};
     const copy = async (): Promise<string> => {
@@ -77,17 +82,22 @@ async function writeGuide(
       await checkout({ source, commits: [commit], directory: own, signal });
       return own;
     };
+    const linksOf = await commitLinks(source, commit, files, signal);
     return {
-      manifest,
-      sections: await sectionsOf({ repo: input.repo, checkout: directory, copy, files, manifest, signal }),
+      intro:
+        typeof manifest.description === 'string' ? [rewriteLinks(manifest.description, linksOf('package.json'))] : [],
+      sections: await sectionsOf({ repo: input.repo, checkout: directory, copy, files, manifest, linksOf, signal }),
     };
   });
-  const body = [
-    `# ${title}`,
-    ...(manifest.description === undefined ? [] : [manifest.description]),
+  const head = [`# ${title}`, ...intro].join('\n\n');
+  const page = [
+    head,
     ...(sections.length === 0 ? [`The commit ${code(commit)} has no content for this guide.`] : []),
-    ...sections.map((section) => `## ${section.title}\n\n${section.body.trim()}`),
+    ...sections.map((section) => `## ${section.title}\n\n${section.body}`),
   ].join('\n\n');
+  const first = headingsOf(head).length;
+  const moved = sections.flatMap(({ anchors = [] }) => anchors).map((anchor, i) => [anchor, first + i] as const);
+  const body = withOwnAnchors(page, new Map(moved));
   const slug = title.toLowerCase().replace(' ', '-');
   const home = join(input.outputDirectory ?? (await keptDirectory(context)), `write-${slug}`);
   await mkdir(home, { recursive: true });

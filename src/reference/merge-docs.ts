@@ -1,10 +1,11 @@
 // Merges the API reference and the guides into one directory, with a table of contents.
-import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { WriteDocsOutput } from './documentation.js';
 import type { WriteGuideOutput } from './guides.js';
+import { encodedPath, headingsOf } from './markdown-links.js';
 import { copyFiles } from './paths.js';
-import { code } from './review-report.js';
+import { cell, code } from './review-report.js';
 
 /** Replaces the contents of `directory`. */
 export async function mergeDocs(
@@ -25,33 +26,18 @@ export async function mergeDocs(
   for (const guide of guides) {
     const name = basename(guide.path);
     await copyFile(guide.path, join(directory, name));
-    const anchors = anchorsOf(guide.sections);
+    const sections = headingsOf(await readFile(guide.path, 'utf8')).filter(({ level }) => level === 2);
     lines.push('', `## [${guide.title}](${name})`, '');
-    lines.push(...guide.sections.map((section, i) => `- [${section.replace(/[[\]]/g, '')}](${name}#${anchors[i]})`));
+    lines.push(
+      ...sections.flatMap(({ text, anchor }) => (anchor ? `- [${cell(text.trim())}](${name}#${anchor})` : [])),
+    );
   }
   const modules = api.files.filter(({ exported }) => exported > 0);
   lines.push('', '## [API reference](reference/README.md)', '');
   lines.push(
-    ...modules.map(({ name }) => {
-      const to = name.split('/').map(encodeURIComponent).join('/');
-      return `- [${code(name.replace(/^api\/|\.md$/g, ''))}](reference/${to})`;
-    }),
+    ...modules.map(({ name }) => `- [${code(name.replace(/^api\/|\.md$/g, ''))}](reference/${encodedPath(name)})`),
   );
   const index = join(directory, 'README.md');
   await writeFile(index, `${lines.join('\n')}\n`);
   return { index, pages: 1 + guides.length + api.files.length, sections: guides.flatMap(({ sections }) => sections) };
-}
-
-/** The heading anchors that GitHub and most other Markdown renderers generate. */
-function anchorsOf(headings: readonly string[]): string[] {
-  const seen = new Map<string, number>();
-  return headings.map((heading) => {
-    const slug = heading
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-');
-    const before = seen.get(slug) ?? 0;
-    seen.set(slug, before + 1);
-    return before === 0 ? slug : `${slug}-${before}`;
-  });
 }

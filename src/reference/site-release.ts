@@ -98,8 +98,9 @@ async function addDocs(options: AssembleOptions, haveSite: boolean, notes: strin
     }
     const taken = await exists(join(options.release, 'docs'));
     const folder = !haveSite ? '' : taken ? 'api-docs/' : 'docs/';
-    for (const { name } of files) {
-      const page = docsHtml(name.replace(/\.md$/, ''), await readFile(await inside(directory, name), 'utf8'));
+    const pages = files.map(({ name }) => name);
+    for (const name of pages) {
+      const page = docsHtml(name, await readFile(await inside(directory, name), 'utf8'), pages);
       const target = await inside(options.release, `${folder}${htmlName(name)}`);
       await mkdir(dirname(target), { recursive: true });
       await writeFile(target, page);

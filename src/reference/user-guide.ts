@@ -4,6 +4,8 @@ import { type CommandResult, runCommand } from '../repositories/command.js';
 import { provideDependencies } from './dependencies.js';
 import { fenced } from './docs-markdown.js';
 import { type GuideSource, type Section, textOf } from './guides.js';
+import { blocksOf } from './markdown-blocks.js';
+import { definitionsOf, type Heading, headingsOf, rewriteLinks } from './markdown-links.js';
 import { inside } from './paths.js';
 import { code } from './review-report.js';
 
@@ -20,33 +22,43 @@ export async function userSections(source: GuideSource): Promise<readonly Sectio
   return [...(await readmeSections(source)), ...(await helpSection(source)), ...(await exampleSection(source))];
 }
 
-async function readmeSections({ checkout, files }: GuideSource): Promise<Section[]> {
+async function readmeSections({ checkout, files, linksOf }: GuideSource): Promise<Section[]> {
   const file = files.find((name) => /^readme(?:\.md|\.markdown|\.txt)?$/i.test(name));
   const text = file === undefined ? undefined : await textOf(checkout, file);
   if (text === undefined) return [];
-  const sections: { title: string; lines: string[] }[] = [{ title: 'Overview', lines: [] }];
-  let fence = '';
-  for (const line of text.split(/\r?\n/)) {
-    const mark = /^\s*(`{3,}|~{3,})/.exec(line)?.[1];
-    if (mark !== undefined) fence = fence === '' ? mark : mark.startsWith(fence) ? '' : fence;
-    const heading = fence === '' ? /^(#{1,2}) (.+)$/.exec(line) : null;
-    // The guide has its own title.
-    if (heading?.[1] === '#') continue;
-    if (heading === null) sections.at(-1)!.lines.push(fence === '' ? withoutLocalLinks(line) : line);
-    else sections.push({ title: heading[2]!.replace(/\s*#*$/, ''), lines: [] });
+  const headings = headingsOf(text).values();
+  const sections = [{ title: 'Overview', isKept: true, lines: [] as string[], anchors: [''] }];
+  for (const { text: lines, heading } of blocksOf(text)) {
+    const section = sections.at(-1)!;
+    const shown: Heading | undefined = heading && headings.next().value;
+    if (!heading?.isTop || heading.level > 2) {
+      section.lines.push(lines);
+      if (shown !== undefined) section.anchors.push(shown.anchor);
+    } else if (heading.level === 1 && sections.length === 1 && section.anchors[0] === '') {
+      // The guide has its own title.
+      section.anchors[0] = shown!.anchor;
+      section.lines.push('');
+    } else
+      sections.push({
+        title: heading.title,
+        isKept: !forOthers.test(shown!.text),
+        lines: [],
+        anchors: [shown!.anchor],
+      });
   }
+  const definitions = definitionsOf(text);
+  const relinked = (markdown: string): string => rewriteLinks(markdown, linksOf(file!), definitions);
   return sections
-    .map(({ title, lines }) => ({ title, body: lines.join('\n').trim() }))
-    .filter(({ title, body }) => body !== '' && !forOthers.test(title));
-}
-
-/** Relative links would break in the guide, so they become plain text. */
-function withoutLocalLinks(line: string): string {
-  return line
-    .replace(/!\[[^\]]*\]\([^)]*\)/g, '')
-    .replace(/\[([^\]]+)\]\((?![a-z][a-z+.-]*:|#)([^)\s]+)\)/gi, (_, label: string, to: string) =>
-      label.includes(to) ? label : `${label} (${code(to)})`,
-    );
+    .filter(({ isKept }) => isKept)
+    .map(({ title, lines, anchors }) => ({
+      title: relinked(`## ${title}`).slice(3),
+      // Indentation marks code, so only blank lines are removed.
+      body: relinked(lines.join('\n'))
+        .replace(/^\s*\n/, '')
+        .trimEnd(),
+      anchors,
+    }))
+    .filter(({ body }) => body !== '');
 }
 
 async function helpSection({ repo, copy, manifest, signal }: GuideSource): Promise<Section[]> {

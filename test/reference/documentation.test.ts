@@ -131,6 +131,7 @@ describe('as HTML', () => {
     const html = docsHtml(
       'A',
       '# `a.js`\n\nText with `code` and **bold**.\n\n- one\n- [b](api/b.js.md)\n\n```js\n<b> # x\n```\n',
+      ['api/b.js.md'],
     );
     expect(html).toContain('<h1><code>a.js</code></h1>');
     expect(html).toContain('<p>Text with <code>code</code> and <strong>bold</strong>.</p>');
@@ -142,6 +143,7 @@ describe('as HTML', () => {
     const html = docsHtml(
       '<t>',
       '<script>x</script> [a](javascript:alert(1)) [b](//evil/x.md) [c](https://evil/x.md) `<i>`\n',
+      ['evil/x.md'],
     );
     expect(html).not.toMatch(/<script|<i>|<t>|href/);
   });
