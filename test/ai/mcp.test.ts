@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createMCPClient } from '@ai-sdk/mcp';
 import { Experimental_StdioMCPTransport as Stdio } from '@ai-sdk/mcp/mcp-stdio';
-import { generateText, stepCountIs } from 'ai';
+import { generateText, stepCountIs, type ToolSet } from 'ai';
 import { agent, type Client, type Context, capability, connect, type Offer, type RunningAgent, workflow } from 'muster';
 import { durable, type McpOptions } from 'muster/ai';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
@@ -98,7 +98,9 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
         const name = names[results.length];
         return name === undefined ? 'Done.' : [[name, { usd: 25 }]];
       });
-      const tools = ai.tools(await ai.mcpTools('shop', connectToShop, options), { approve: ['refund'] });
+      // The installed `ai` and `@ai-sdk/mcp` have separate copies of the SDK's types.
+      const listed = (await ai.mcpTools('shop', connectToShop, options)) as unknown as ToolSet;
+      const tools = ai.tools(listed, { approve: ['refund'] });
       return (await generateText({ model: ai.model(model), tools, system, prompt: 'Go', stopWhen: stepCountIs(9) }))
         .text;
     };
@@ -129,7 +131,7 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
       expect((await suspended(id))!.untrusted).toMatchObject({ source: 'mcp:shop' });
       await closed();
       const [approval] = await client.approvals();
-      expect(Object.values(approval!.questions)).toEqual(['Call refund with {"usd":25}?']);
+      expect(Object.values(approval!.questions!)).toEqual(['Call refund with {"usd":25}?']);
       expect([called(), connects]).toEqual([['lookUp'], 1]);
       await client.approve(id);
       expect(await client.result(id)).toBe('Done.');
