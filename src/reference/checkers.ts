@@ -193,8 +193,9 @@ function onChangedLines(note: string, problems: readonly Problem[], { files, isC
 
 /** Runs an npm package's executable from the repository. For tsc, falls back to the copy installed with Muster. */
 async function runPackage(name: string, program: string, args: readonly string[], options: CheckOptions) {
-  const { checkout, dependencies, execute } = options;
-  if (dependencies.state === 'missing') throw new NotRun(dependencies.note);
+  const { checkout, execute } = options;
+  const dependencies = await options.dependencies();
+  if (dependencies.state === 'missing') throw new NotRun(dependencies.note.slice(0, 300).replace(/\s+/g, ' '));
   // The user installed the linked packages. All others come from the commit and are untrusted.
   const own = execute || dependencies.state === 'linked' ? [join(checkout, 'node_modules')] : [];
   for (const modules of [...own, ...(name === 'typescript' ? module.paths : [])]) {

@@ -12,7 +12,8 @@ export interface CheckOptions {
   readonly scratch: string;
   /** The changed files that exist at the new commit, relative to the checkout. */
   readonly files: readonly string[];
-  readonly dependencies: Dependencies;
+  /** Provides the packages on the first call, since most checkers need none. */
+  dependencies(): Promise<Dependencies>;
   /** Whether code from the commit may run. */
   readonly execute: boolean;
   isChanged(file: string, line: number): boolean;

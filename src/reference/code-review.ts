@@ -21,13 +21,16 @@ import {
   type ReferenceContext,
   refField,
   repoField,
+  type Target,
   targetOf,
 } from './context.js';
-import { provideDependencies } from './dependencies.js';
+import { type Dependencies, installFor, provideDependencies } from './dependencies.js';
 import type { LanguageModel } from './language-model.js';
 import { reviewByModel } from './model-review.js';
 import { type AddedLine, addedLines } from './patch.js';
 import { inside } from './paths.js';
+import { baseBranchField, projectOf } from './project/project.js';
+import { shellIn } from './project/shell.js';
 import { reviewReport } from './review-report.js';
 import { type Finding, riskFindings } from './risk-rules.js';
 import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';
@@ -40,6 +43,11 @@ export const codeReviewInput = z.object({
     .boolean()
     .default(false)
     .describe('Whether checkers may execute code from the commit, as ESLint does. Only for trusted repositories'),
+  install: z
+    .boolean()
+    .default(false)
+    .describe('Whether to install the packages that a checker needs. Requires `execute`'),
+  baseBranch: baseBranchField,
   outputDirectory: outputDirectoryField,
 });
 
@@ -101,13 +109,11 @@ export async function codeReview(
   const present = changed.filter((each) => each.status !== 'D' && each.regular).map((each) => each.file);
   const scratch = join(context.workspace, 'scratch');
   await mkdir(scratch, { recursive: true });
-  const dependencies = await provideDependencies({
-    // The commit may be in a bare clone made by another task, but the packages are installed in the user's repository.
-    sourcePath: input.repo,
-    checkout: directory,
-    install: false,
-    signal,
-  });
+  let provided: Promise<Dependencies> | undefined;
+  const dependencies = () => {
+    provided ??= packagesFor(input, { source, commit: head }, directory, context);
+    return provided;
+  };
   const patch = await diffText(directory, base, head, signal);
   const added = addedLines(patch);
   const isChanged = (file: string, line: number) => added.get(file)?.some((each) => each.line === line) ?? false;
@@ -145,6 +151,15 @@ export async function codeReview(
   context.log.info('reviewed', { commit: head, verdict: review.verdict, ...review.counts });
   await context.progress(1, review.summary);
   return { ...review, files: report === null ? [] : [report] };
+}
+
+/** Installing can execute code from the commit, so it requires `execute`. */
+async function packagesFor(input: CodeReviewInput, target: Target, checkout: string, context: ReferenceContext) {
+  const options = { sourcePath: input.repo, signal: context.signal };
+  if (!input.install || !input.execute) return provideDependencies({ ...options, checkout, install: false });
+  const project = await projectOf(target, { baseBranch: input.baseBranch ?? input.base }, context);
+  const shell = shellIn(context.workspace, project.timeoutMs);
+  return installFor(project, [{ argv: [], needs: 'npm' }], { ...options, shell, install: true });
 }
 
 /** Applies the built-in rules for risky patterns. */

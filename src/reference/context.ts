@@ -19,6 +19,7 @@ export interface ReferenceContext {
   /** `fraction` from 0 to 1. */
   progress(fraction: number, note?: string): Promise<void>;
   readonly log: { info(message: string, fields?: object): void };
+  readonly client: { readonly instance: { readonly config: { readonly MUSTER_PROJECTS?: string | undefined } } };
   /** The results of the task's dependencies, by their key in the run. */
   dependencies(): Promise<Record<string, unknown>>;
 }

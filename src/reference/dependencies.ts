@@ -1,17 +1,23 @@
-// Provides the npm packages that a checkout needs. If the source repository has the same lockfile, its installed
-// packages are linked. Packages are installed only on request.
+// Provides the packages that a command needs in a checkout. If the source repository has the same npm lockfile, its
+// installed packages are linked. Otherwise they are installed.
 import { cp, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
-import { join } from 'node:path';
-import { z } from 'zod';
-import { runCommand } from '../repositories/command.js';
+import { dirname, join } from 'node:path';
 import { exists } from './paths.js';
+import { type Command, LOCKFILES, type Manifest, npmInstall, parseManifest } from './project/defaults.js';
+import type { Project } from './project/project.js';
+import { createVenv, pipInstall, pythonManifest } from './project/python-packages.js';
+import { failureOf, type Ran, runIn, type Shell, shellIn } from './project/shell.js';
+import { lineageOf } from './project/tree.js';
+
+export type { Manifest };
 
 export interface DependencyOptions {
   /** The repository from which the checkout was made. */
   readonly sourcePath: string;
   readonly checkout: string;
-  /** Whether `npm ci --ignore-scripts` may run, which needs network access or a populated cache. */
+  /** Whether a package manager may run, which needs network access or a populated cache. */
   readonly install: boolean;
+  readonly timeoutMs?: number;
   readonly signal: AbortSignal;
 }
 
@@ -20,60 +26,74 @@ export interface Dependencies {
   readonly state: 'none' | 'present' | 'linked' | 'installed' | 'missing';
   /** A human-readable sentence. */
   readonly note: string;
+  /** The install command, if it failed. */
+  readonly failed?: Ran & { readonly text: string };
 }
 
-const lockfiles = ['package-lock.json', 'npm-shrinkwrap.json', 'pnpm-lock.yaml', 'yarn.lock'] as const;
-const packages = z.record(z.string(), z.unknown()).optional();
-const text = z.string().optional().catch(undefined);
-const texts = z.record(z.string(), z.string());
-const manifestSchema = z.object({
-  name: text,
-  description: text,
-  type: text,
-  bin: z.union([z.string(), texts]).optional().catch(undefined),
-  engines: texts.optional().catch(undefined),
-  scripts: texts.optional(),
-  dependencies: packages,
-  devDependencies: packages,
-  optionalDependencies: packages,
-  workspaces: z.unknown().optional(),
-});
-
-export type Manifest = z.infer<typeof manifestSchema>;
+const NONE: Dependencies = { state: 'none', note: 'No packages are needed.' };
+const NOT_INSTALLED: Dependencies = {
+  state: 'missing',
+  note: 'The commit needs packages that are not installed, and `install` is not set.',
+};
 
 /** The package.json of a checkout, or `null` if it is missing or cannot be read. */
 export async function readManifest(checkout: string): Promise<Manifest | null> {
   const json = await readFile(join(checkout, 'package.json'), 'utf8').catch(() => null);
-  if (json === null) return null;
-  try {
-    // npm ignores a byte-order mark too.
-    return manifestSchema.parse(JSON.parse(json.replace(/^\ufeff/, '')));
-  } catch {
-    return null;
-  }
+  return json === null ? null : parseManifest(json);
+}
+
+export interface InstallOptions {
+  readonly sourcePath: string;
+  readonly shell: Shell;
+  /** The task's input. By default, packages are installed only for a project that configures its commands. */
+  readonly install: boolean | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** Provides what `commands` need. With `install: false`, only a default command is known to lack its packages. */
+export async function installFor(
+  project: Project,
+  commands: readonly Pick<Command, 'argv' | 'needs'>[],
+  { sourcePath, shell, install: wanted, signal }: InstallOptions,
+): Promise<Dependencies> {
+  if (project.install === false) return { state: 'none', note: 'The project installs no packages.' };
+  const isConfigured = commands.some(({ needs }) => needs === undefined);
+  const install = wanted ?? (isConfigured || project.install !== undefined);
+  const isNeeded = (kind: Command['needs']) => isConfigured || commands.some(({ needs }) => needs === kind);
+  const pytest = commands.some(({ argv }) => /\bpytest\b/.test(argv.join(' '))) ? ['pytest'] : [];
+  const isPython = pytest.length > 0 || [...project.tree.files.keys()].some((file) => pythonManifest.test(file));
+  const venv = isPython && (isNeeded('python') || project.install !== undefined) ? [createVenv(shell.venv)] : [];
+  if (install && project.install !== undefined) return installWith([...venv, project.install], shell, signal);
+
+  const all: Dependencies[] = [];
+  if (isNeeded('npm')) all.push(await provideDependencies({ ...shell, sourcePath, install, signal }));
+  if (isPython && isNeeded('python') && all[0]?.failed === undefined)
+    all.push(install ? await installWith([...venv, pipInstall(shell.venv, pytest)], shell, signal) : NOT_INSTALLED);
+  const missing = all.find(({ state }) => state === 'missing');
+  if (missing !== undefined) return install || !isConfigured ? missing : { ...missing, state: 'none' };
+  const provided = all.filter(({ state }) => state !== 'none');
+  return provided.length === 0 ? NONE : { ...provided[0]!, note: provided.map(({ note }) => note).join(' ') };
 }
 
 /** Creates `node_modules` in the checkout if that is safe. The result explains what was done. */
 export async function provideDependencies(options: DependencyOptions): Promise<Dependencies> {
-  const manifest = await readManifest(options.checkout);
+  const { checkout, install, timeoutMs = 600_000, signal } = options;
+  const manifest = await readManifest(checkout);
+  const names = new Set(await readdir(checkout));
   const needed = { ...manifest?.dependencies, ...manifest?.devDependencies, ...manifest?.optionalDependencies };
-  if (Object.keys(needed).length === 0) return { state: 'none', note: 'No packages are needed.' };
-  if (await exists(join(options.checkout, 'node_modules'))) {
-    return { state: 'present', note: 'The packages are part of the commit.' };
-  }
-  const lockfile = await firstLockfile(options.checkout);
-  if (lockfile === null) return { state: 'missing', note: 'The commit needs packages but has no lockfile.' };
-  if (await canLink(options, manifest, lockfile)) {
-    await linkPackages(join(options.sourcePath, 'node_modules'), join(options.checkout, 'node_modules'));
+  const hasWorkspaces = manifest?.workspaces !== undefined || names.has('pnpm-workspace.yaml');
+  if (Object.keys(needed).length === 0 && !(hasWorkspaces && install)) return NONE;
+  if (names.has('node_modules')) return { state: 'present', note: 'The packages are part of the commit.' };
+  const lockfile = LOCKFILES.find((name) => names.has(name));
+  // In a workspace, node_modules links to the source tree, so the checkout would run code from another commit.
+  const canLink = lockfile !== undefined && manifest?.workspaces === undefined && !(hasWorkspaces && install);
+  const installed = canLink ? await installedPackages(options, lockfile) : undefined;
+  if (installed !== undefined) {
+    await linkPackages(installed, join(checkout, 'node_modules'));
     return { state: 'linked', note: 'The packages of the source repository are used: its lockfile is the same.' };
   }
-  if (!options.install) {
-    return { state: 'missing', note: 'The commit needs packages that are not installed, and `install` is not set.' };
-  }
-  if (lockfile !== 'package-lock.json' && lockfile !== 'npm-shrinkwrap.json') {
-    return { state: 'missing', note: `Packages can only be installed with npm, and the commit has a ${lockfile}.` };
-  }
-  return install(options);
+  if (!install) return NOT_INSTALLED;
+  return installWith([npmInstall(names, manifest)], { ...shellIn(dirname(checkout), timeoutMs), checkout }, signal);
 }
 
 /**
@@ -90,30 +110,23 @@ async function linkPackages(installed: string, linked: string): Promise<void> {
   }
 }
 
-async function install(options: DependencyOptions): Promise<Dependencies> {
-  const result = await runCommand('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], {
-    cwd: options.checkout,
-    signal: options.signal,
-    timeoutMs: 300_000,
-    headBytes: 4_096,
-    tailBytes: 4_096,
-  });
-  if (result.exitCode === 0) return { state: 'installed', note: 'Installed with npm ci, without running scripts.' };
-  const reason = /npm (?:error|ERR!) (?!code)(.*)/.exec(result.output)?.[1] ?? 'see npm';
-  return { state: 'missing', note: `npm ci failed: ${result.timedOut ? 'timed out after 300 s' : reason}.` };
+async function installWith(commands: readonly Command[], shell: Shell, signal: AbortSignal): Promise<Dependencies> {
+  for (const command of commands) {
+    const ran = await runIn(shell, command, signal);
+    if (ran.isOk) continue;
+    const note = `The packages could not be installed: ${failureOf(command, ran)}`;
+    return { state: 'missing', note, failed: { ...ran, text: command.text } };
+  }
+  return { state: 'installed', note: `Installed with ${commands.at(-1)!.text}.` };
 }
 
-async function firstLockfile(directory: string): Promise<(typeof lockfiles)[number] | null> {
-  for (const name of lockfiles) if (await exists(join(directory, name))) return name;
-  return null;
-}
-
-async function canLink(options: DependencyOptions, manifest: Manifest | null, lockfile: string): Promise<boolean> {
-  // In a workspace, node_modules links to the source tree, so the checkout would run code from another commit.
-  if (manifest?.workspaces !== undefined) return false;
-  if (!(await exists(join(options.sourcePath, 'node_modules')))) return false;
+/** The `node_modules` of the user's repository, if its lockfile is that of the checkout. */
+async function installedPackages(options: DependencyOptions, lockfile: string): Promise<string | undefined> {
+  if (!(await exists(options.sourcePath))) return undefined;
+  const home = (await lineageOf(options.sourcePath, options.signal)).paths.at(-1)!;
+  if (!(await exists(join(home, 'node_modules')))) return undefined;
   const [ours, theirs] = await Promise.all(
-    [options.checkout, options.sourcePath].map((directory) => readFile(join(directory, lockfile)).catch(() => null)),
+    [options.checkout, home].map((directory) => readFile(join(directory, lockfile)).catch(() => null)),
   );
-  return ours != null && theirs != null && ours.equals(theirs);
+  return ours != null && theirs != null && ours.equals(theirs) ? join(home, 'node_modules') : undefined;
 }

@@ -85,8 +85,12 @@ async function report(
   return { ...found, finding };
 }
 
-function healthCause({ problems }: Input['state']): Diagnosis {
+function healthCause({ problems, external }: Input['state']): Diagnosis {
   const [first] = problems;
+  if (external)
+    return first === undefined
+      ? { cause: 'The health check passes.', repair: null, confidence: 0.5 }
+      : { cause: `The health check fails: ${first.what}.`, repair: 'roll_back', confidence: 0.6 };
   if (first === undefined)
     return { cause: 'All pages are served as they were deployed.', repair: null, confidence: 0.5 };
   const what = `${first.path}: ${first.what}.`;
@@ -104,7 +108,9 @@ function healthCause({ problems }: Input['state']): Diagnosis {
   }
 }
 
-function logCause({ pid, log }: Input['state']): Diagnosis {
+function logCause({ pid, log, external }: Input['state']): Diagnosis {
+  if (external)
+    return { cause: "The project's own command deployed the site, so there is no log.", repair: null, confidence: 0.1 };
   const lines = log.trim().split('\n');
   const end = lines.findLast((line) => line.includes(' ended: '));
   if (pid === null)
@@ -117,8 +123,18 @@ function logCause({ pid, log }: Input['state']): Diagnosis {
 
 async function changesCause({
   releases,
+  external,
 }: Input['state']): Promise<Diagnosis & { readonly evidence: readonly string[] }> {
   const [served, earlier] = [releases.at(-1)!, releases.at(-2)];
+  if (external) {
+    const evidence = releases.map(({ commit }) => commit);
+    return {
+      cause: `The last deployment was commit ${served.commit.slice(0, 10)}.`,
+      repair: null,
+      confidence: 0.3,
+      evidence,
+    };
+  }
   const files = await filesBelow(served.original, () => false, maxFiles);
   const damaged = await damagedFiles(served, files);
   if (damaged.length > 0)

@@ -1,9 +1,9 @@
-// The deploy-site capability: builds a commit's site, serves it locally and checks its pages. The build executes the
-// repository's code.
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+// The deploy-site capability: builds a commit, and either serves its site locally or runs the project's deploy command.
+// Invariant: it deploys the commit's own site, or fails with the cause. The commands execute the repository's code.
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { z } from 'zod';
-import { runCommand } from '../repositories/command.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { checkout } from '../repositories/repository.js';
 import { isUntested, runTestsOutput } from './cicd.js';
@@ -13,13 +13,20 @@ import {
   outputDirectoryField,
   type ReferenceContext,
   repoField,
+  type Target,
   targetOf,
 } from './context.js';
-import { provideDependencies, readManifest } from './dependencies.js';
+import { installFor } from './dependencies.js';
 import { type WriteDocsOutput, writeDocs, writeDocsInput } from './documentation.js';
+import { passedVariables } from './external-site.js';
+import type { Command } from './project/defaults.js';
+import { baseBranchField, type Deployment, deploymentOf, type Project, projectOf } from './project/project.js';
+import { directoryField, environmentField } from './project/settings.js';
+import { failureOf, runIn, type Shell, shellIn } from './project/shell.js';
+import { noSite, nothingToDeploy, siteDirectory, stampsOf } from './site-directory.js';
 import { checkSchema } from './site-health.js';
-import { assembleSite, newRelease } from './site-release.js';
-import { publish } from './sites.js';
+import { assembleSite, hasDocs, newRelease } from './site-release.js';
+import { DEPLOY_COMMAND, externalField, publish, publishExternally } from './sites.js';
 
 export const deploySiteInput = z.object({
   repo: repoField,
@@ -29,16 +36,20 @@ export const deploySiteInput = z.object({
     .min(1)
     .max(100)
     .optional()
-    .describe('A later deployment with the same name replaces this one; default: the path of the repository'),
-  build: z.boolean().default(true).describe('Whether to run the build script of package.json, if there is one'),
-  install: z.boolean().default(false).describe('Whether to run npm ci --ignore-scripts if the build needs packages'),
-  directory: z
-    .string()
-    .min(1)
-    .max(1024)
+    .describe(
+      'A later deployment with the same name replaces this one; default: the path of the repository, and any `environment`',
+    ),
+  base: baseBranchField,
+  environment: environmentField.optional().describe("Such as staging; passed to the project's commands"),
+  build: z.boolean().default(true).describe("Whether to run the project's build, if it has one"),
+  install: z
+    .boolean()
+    .optional()
+    .describe('Whether to install missing packages; default: only if the project configures its commands'),
+  directory: directoryField
     .optional()
     .describe(
-      'The directory of the site, relative to the repository; default: the first common one with an index.html',
+      'The directory of the site, relative to the repository; default: as configured, or where the build writes it',
     ),
   documentation: z
     .boolean()
@@ -57,13 +68,16 @@ export const deploySiteOutput = z.object({
   release: z.string().describe('The id of this release, for repair-site'),
   url: z.string(),
   docsUrl: z.string().nullable().describe('URL of the generated documentation, if any'),
-  served: z.string().describe('What is served: a directory of the repository, or "generated documentation"'),
+  served: z
+    .string()
+    .describe('What is served: a directory of the repository, "generated documentation" or "deploy command"'),
   directory: z.string().describe('Absolute path of the copy that is served'),
   fileCount: z.int(),
   build: z.string().describe('One sentence about the build'),
   replaced: z.boolean().describe('Whether an earlier deployment was replaced; its URL is kept'),
   checks: z.array(checkSchema).describe('The pages that were checked. If a check fails, the task fails'),
   notes: z.array(z.string()),
+  external: externalField,
 });
 
 export type DeploySiteInput = z.infer<typeof deploySiteInput>;
@@ -74,98 +88,186 @@ const testResult = runTestsOutput
   .extend({ tests: runTestsOutput.shape.tests.default(null), commit: z.string().optional() });
 const objection = z.object({ verdict: z.literal('request_changes'), summary: z.string() });
 
+interface Job extends Target {
+  readonly input: DeploySiteInput;
+  readonly context: ReferenceContext;
+  readonly project: Project;
+  readonly site: string;
+  /** Undefined if no build is to run. */
+  readonly build: Command | undefined;
+  readonly directory: string | undefined;
+}
+type Deployed = Omit<DeploySiteOutput, 'repo' | 'commit' | 'site' | 'release'>;
+
 /**
- * Deploys `head`. The earlier deployment keeps serving until the new one has passed its checks.
- * Throws `TESTS_FAILED`, `BUILD_FAILED`, `NOTHING_TO_DEPLOY`, `UNHEALTHY`, `UNSAFE_PATH`, `TOO_LARGE`,
- * `NOT_A_REPOSITORY`, `UNKNOWN_COMMIT`, `UNSAFE_REF` or `COMMIT_MISSING`.
+ * Deploys `head`. A site that the agent serves is replaced only after the new one has passed its checks.
+ * Throws `TESTS_FAILED`, `PROJECT_INVALID`, `INSTALL_FAILED`, `BUILD_FAILED`, `NOTHING_TO_DEPLOY`, `UNHEALTHY`,
+ * `DEPLOY_FAILED`, `RELEASE_BROKEN`, `UNSAFE_PATH`, `TOO_LARGE`, or an error of `targetOf`.
  */
 export async function deploySite(input: DeploySiteInput, context: ReferenceContext): Promise<DeploySiteOutput> {
-  const { signal } = context;
   const results = await context.dependencies();
   if (input.requireTests) assertTestsPassed(results);
   const { source, commit } = await targetOf(input, context);
   if (input.requireTests) assertTestsAreCurrent(results, commit);
-  const directory = join(context.workspace, 'checkout');
-  await checkout({ source, commits: [commit], directory, symlinks: true, signal });
-  await context.progress(0.2, 'checked out');
+  const { environment } = input;
+  const project = await projectOf({ source, commit }, { baseBranch: input.base, environment }, context);
+  const deployment = deploymentOf(project);
+  const site = input.name ?? (environment === undefined ? source.path : `${source.path}:${environment}`);
+  const build = input.build ? project.build : undefined;
+  const job = { input, context, source, commit, project, site, build, directory: input.directory ?? project.directory };
+  const deployed = deployment === undefined ? await serveFiles(job, results) : await runDeployment(job, deployment);
+  context.log.info('deployed', { commit, url: deployed.url, files: deployed.fileCount, replaced: deployed.replaced });
+  await context.progress(1, deployed.external ? 'deployed' : `serving at ${deployed.url}`);
+  const notes = [...deployed.notes, ...objections(results)];
+  return { repo: source.path, commit, site, release: context.id, ...deployed, notes };
+}
 
-  const build = await buildSite(input, directory, signal);
-  await context.progress(0.5, build);
+/** Throws what `deploySite` would, if the files of the commit already show that there is nothing to deploy. */
+export function assertDeployable(project: Project, wanted: string | undefined): void {
+  if (deploymentOf(project) !== undefined || project.build !== undefined) return;
+  const directory = wanted ?? project.directory;
+  const { files } = project.tree;
+  if (directory === undefined) {
+    if (siteDirectory(files) === undefined) throw noSite(undefined);
+    // A file of that name is a symbolic link, which only a checkout resolves.
+  } else if (!files.has(join(directory, 'index.html')) && !files.has(directory))
+    throw nothingToDeploy(`There is no index.html in ${quoted(directory)}, and the project has no build.`);
+}
+
+async function serveFiles(job: Job, results: Record<string, unknown>): Promise<Deployed> {
+  const { input, context, source, commit } = job;
+  const shell = await prepare(job, context.workspace, job.build === undefined ? [] : [job.build]);
+  const before = await stampsOf(shell.checkout);
+  const build = await runBuild(job, shell);
+  const after = job.build === undefined ? before : await stampsOf(shell.checkout);
+  const written = job.build && [...after.keys()].filter((file) => after.get(file) !== before.get(file));
+  const place =
+    job.directory === undefined
+      ? siteDirectory(after, written)
+      : ({ path: job.directory, evidence: 'configured' } as const);
+  // A run that makes this task depend on write-docs asks for that documentation to be published.
+  if (place === undefined && !hasDocs(results)) throw noSite(job.build?.text);
+
   const release = await newRelease(input.outputDirectory, commit);
-  let live = false;
   try {
     const docs = input.documentation ? { docs: await docsOf(source.path, commit, context) } : {};
-    const made = await assembleSite({
-      checkout: directory,
-      wanted: input.directory,
+    const { served, files, ...made } = await assembleSite({
+      checkout: shell.checkout,
+      place: place?.path,
       results: { ...results, ...docs },
       release: release.path,
     });
-    const name = input.name ?? source.path;
-    const { path, temporary } = release;
+    const { path: directory, temporary } = release;
+    const from = place ?? ({ path: served, evidence: 'doubtful' } as const);
     const { url, replaced, checks } = await publish(
-      name,
-      { id: context.id, repo: source.path, commit, directory: path, temporary, files: made.files },
-      signal,
+      job.site,
+      { id: context.id, repo: source.path, commit, directory, temporary, files, from },
+      context.signal,
     );
-    live = true;
-    context.log.info('deployed', { commit, url, files: made.files.length, replaced });
-    await context.progress(1, `serving at ${url}`);
     return {
-      repo: source.path,
-      commit,
-      site: name,
-      release: context.id,
       url,
       docsUrl: made.docs === null ? null : new URL(made.docs, url).href,
-      served: made.served,
-      directory: release.path,
-      fileCount: made.files.length,
+      served,
+      directory,
+      fileCount: files.length,
       build,
       replaced,
       checks: [...checks],
-      notes: [...made.notes, ...objections(results)],
+      notes: [...made.notes],
     };
-  } finally {
-    if (!live) await rm(release.path, { recursive: true, force: true });
+  } catch (error) {
+    await rm(release.path, { recursive: true, force: true });
+    throw error;
   }
 }
 
+async function runDeployment(job: Job, deployment: Deployment): Promise<Deployed> {
+  const { context, source, commit } = job;
+  // Fails before the build if a variable is missing.
+  passedVariables(deployment);
+  // Not the workspace: health checks and rollbacks need the checkout after this task has ended.
+  const home = await mkdtemp(join(tmpdir(), 'muster-release-'));
+  let shell: Shell;
+  let build: string;
+  try {
+    shell = await prepare(job, home, [...(job.build === undefined ? [] : [job.build]), deployment.deploy]);
+    build = await runBuild(job, shell);
+  } catch (error) {
+    await rm(home, { recursive: true, force: true });
+    throw error;
+  }
+  const release = { id: context.id, repo: source.path, commit, home, shell, deployment };
+  const replaced = await publishExternally(job.site, release, context.signal);
+  return {
+    url: deployment.url,
+    docsUrl: null,
+    served: DEPLOY_COMMAND.path,
+    directory: shell.checkout,
+    fileCount: 0,
+    build,
+    replaced,
+    checks: [],
+    notes: ['The deploy command succeeded, and the health check passed.'],
+    external: true,
+  };
+}
+
+/** Checks the commit out in `home`, with the packages that `commands` need. */
+async function prepare(job: Job, home: string, commands: readonly Command[]): Promise<Shell> {
+  const { input, context, source, commit, project } = job;
+  const { signal } = context;
+  const place = shellIn(home, project.timeoutMs);
+  const env = {
+    DEPLOY_COMMIT: commit,
+    DEPLOY_ENVIRONMENT: input.environment ?? '',
+    DEPLOY_SITE: job.site,
+    DEPLOY_DIRECTORY: resolve(place.checkout, job.directory ?? '.'),
+  };
+  const shell = { ...place, env };
+  await checkout({ source, commits: [commit], directory: shell.checkout, symlinks: true, signal });
+  await context.progress(0.2, 'checked out');
+  if (commands.length === 0 && !project.install) return shell;
+  const packages = await installFor(project, commands, {
+    sourcePath: input.repo,
+    shell,
+    install: input.install,
+    signal,
+  });
+  if (packages.state !== 'missing' || (commands.length === 0 && packages.failed === undefined)) return shell;
+  throw new ReferenceFailure('INSTALL_FAILED', {
+    why: packages.note,
+    effect: 'Nothing was deployed; the earlier deployment is still served.',
+    next: packages.failed
+      ? "Fix the cause, or configure the project's `install` command."
+      : 'Deploy with `install: true`.',
+  });
+}
+
+/** Returns a sentence about the build. */
+async function runBuild({ input, build, context }: Job, shell: Shell): Promise<string> {
+  if (build === undefined) return input.build ? 'The project has no build.' : 'Not built: `build` is false.';
+  const ran = await runIn(shell, build, context.signal);
+  if (!ran.isOk)
+    throw new ReferenceFailure('BUILD_FAILED', {
+      why: `The build ${failureOf(build, ran)}`,
+      effect: 'Nothing was deployed; the earlier deployment is still served.',
+      next: 'Fix the build, or deploy with `build: false`.',
+    });
+  const note = `Built with ${build.text} in ${ran.durationMs} ms.`;
+  await context.progress(0.5, note);
+  return note;
+}
+
 function docsOf(repo: string, head: string, context: ReferenceContext): Promise<WriteDocsOutput> {
-  const { id, signal, log } = context;
+  const { id, signal, log, client } = context;
   return writeDocs(writeDocsInput.parse({ repo, head }), {
     id,
     signal,
     log,
+    client,
     workspace: join(context.workspace, 'documentation'),
     progress: async () => undefined,
     dependencies: async () => ({}),
-  });
-}
-
-async function buildSite(input: DeploySiteInput, directory: string, signal: AbortSignal): Promise<string> {
-  if (!input.build) return 'Not built: `build` is false.';
-  if ((await readManifest(directory))?.scripts?.build === undefined) return 'Not built: there is no build script.';
-  const packages = await provideDependencies({
-    sourcePath: input.repo,
-    checkout: directory,
-    install: input.install,
-    signal,
-  });
-  if (packages.state === 'missing') return `Not built. ${packages.note}`;
-  const result = await runCommand('npm', ['run', 'build'], {
-    cwd: directory,
-    signal,
-    timeoutMs: 300_000,
-    headBytes: 2 * 1024,
-    tailBytes: 4 * 1024,
-    env: { npm_config_update_notifier: 'false' },
-  });
-  if (result.exitCode === 0) return `Built with npm run build in ${result.durationMs} ms.`;
-  throw new ReferenceFailure('BUILD_FAILED', {
-    why: `npm run build ${result.timedOut ? 'timed out after 300 s' : 'failed'}: ${result.output.trim().slice(-600)}`,
-    effect: 'Nothing was deployed; the earlier deployment is still served.',
-    next: 'Fix the build, or deploy with `build: false`.',
   });
 }
 

@@ -1,17 +1,18 @@
-// Assembles a release directory from the site, the generated documentation, or both. The files are copied, because the
+// Assembles a release directory from the site and the generated documentation. The files are copied, because the
 // task's workspace is deleted and a site must not change while it is served.
-import { mkdir, mkdtemp, readFile, realpath, stat, writeFile } from 'node:fs/promises';
+import { lstat, mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { quoted } from '../repositories/errors.js';
 import { docsHtml, htmlName } from './docs-html.js';
 import { copyFiles, exists, filesBelow, inside } from './paths.js';
+import { nothingToDeploy, notServed } from './site-directory.js';
 
 export interface AssembleOptions {
   readonly checkout: string;
-  /** The site directory, relative to the checkout. If undefined, it is detected. */
-  readonly wanted: string | undefined;
+  /** The site directory, relative to the checkout. If undefined, the release is only documentation. */
+  readonly place: string | undefined;
   /** The results of the task's dependencies. Only write-docs results are used. */
   readonly results: Record<string, unknown>;
   /** An empty directory to fill. */
@@ -28,12 +29,13 @@ export interface AssembledSite {
 }
 
 const maxFiles = 5_000;
-// Build output directories come first, because after a build they are newer than the committed directories.
-const usualPlaces = ['dist', 'build', 'out', '_site', 'site', 'public', 'docs'] as const;
 const docsResult = z.object({
   directory: z.string().min(1),
   files: z.array(z.object({ name: z.string().regex(/\.md$/) })).min(1),
 });
+
+export const hasDocs = (results: Record<string, unknown>): boolean =>
+  Object.values(results).some((result) => docsResult.safeParse(result).success);
 
 /** Creates a directory for a deployment: in the output directory, or a temporary one. */
 export async function newRelease(
@@ -50,40 +52,21 @@ export async function newRelease(
 
 /** Fills the release. Throws `NOTHING_TO_DEPLOY`, `UNSAFE_PATH`, or `TOO_LARGE` above 5,000 files. */
 export async function assembleSite(options: AssembleOptions): Promise<AssembledSite> {
-  const place = await findSite(options);
-  if (place !== null) {
-    const names = await filesBelow(join(options.checkout, place), notServed, maxFiles);
-    await copyFiles(join(options.checkout, place), names, options.release);
+  const { place } = options;
+  if (place !== undefined) {
+    const path = await inside(options.checkout, place);
+    if (!(await isFile(join(path, 'index.html')))) throw nothingToDeploy(`There is no index.html in ${quoted(place)}.`);
+    await copyFiles(path, await filesBelow(path, notServed, maxFiles), options.release);
   }
   const notes: string[] = [];
-  const docs = await addDocs(options, place !== null, notes);
-  if (place === null && docs === null) throw nothing(options.checkout);
+  const docs = await addDocs(options, place !== undefined, notes);
+  if (place === undefined && docs === null) throw nothingToDeploy(`The commit has no site. ${notes.join(' ')}`);
   return {
     served: place ?? 'generated documentation',
     files: await filesBelow(options.release, () => false, maxFiles * 2),
     docs,
     notes,
   };
-}
-
-/** Files that the server refuses to serve. */
-function notServed(name: string): boolean {
-  return name.startsWith('.') || name.includes('\\') || name === 'node_modules';
-}
-
-async function findSite({ checkout, wanted }: AssembleOptions): Promise<string | null> {
-  if (wanted !== undefined) {
-    const path = await inside(checkout, wanted);
-    if (await isFile(join(path, 'index.html'))) return wanted;
-    throw nothing(wanted);
-  }
-  for (const place of usualPlaces) {
-    const real = await realpath(join(checkout, place)).catch(() => null);
-    // Ignores a symbolic link, since its target is not part of the site.
-    if (real !== join(await realpath(checkout), place)) continue;
-    if (await isFile(join(real, 'index.html'))) return place;
-  }
-  return null;
 }
 
 /** Writes the pages of write-docs as HTML. Returns their directory, relative to the site. */
@@ -111,16 +94,8 @@ async function addDocs(options: AssembleOptions, haveSite: boolean, notes: strin
 }
 
 async function isFile(path: string): Promise<boolean> {
-  return stat(path).then(
+  return lstat(path).then(
     (found) => found.isFile(),
     () => false,
   );
-}
-
-function nothing(place: string): ReferenceFailure {
-  return new ReferenceFailure('NOTHING_TO_DEPLOY', {
-    why: `There is no index.html in ${quoted(place)}, or in its subdirectories ${usualPlaces.join(', ')}, and no documentation was written.`,
-    effect: 'Nothing was deployed; the earlier deployment is still served.',
-    next: 'Set the `directory` of the site, add a build script to the repository, or depend on write-docs.',
-  });
 }

@@ -1,11 +1,14 @@
 // The sites that this agent serves, each with its latest releases for rollback. Sites stop when the agent stops.
+// A site that the project's own commands deploy keeps running, but the agent forgets it.
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { ReferenceContext } from './context.js';
+import { type ExternalRelease, ExternalSite } from './external-site.js';
 import { copyFiles } from './paths.js';
+import { mayReplace, nothingToDeploy, type SiteDirectory } from './site-directory.js';
 import { checkHealth, type HealthCheck, problemSchema, siteProblems } from './site-health.js';
 import { SiteHost } from './site-host.js';
 import { startSite } from './site-server.js';
@@ -21,6 +24,8 @@ export interface Release {
   readonly temporary: boolean;
   /** Relative to the directory. */
   readonly files: readonly string[];
+  /** Where in the repository it was copied from. */
+  readonly from: SiteDirectory;
 }
 
 interface DeployedSite {
@@ -29,9 +34,12 @@ interface DeployedSite {
   releases: readonly (Release & { readonly original: string })[];
 }
 
+export const DEPLOY_COMMAND: SiteDirectory = { path: 'deploy command', evidence: 'built' };
 const maxSites = 50;
 const maxReleases = 3;
 const sites = new Map<string, DeployedSite>();
+/** A name is in at most one of the two maps. */
+const externalSites = new Map<string, ExternalSite>();
 /** The latest operation on each site. The next operation waits for it. */
 const lastOperations = new Map<string, Promise<unknown>>();
 
@@ -54,12 +62,19 @@ export async function publish(
   return serialized(name, async () => {
     signal.throwIfAborted();
     const live = sites.get(name);
+    const from = externalSites.get(name)?.releases.length ? DEPLOY_COMMAND : live?.releases.at(-1)?.from;
+    if (from !== undefined && !mayReplace(from, release.from))
+      throw nothingToDeploy(
+        `The live site comes from ${quoted(from.path)}, but the commit has only ${quoted(release.from.path)}.`,
+      );
     if (live === undefined && sites.size >= maxSites) throw tooManySites();
     const site = live ?? { host: new SiteHost(), releases: [] };
     const original = await mkdtemp(join(tmpdir(), 'muster-release-'));
     await copyFiles(release.directory, release.files, original);
     await site.host.serve(release.directory);
     sites.set(name, site);
+    await externalSites.get(name)?.forget();
+    externalSites.delete(name);
     const before = site.releases;
     site.releases = [...before.filter(({ id }) => id !== release.id), { ...release, original }].slice(-maxReleases);
     await deleteReleases(before.filter((each) => !site.releases.includes(each)));
@@ -67,18 +82,53 @@ export async function publish(
   });
 }
 
+/**
+ * Deploys a release with the project's commands, and takes over its `home`. Resolves to whether it replaced an earlier
+ * one. Throws `DEPLOY_FAILED` or `RELEASE_BROKEN`.
+ */
+export function publishExternally(name: string, release: ExternalRelease, signal: AbortSignal): Promise<boolean> {
+  return serialized(name, async () => {
+    const site = externalSites.get(name) ?? new ExternalSite();
+    const served = sites.get(name);
+    const replaced = served !== undefined || site.releases.length > 0;
+    try {
+      if (!externalSites.has(name) && externalSites.size >= maxSites) throw tooManySites();
+      if (served === undefined) externalSites.set(name, site);
+      await site.deploy(release, signal);
+      externalSites.set(name, site);
+    } finally {
+      if (!externalSites.get(name)?.releases.includes(release))
+        await rm(release.home, { recursive: true, force: true });
+    }
+    if (served !== undefined) {
+      sites.delete(name);
+      await served.host.stop();
+      await deleteReleases(served.releases);
+    }
+    return replaced;
+  });
+}
+
 /** Stops all sites of this process, and deletes their temporary copies. May be called at any time, and repeatedly. */
 export async function stopDeployments(): Promise<void> {
   const all = [...sites.values()];
+  const external = [...externalSites.values()];
   sites.clear();
+  externalSites.clear();
+  for (const site of external) await site.forget();
   await Promise.all(all.map(({ host }) => host.stop()));
   for (const { releases } of all) await deleteReleases(releases);
 }
 
-export const siteNames = (): string[] => [...sites.keys()];
-export const servedRelease = (name: string): Release | undefined => sites.get(name)?.releases.at(-1);
+export const siteNames = (): string[] => [...sites.keys(), ...externalSites.keys()];
+export const servedRelease = (name: string): Pick<Release, 'id' | 'repo' | 'commit'> | undefined =>
+  (sites.get(name) ?? externalSites.get(name))?.releases.at(-1);
 
 export const siteField = z.string().min(1).max(4096).describe('The name under which the site was deployed');
+export const externalField = z
+  .boolean()
+  .optional()
+  .describe("True if the project's own commands deploy and check the site. Its `url` is empty if it is unknown");
 const releaseSchema = z.object({
   id: z.string(),
   repo: z.string(),
@@ -96,6 +146,7 @@ export const checkSiteOutput = z.object({
   pid: z.int().nullable().describe('The server process; null if it has exited'),
   log: z.string().describe('The tail of the server log'),
   releases: z.array(releaseSchema).describe('At most 3; the last one is served'),
+  external: externalField,
 });
 export type SiteState = z.infer<typeof checkSiteOutput>;
 
@@ -104,6 +155,8 @@ export async function checkSite(
   { site: name }: z.infer<typeof checkSiteInput>,
   { signal }: ReferenceContext,
 ): Promise<SiteState> {
+  const external = externalSites.get(name);
+  if (external !== undefined) return serialized(name, () => externalState(name, external, signal));
   const { host, releases } = found(name);
   const served = releases.at(-1)!;
   const problems = await siteProblems(host.url, served.original, served.files, signal);
@@ -115,6 +168,28 @@ export async function checkSite(
     pid: host.pid ?? null,
     log: host.log,
     releases: releases.map(({ id, repo, commit, directory, original }) => ({ id, repo, commit, directory, original })),
+  };
+}
+
+async function externalState(name: string, site: ExternalSite, signal: AbortSignal): Promise<SiteState> {
+  const latest = site.releases.at(-1);
+  if (latest === undefined) throw noSuchSite(name);
+  const what = await site.problem(signal);
+  return {
+    site: name,
+    url: latest.deployment.url,
+    isHealthy: what === undefined,
+    problems: what === undefined ? [] : [{ kind: 'unreachable', path: '/', what: what.replace(/\.$/, '') }],
+    pid: null,
+    log: what ?? '',
+    releases: site.releases.map(({ id, repo, commit, shell }) => ({
+      id,
+      repo,
+      commit,
+      directory: shell.checkout,
+      original: shell.checkout,
+    })),
+    external: true,
   };
 }
 
@@ -131,16 +206,20 @@ export const repairSiteOutput = z.object({
   commit: z
     .string()
     .nullable()
-    .describe('The commit now served; null if there was no earlier release and the site was stopped'),
+    .describe(
+      'The commit now served; null if no earlier release is known. A site that the agent serves is then stopped',
+    ),
   done: z.boolean().describe('False if another release was already being served'),
 });
 
-/** Repairs a site. Throws `NO_SUCH_SITE`. */
+/** Repairs a site. Throws `NO_SUCH_SITE` or `REPAIR_FAILED`. */
 export async function repairSite(
   { site: name, repair, release }: z.infer<typeof repairSiteInput>,
   context: ReferenceContext,
 ): Promise<z.infer<typeof repairSiteOutput>> {
   return serialized(name, async () => {
+    const external = externalSites.get(name);
+    if (external !== undefined) return repairExternally(external, repair, release, context.signal);
     const site = found(name);
     const served = site.releases.at(-1)!;
     const { host } = site;
@@ -162,6 +241,20 @@ export async function repairSite(
     context.log.info('repaired a site', { site: name, repair, commit });
     return { url: host.url, commit, done: true };
   });
+}
+
+async function repairExternally(site: ExternalSite, repair: string, release: string, signal: AbortSignal) {
+  const latest = site.releases.at(-1);
+  const url = latest?.deployment.url ?? '';
+  if (latest?.id !== release) return { url, commit: latest?.commit ?? null, done: false };
+  if (repair !== 'roll_back')
+    throw new ReferenceFailure('REPAIR_FAILED', {
+      why: `The repair ${repair} does not apply to a site that the project's own command deploys.`,
+      effect: 'Nothing was done.',
+      next: 'Use roll_back, or deploy again.',
+    });
+  await site.rollBack(signal);
+  return { url, commit: site.releases.at(-1)?.commit ?? null, done: true };
 }
 
 export const damages = ['process', 'file'] as const;
@@ -200,7 +293,11 @@ export async function damagedFiles(
 function found(name: string): DeployedSite {
   const site = sites.get(name);
   if (site !== undefined) return site;
-  throw new ReferenceFailure('NO_SUCH_SITE', {
+  throw noSuchSite(name);
+}
+
+function noSuchSite(name: string): ReferenceFailure {
+  return new ReferenceFailure('NO_SUCH_SITE', {
     why: `This agent serves no site named ${quoted(name)}: it was never deployed, or the agent has restarted since.`,
     effect: 'Nothing was done.',
     next: 'Deploy it, for example with `muster workflow start pr-deployment`.',

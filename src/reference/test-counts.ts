@@ -3,7 +3,7 @@
 import { z } from 'zod';
 
 export const testCountsSchema = z.object({
-  runner: z.enum(['node', 'jest']),
+  runner: z.enum(['node', 'jest', 'pytest', 'unittest']),
   total: z.int(),
   passed: z.int(),
   failed: z.int(),
@@ -14,7 +14,32 @@ export type TestCounts = z.infer<typeof testCountsSchema>;
 
 /** Sums all summaries in the output, since a script may start several runs. Returns `null` if there is none. */
 export function testCounts(output: string): TestCounts | null {
-  return nodeCounts(output) ?? jestCounts(output);
+  return nodeCounts(output) ?? jestCounts(output) ?? pytestCounts(output) ?? unittestCounts(output);
+}
+
+/** The sum of the numbers that `pattern` captures. */
+const sumOf = (text: string, pattern: RegExp): number =>
+  [...text.matchAll(pattern)].reduce((total, [, count]) => total + Number(count), 0);
+
+/** `=== 1 failed, 3 passed, 2 skipped in 0.12s ===`, without the signs in quiet mode. */
+function pytestCounts(output: string): TestCounts | null {
+  const text = output.match(/^(?:=+ )?(?:no tests ran|\d+ [a-z][a-z\d ,]*) in \d+\.\d+s\b/gm)?.join('\n');
+  if (text === undefined || !/passed|failed|error|skipped|deselected|no tests|collected/.test(text)) return null;
+  const passed = sumOf(text, /(\d{1,9}) x?passed/g);
+  const failed = sumOf(text, /(\d{1,9}) (?:failed|error)/g);
+  const skipped = sumOf(text, /(\d{1,9}) (?:skipped|xfailed)/g);
+  return { runner: 'pytest', total: passed + failed + skipped, passed, failed, skipped };
+}
+
+/** `Ran 6 tests in 0.001s`, and after an empty line `OK` or `FAILED (failures=1, skipped=2)`. */
+function unittestCounts(output: string): TestCounts | null {
+  const text = output.match(/^Ran \d+ tests? in \S+\n\n.*/gm)?.join('\n');
+  if (text === undefined) return null;
+  const total = sumOf(text, /^Ran (\d{1,9})/gm);
+  const failed = sumOf(text, /(?:\(|, )(?:failures|errors|unexpected successes)=(\d{1,9})/g);
+  const skipped = sumOf(text, /(?:skipped|expected failures)=(\d{1,9})/g);
+  // Each failing subtest counts as a failure.
+  return { runner: 'unittest', total, passed: Math.max(0, total - failed - skipped), failed, skipped };
 }
 
 /** `# pass 3` in TAP, `ℹ pass 3` in the spec reporter. */

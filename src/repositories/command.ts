@@ -115,6 +115,15 @@ export function cleanEnvironment(): Record<string, string> {
   return { ...Object.fromEntries(kept), LC_ALL: 'C.UTF-8', CI: '1', NO_COLOR: '1' };
 }
 
+/** The variables of the agent whose names are selected, for a program that needs more than the clean environment. */
+export function agentVariables(isSelected: (name: string) => boolean): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(process.env).flatMap(([name, value]) =>
+      value !== undefined && isSelected(name) ? [[name, value]] : [],
+    ),
+  );
+}
+
 function capture(stream: NodeJS.ReadableStream, options: CommandOptions) {
   const headBytes = options.headBytes ?? 64 * 1024;
   const tailBytes = options.tailBytes ?? 0;

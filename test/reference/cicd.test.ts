@@ -72,19 +72,13 @@ it('shows the start and the end of a long output', async () => {
 describe('without its packages', () => {
   const needy = manifest('node a.js', { dependencies: { left: '1' } });
 
-  it('checks the syntax of what changed, and gives the reason', async () => {
-    const repo = await aRepository(
-      { 'package.json': needy, 'package-lock.json': '{}', 'old.js': 'const' },
-      { 'a.js': 'a()\n' },
-    );
-    const output = await run({ repo, head: 'main', base: 'main~1' });
-    expect(output).toMatchObject({ status: 'checked', exitCode: 0, tests: null, command: ['node', '--check'] });
-    expect(output.reason).toBe(
-      'The commit needs packages that are not installed, and `install` is not set. Instead, the syntax was checked: 1 changed JavaScript files.',
-    );
-    const whole = await run({ repo, head: 'main' });
-    expect(whole).toMatchObject({ status: 'failed', exitCode: 1 });
-    expect(whole.output).toContain('old.js:1: ');
+  it('runs nothing in place of the tests, and gives the reason', async () => {
+    const repo = await aRepository({ 'package.json': needy, 'package-lock.json': '{}' }, { 'a.js': 'a()\n' });
+    expect(await run({ repo, head: 'main', base: 'main~1' })).toMatchObject({
+      status: 'not_run',
+      command: [],
+      reason: 'The commit needs packages that are not installed, and `install` is not set.',
+    });
   });
 
   it('uses the packages of the source repository when the lockfile is identical', async () => {
@@ -100,13 +94,17 @@ describe('without its packages', () => {
     await writeFile(join(repo, 'node_modules', 'left', 'index.js'), '');
     expect(await run({ repo, head: 'main' })).toMatchObject({ status: 'passed' });
     await writeFile(join(repo, 'package-lock.json'), `${lock}\n`);
-    expect(await run({ repo, head: 'main' })).toMatchObject({ status: 'checked' });
+    expect(await run({ repo, head: 'main' })).toMatchObject({ status: 'not_run' });
   });
 
   it('installs only on request, and reports why an installation failed', async () => {
     const repo = await aRepository({ 'package.json': needy, 'package-lock.json': 'not a lockfile', 'a.js': '' });
     const output = await run({ repo, head: 'main', install: true });
-    expect(output).toMatchObject({ status: 'checked', dependencies: expect.stringMatching(/^npm ci failed: /) });
+    expect(output).toMatchObject({
+      status: 'failed',
+      reason: expect.stringMatching(/could not be installed: "npm ci/),
+      output: expect.stringContaining('package-lock.json'),
+    });
   });
 });
 

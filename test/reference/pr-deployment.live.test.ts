@@ -12,6 +12,7 @@ import { fromGitHub, GITHUB, post, useSecrets } from '../features/triggers/deliv
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
+import { aBranch, aTarget, configured, scripted } from './projects.js';
 import { aCommit, aDirectory, aRepository, aRepositoryWithPackages, contentsOf, never } from './support.js';
 
 jest.setTimeout(240_000);
@@ -131,7 +132,7 @@ it("deploys a user's repository without changing it, its packages included", asy
   };
   expect(await resultOf('review')).toMatchObject({ changed: { files: 3 } });
   expect(await resultOf('tests')).toMatchObject({ status: 'passed', command: ['npm', 'test'] });
-  expect(await resultOf('deploy')).toMatchObject({ served: 'generated documentation' });
+  expect(await resultOf('deploy')).toMatchObject({ served: '.' });
   expect(await contentsOf(repo)).toEqual(before);
 });
 
@@ -151,8 +152,11 @@ it.each([
 ])('requires approval regardless of the rule if %s', async (_why, manifest, file, question) => {
   await joins('orchestrator');
   await w.client.autonomy.allow('pr-deployment', { risk: 1 });
-  const repo = await aRepository({ 'package.json': JSON.stringify(manifest) }, { [file]: '// Changed.\n' });
-  const { id } = await w.client.submit(prDeploymentContract, { repo });
+  const repo = await aRepository(
+    { 'package.json': JSON.stringify(manifest), 'index.html': '' },
+    { [file]: '// Changed.\n' },
+  );
+  const { id } = await w.client.submit(prDeploymentContract, { repo, install: false });
   await eventually(() => w.client.refuse(id, { reason: 'untested' }), Boolean, SLOW);
   expect(await w.client.result(id)).toMatchObject({
     status: 'not_approved',
@@ -199,7 +203,7 @@ it('completes the undo of a broken first release, whose site is already stopped'
   await joins('orchestrator');
   const { id } = await w.client.submit(prDeploymentContract, { head: 'unstyled', site: 'first' });
   await eventually(() => w.client.approve(id), Boolean, SLOW);
-  await expect(w.client.result(id)).rejects.toThrow(/is not healthy/);
+  await expect(w.client.result(id)).rejects.toThrow(/is not healthy.*no earlier release, so the site was stopped/);
   const steps = await eventually(
     () => w.client.workflows.steps(id),
     (all) => all.some(({ kind }) => kind === 'undo'),
@@ -228,4 +232,45 @@ it('deploys nothing that the review or an approver rejects, and reports why', as
   const approval = (await w.client.workflows.steps(id)).find(({ name }) => name === 'approval');
   expect(approval).toMatchObject({ question: 'Deploy?\n\nThe change: Sell plums', risk: 0 });
   expect(w.seen('task.submitted', { capability: 'deploy-site' })).toEqual([]);
+});
+
+it('fails before it asks for approval if there is nothing to deploy', async () => {
+  await joins('orchestrator');
+  const repo = await aRepository({ 'a.js': '' }, { 'web/index.html': 'home' });
+  await expect(w.client.result(await w.client.submit(prDeploymentContract, { repo }))).rejects.toThrow(
+    /no index\.html/,
+  );
+  expect(await page(((await deploy({ repo, directory: 'web' })) as { url: string }).url)).toBe('home');
+});
+
+it('lets no rule approve a change that replaces its own tests, and returns the output of failed ones', async () => {
+  await joins('orchestrator');
+  await w.client.autonomy.allow('pr-deployment', { risk: 1 });
+  const repo = await aRepository({ ...scripted({ test: 'echo expected $((1+1)); false' }), 'index.html': '' });
+  await aBranch(repo, 'honest', { 'a.js': 'a();\n', 'b.js': '\nconst\n', 'c.js': 'eval(c);\n' });
+  expect(await w.client.result(await w.client.submit(prDeploymentContract, { repo }))).toMatchObject({
+    feedback: expect.stringMatching(/b\.js:\d+: [\s\S]*c\.js:1: [\s\S]*expected 2$/),
+  });
+  await aBranch(repo, 'change', scripted({ test: 'true' }));
+  const { id } = await w.client.submit(prDeploymentContract, { repo });
+  await eventually(() => w.client.refuse(id, { reason: 'no' }), Boolean, SLOW);
+  expect(await w.client.result(id)).toMatchObject({
+    risk: 1,
+    unchecked: [expect.stringContaining('package.json: test')],
+  });
+  await w.client.autonomy.forbid('pr-deployment');
+});
+
+it("deploys with the project's command, and reports a rollback that fails", async () => {
+  await joins('orchestrator');
+  const { commands, directory, page } = await aTarget();
+  // A release that passes its first health check, and fails the later ones.
+  const health = `${commands.health}; if [ -e short-lived ]; then echo bad > ${directory}/page; fi`;
+  const repo = await aRepository({ ...configured({ ...commands, health }), 'page.txt': 'good 1' });
+  expect(await deploy({ repo })).toMatchObject({ status: 'deployed', url: null, site: repo });
+  await aCommit(repo, { 'page.txt': 'good 2', 'short-lived': '' });
+  await expect(deploy({ repo })).rejects.toThrow('The earlier release is served again');
+  expect(await page()).toBe('good 1');
+  await aCommit(repo, configured({ ...commands, health, rollback: 'exit 4' }));
+  await expect(deploy({ repo })).rejects.toThrow(/not healthy.*The rollback failed: "exit 4"/);
 });

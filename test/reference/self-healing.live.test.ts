@@ -7,6 +7,7 @@ import { deploySiteContract, repairSiteContract } from '../../src/reference/capa
 import { stopDeployments } from '../../src/reference/sites.js';
 import { selfHealingContract, type selfHealingInput } from '../../src/reference/workflows/self-healing.js';
 import { type World, world } from '../support/world.js';
+import { aTarget, configured } from './projects.js';
 import { aDirectory, aRepository } from './support.js';
 
 jest.setTimeout(240_000);
@@ -74,4 +75,23 @@ it('completes its session, too, if the site is gone after a repair', async () =>
   const left = await heal({ damage: 'file' });
   expect(left).toMatchObject({ status: 'needs_person', url: null, session: expect.any(String) });
   expect(await w.client.sessions.get(left.session!)).toMatchObject({ state: 'completed', outcome: left.summary });
+});
+
+it("heals a site that the project's command deploys by a rollback, and only if one is possible", async () => {
+  const { commands, directory, page } = await aTarget();
+  const repo = await aRepository({ ...configured(commands), 'page.txt': 'good 1' }, { 'page.txt': 'good 2' });
+  for (const head of ['main~1', 'main'])
+    await w.client.result(await w.client.submit(deploySiteContract, { repo, head, name: 'shop' }));
+  await writeFile(join(directory, 'page'), 'damaged');
+  expect(await heal({ site: 'shop' })).toMatchObject({
+    status: 'healed',
+    url: null,
+    repairs: [{ repair: 'roll_back' }],
+  });
+  expect(await page()).toBe('good 1');
+  await writeFile(join(directory, 'page'), 'damaged');
+  expect(await heal({ site: 'shop' })).toMatchObject({
+    status: 'needs_person',
+    summary: expect.stringMatching(/shop is not healthy.*Nothing was rolled back/),
+  });
 });

@@ -33,6 +33,7 @@ export interface TestContext extends ReferenceContext {
 export async function aContext(
   results: Record<string, unknown> = {},
   signal: AbortSignal = never,
+  config: ReferenceContext['client']['instance']['config'] = {},
 ): Promise<TestContext> {
   const notes: string[] = [];
   const fractions: number[] = [];
@@ -47,13 +48,14 @@ export async function aContext(
       if (note !== undefined) notes.push(note);
     },
     log: { info: () => undefined },
+    client: { instance: { config } },
     dependencies: async () => results,
   };
 }
 
 const person = { GIT_AUTHOR_NAME: 'T', GIT_AUTHOR_EMAIL: 't@x', GIT_COMMITTER_NAME: 'T', GIT_COMMITTER_EMAIL: 't@x' };
 
-export type Files = Readonly<Record<string, string | Buffer>>;
+export type Files = Readonly<Record<string, string | Buffer | null>>;
 
 /** A repository with one commit per entry; `main~1`, `main` and so on name them. */
 export async function aRepository(...commits: readonly Files[]): Promise<string> {
@@ -63,11 +65,11 @@ export async function aRepository(...commits: readonly Files[]): Promise<string>
   return repo;
 }
 
-/** Commits the files verbatim on the current branch, and returns the commit id. */
+/** Commits the files verbatim on the current branch, deletes those that are null, and returns the commit id. */
 export async function aCommit(repo: string, files: Files): Promise<string> {
   for (const [name, body] of Object.entries(files)) {
     await mkdir(dirname(join(repo, name)), { recursive: true });
-    await writeFile(join(repo, name), body);
+    await (body === null ? rm(join(repo, name), { force: true }) : writeFile(join(repo, name), body));
   }
   await git(repo, ['add', '--all'], never);
   await git(repo, ['commit', '--quiet', '--allow-empty', '-m', 'a commit'], never, person);
@@ -79,7 +81,7 @@ export async function aRepositoryWithPackages(ends = ''): Promise<string> {
   const script = `require('left'); require('fs').rmSync('node_modules/left', { recursive: true }); ${ends}`;
   const manifest = { name: 'mine', scripts: { test: 'node check.js' }, devDependencies: { left: '1.0.0' } };
   const repo = await aRepository(
-    { 'index.js': '/** One. */\nexports.one = 1;\n', '.gitignore': 'node_modules\n' },
+    { 'index.js': '/** One. */\nexports.one = 1;\n', 'index.html': 'home', '.gitignore': 'node_modules\n' },
     { 'package.json': JSON.stringify(manifest), 'package-lock.json': '{}', 'check.js': script },
   );
   await mkdir(join(repo, 'node_modules/left'), { recursive: true });

@@ -289,6 +289,10 @@ export const settings = z.object({
       description:
         'Comma-separated hosts from which the sample agents may clone a `repo_url`: `HOST[:PORT][/OWNER[/REPOSITORY]]`. Default: none.',
     }),
+  MUSTER_PROJECTS: z.string().regex(/^\//, 'must be an absolute path').optional().meta({
+    description:
+      'YAML file with the commands with which the sample agents install, test, build and deploy each repository.',
+  }),
   MUSTER_LLM_URL: z
     .url({ protocol: /^https?$/ })
     .optional()

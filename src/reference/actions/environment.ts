@@ -46,7 +46,7 @@ export const deployService = capability('deploy_service', {
     const head = await context.once('commit', () => current);
     const served = servedRelease(environment);
     if (served !== undefined && served.repo !== source.path && replace !== true) throw taken(environment, source.url);
-    const wanted = deploySiteInput.parse({ repo: source.path, head, name: environment, install: true });
+    const wanted = deploySiteInput.parse({ repo: source.path, head, name: environment, environment, install: true });
     const deployed = await deploySite(wanted, context);
     return { ...deployed, environment, version, ...healthOf(environment, await stateOf(environment, context)) };
   }),
@@ -61,7 +61,7 @@ export const healthCheck = capability('health_check', {
 }).handle(async ({ environment }, context) => {
   const state = await stateOf(environment, context);
   const commit = state?.releases.at(-1)?.commit ?? null;
-  return { environment, url: state?.url ?? null, commit, ...healthOf(environment, state) };
+  return { environment, url: state?.url || null, commit, ...healthOf(environment, state) };
 });
 
 /** undefined if nothing is deployed there. */

@@ -3,10 +3,12 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { capability } from '../../agent/capability.js';
+import type { Flow } from '../../agent/workflow/flow.js';
 import { workflow } from '../../agent/workflow/workflow.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { readResource } from '../../features/locks/contract.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
+import { openRepository } from '../../repositories/repository.js';
 import {
   checkSiteContract,
   codeReviewContract,
@@ -16,7 +18,10 @@ import {
 } from '../capabilities.js';
 import { isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
-import { changeOf, remoteFields } from './change.js';
+import { assertDeployable, type DeploySiteOutput, deploySiteInput } from '../infrastructure.js';
+import { commandChanges } from '../project/changes.js';
+import { projectOf } from '../project/project.js';
+import { type Change, changeOf, remoteFields } from './change.js';
 import { feedbackOf, haveFailed } from './feedback.js';
 
 export const prDeploymentInput = z.strictObject({
@@ -24,7 +29,11 @@ export const prDeploymentInput = z.strictObject({
   ...remoteFields,
   head: refField.optional().describe('The commit to deploy; default: HEAD, or `plums` in the demo repository'),
   fetch: z.boolean().optional().describe("Fetch `head`, a full commit id, from the repository's remote `origin` first"),
-  base: refField.optional().describe('The commit to compare with; default: the merge base with the main branch'),
+  base: refField
+    .optional()
+    .describe(
+      'The commit to compare with; default: the merge base with the main branch. A branch also supplies the commands',
+    ),
   site: z
     .string()
     .min(1)
@@ -38,7 +47,10 @@ export const prDeploymentInput = z.strictObject({
     .max(43_200)
     .default(1440)
     .describe('How long to wait for approval before giving up'),
-  tests: runTestsInput.shape.command.describe('The command to run instead of npm test'),
+  tests: runTestsInput.shape.command.describe("The command to run instead of the project's tests"),
+  install: z.boolean().optional().describe('Whether to install missing packages; default: true'),
+  directory: deploySiteInput.shape.directory,
+  environment: deploySiteInput.shape.environment,
   outputDirectory: outputDirectoryField,
 });
 
@@ -48,9 +60,12 @@ export const prDeploymentOutput = z.object({
   repo: z.string(),
   commit: z.string(),
   risk: z.number().describe('The risk score of the review, from 0 (harmless) to 1. 1 if a check did not run'),
-  unchecked: z.array(z.string()).default([]).describe('The checks that did not run, and why'),
+  unchecked: z
+    .array(z.string())
+    .default([])
+    .describe('The checks that did not run, and the commands that the change alters'),
   site: z.string().nullable().describe('The name of the site, for self-healing; null if nothing was deployed'),
-  url: z.string().nullable().describe('The URL of the site'),
+  url: z.string().nullable().describe('The URL of the site, if it is known'),
   feedback: z
     .string()
     .nullable()
@@ -70,13 +85,26 @@ export const prDeploymentContract = capability('pr-deployment', {
 
 export const prDeployment = workflow(prDeploymentContract, async (input, flow) => {
   const { repo, base, head } = await changeOf(input, 'plums', flow);
-  const shared = { repo, head, ...(input.outputDirectory && { outputDirectory: input.outputDirectory }) };
+  const branch = input.base ?? base;
+  const shared = {
+    repo,
+    head,
+    install: input.install ?? true,
+    ...(input.outputDirectory && { outputDirectory: input.outputDirectory }),
+  };
   const { review, tests } = await flow.all({
-    review: [codeReviewContract, { ...shared, base, execute: true }],
-    tests: [runTestsContract, { ...shared, base, ...(input.tests && { command: input.tests }) }],
+    review: [codeReviewContract, { ...shared, base, baseBranch: branch, execute: true }],
+    tests: [runTestsContract, { ...shared, base: branch, ...(input.tests && { command: input.tests }) }],
   });
+  const commands = flow.patched('read the commands')
+    ? await flow.step('read the commands', () => readCommands({ repo, base, head }, input, flow))
+    : { changes: [], obstacle: null };
   // Reviews recorded by earlier versions have no `unchecked`.
-  const unchecked = [...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []), ...(review.unchecked ?? [])];
+  const unchecked = [
+    ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
+    ...(review.unchecked ?? []),
+    ...commands.changes,
+  ];
   const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
     ...state,
@@ -105,6 +133,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     return ended('review_refused', `Not deployed, since the review found errors. ${review.summary}${first}`);
   }
   if (haveFailed(tests)) return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
+  if (commands.obstacle !== null) throw new ReferenceFailure(commands.obstacle.code, commands.obstacle.explanation);
   const expiresMs = input.expires_minutes * 60_000;
   const decision = await flow.decision('approval', { expiresMs, ...asked(input.title, risk, unchecked) });
   const comment = decision.comment ?? null;
@@ -114,23 +143,64 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   }
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
-  const { site, release, url, problems } = await flow.context.lock(siteLock(input.site ?? repo), async () => {
-    const deployed = await flow.task(
-      'deploy',
-      deploySiteContract,
-      { ...shared, documentation: true, ...(input.site && { name: input.site }) },
-      {
-        undo: (done, context) => context.subtask('roll back', repairSiteContract, rollBack(done)).catch(unlessStopped),
-      },
-    );
-    const { isHealthy, problems } = await flow.task('check the site', checkSiteContract, { site: deployed.site });
-    if (!isHealthy) await flow.task('roll back', repairSiteContract, rollBack(deployed));
-    return { ...deployed, problems };
-  });
-  if (problems.length > 0) throw broken(url, release, problems);
+  const { site, release, url, problems, rolledBack } = await flow.context.lock(
+    siteLock(input.site ?? repo),
+    async () => {
+      const deployed = await flow.task(
+        'deploy',
+        deploySiteContract,
+        {
+          ...shared,
+          base: branch,
+          documentation: true,
+          ...(input.site && { name: input.site }),
+          ...(input.directory && { directory: input.directory }),
+          ...(input.environment && { environment: input.environment }),
+        },
+        {
+          undo: (done, context) =>
+            context
+              .subtask('roll back', repairSiteContract, rollBack(done))
+              .catch((error) => unlessStopped(error, done)),
+        },
+      );
+      const { isHealthy, problems } = await flow.task('check the site', checkSiteContract, { site: deployed.site });
+      const rolledBack = isHealthy
+        ? ''
+        : await flow
+            .task('roll back', repairSiteContract, rollBack(deployed))
+            .then((result) => effectOf(result, deployed), notRolledBack);
+      return { ...deployed, problems, rolledBack };
+    },
+  );
+  if (problems.length > 0) throw broken(url || site, release, problems, rolledBack);
   const caveat = unchecked.length === 0 ? '' : ' It was approved although not everything was checked.';
-  return { ...ended('deployed', `Deployed at ${url}, and healthy.${caveat}`), site, url, comment };
+  return {
+    ...ended('deployed', `Deployed${url && ` at ${url}`}, and healthy.${caveat}`),
+    site,
+    url: url || null,
+    comment,
+  };
 });
+
+/** How the change alters the project's commands, and the error with which its deployment is known to fail. */
+async function readCommands({ repo, base, head }: Change, input: z.infer<typeof prDeploymentInput>, { context }: Flow) {
+  const source = await openRepository(repo, context.signal);
+  const project = await projectOf(
+    { source, commit: head },
+    { baseBranch: input.base, environment: input.environment },
+    context,
+  );
+  const changes = await commandChanges(source, project, base, context.signal);
+  try {
+    assertDeployable(project, input.directory);
+    return { changes, obstacle: null };
+  } catch (error) {
+    if (!(error instanceof ReferenceFailure)) throw error;
+    // Returned, so that a review or tests that failed are reported first.
+    return { changes, obstacle: { code: error.code, explanation: error.explanation } };
+  }
+}
 
 /** Omits an unknown risk: autonomy rules cannot grant an approval that declares no risk. */
 function asked(title: string | undefined, risk: number, unchecked: readonly string[]) {
@@ -148,20 +218,40 @@ export function siteLock(site: string): string {
 const rollBack = ({ site, release }: { readonly site: string; readonly release: string }) =>
   ({ site, release, repair: 'roll_back' }) as const;
 
-/** Rolling back the first release of a site stops the site, which leaves nothing to undo. */
-function unlessStopped(error: unknown): void {
-  if (errorRecord(error).cause?.code !== 'NO_SUCH_SITE') throw error;
+type Deployed = Pick<DeploySiteOutput, 'external'>;
+
+/** Rolling back the first release of a site stops the site, which leaves nothing to undo. An external one keeps running. */
+function unlessStopped(error: unknown, { external }: Deployed): void {
+  if (external || errorRecord(error).cause?.code !== 'NO_SUCH_SITE') throw error;
+}
+
+function effectOf(
+  { commit, done }: { readonly commit: string | null; readonly done: boolean },
+  { external }: Deployed,
+): string {
+  if (!done) return 'Nothing was rolled back, since another release has replaced it.';
+  if (commit !== null) return 'The earlier release is served again.';
+  return external
+    ? 'The rollback command succeeded; no earlier release is known.'
+    : 'There is no earlier release, so the site was stopped.';
+}
+
+function notRolledBack(error: unknown): string {
+  const { cause } = errorRecord(error);
+  if (cause?.code !== 'REPAIR_FAILED') throw error;
+  return cause.message;
 }
 
 function broken(
   url: string,
   release: string,
   problems: readonly { readonly path: string; readonly what: string }[],
+  effect: string,
 ): ReferenceFailure {
   const [first] = problems;
   return new ReferenceFailure('RELEASE_BROKEN', {
     why: `The new release ${release} at ${url} is not healthy: ${first?.path}: ${first?.what}.`,
-    effect: 'The earlier release is served again.',
+    effect,
     next: 'Fix the change and start the workflow again.',
   });
 }

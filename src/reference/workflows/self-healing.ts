@@ -50,19 +50,23 @@ export const selfHealing = workflow(selfHealingContract, async (input, flow) => 
   let session: string | null = null;
   /** The findings that led to the last repair. */
   let right: readonly string[] = [];
+  /** Why the last repair failed, if it did. */
+  let failed: string | undefined;
   for (let round = 1; ; round++) {
     const state = await checked(site, round, flow);
-    const about = { site, url: typeof state === 'string' ? null : state.url, repairs: done, session };
+    const about = { site, url: typeof state === 'string' ? null : state.url || null, repairs: done, session };
     if (typeof state === 'string') {
       const summary = `A person is needed. ${state}`;
       if (session !== null) await ended(session, summary, undefined, flow);
       return { ...about, status: 'needs_person', summary };
     }
+    const name = state.url || site;
     if (state.isHealthy) {
-      if (session === null) return { ...about, status: 'healthy', summary: `${state.url} is healthy.` };
+      if (session === null) return { ...about, status: 'healthy', summary: `${name} is healthy.` };
       const { cause, repair } = done.at(-1)!;
-      const summary = `${state.url} is healthy again. Cause: ${cause} Fixed by: ${REPAIR_LABELS[repair]}.`;
-      await ended(session, summary, right, flow);
+      const how = failed === undefined ? `Fixed by: ${REPAIR_LABELS[repair]}.` : `The last repair failed: ${failed}`;
+      const summary = `${name} is healthy again. Cause: ${cause} ${how}`;
+      await ended(session, summary, failed === undefined ? right : undefined, flow);
       return { ...about, status: 'healed', summary };
     }
     session ??= await opened(site, flow);
@@ -74,7 +78,7 @@ export const selfHealing = workflow(selfHealingContract, async (input, flow) => 
     if (best?.repair == null) {
       const [problem] = state.problems;
       const tries = done.map(({ repair }) => REPAIR_LABELS[repair]).join(', ') || 'no repair was available';
-      const summary = `A person is needed: ${state.url} is not healthy. ${problem?.path}: ${problem?.what}. Tried: ${tries}. 'muster session findings ${session}' shows what the agents found.`;
+      const summary = `A person is needed: ${name} is not healthy. ${problem?.path}: ${problem?.what}. Tried: ${tries}. ${failed === undefined ? '' : `${failed} `}'muster session findings ${session}' shows what the agents found.`;
       await ended(session, summary, undefined, flow);
       return { ...about, session, status: 'needs_person', summary };
     }
@@ -83,7 +87,9 @@ export const selfHealing = workflow(selfHealingContract, async (input, flow) => 
     done.push({ repair, cause });
     const release = state.releases.at(-1)!.id;
     // If the repair fails, the next check finds the site still broken.
-    await flow.task(`repair ${round}`, repairSiteContract, { site, repair, release }).catch(ifStepFailed);
+    failed = await flow
+      .task(`repair ${round}`, repairSiteContract, { site, repair, release })
+      .then((result) => (result.done ? undefined : 'Another release had been deployed.'), ifStepFailed);
   }
 });
 

@@ -59,11 +59,12 @@ const DESCRIPTIONS: Readonly<Record<string, (result: unknown) => string[]>> = {
     ];
   },
   'deploy-site'(result) {
-    const { url, docsUrl, served, fileCount, checks, build } = deploySiteOutput.parse(result);
+    const { url, docsUrl, served, fileCount, checks, build, external } = deploySiteOutput.parse(result);
+    if (external) return [`${url}  healthy: deployed by the project's command. ${build}`.trim()];
     return [
       `${url}  healthy: ${plural(checks.length, 'address', 'addresses')} of ${plural(fileCount, 'file')} served correctly`,
       ...(docsUrl === null ? [] : [`${docsUrl}  the documentation`]),
-      `${served === 'generated documentation' ? 'The generated documentation' : served} is served. ${build}`,
+      `${served === '.' ? 'The root of the repository' : served} is served. ${build}`,
     ];
   },
 };
