@@ -15,6 +15,7 @@ import { modelName } from '../features/costs/contract.js';
 import type { Instance } from '../features/instance.js';
 import { MAX_AWAITED } from '../features/limits/store.js';
 import { lockMode, lockName } from '../features/locks/contract.js';
+import { outcomeOptions, recentOutcome } from '../features/outcomes/contract.js';
 import { logLevel } from '../features/output/logs/contract.js';
 import { untrusted } from '../features/tasks/untrusted/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
@@ -294,9 +295,26 @@ const endAttempts = operation({
   },
 });
 
+const recentOutcomes: Operation = {
+  ...report(
+    'outcomes',
+    'readRecentOutcomes',
+    'Read the recent failures, refusals and approval comments that a claimed task may learn from',
+    takes('OutcomeQuery', fence.extend(outcomeOptions.shape)),
+    async (agents, attempt, options) => ({ outcomes: await agents.recentOutcomes(attempt, options) }),
+    {
+      output: gives('RecentOutcomes', z.strictObject({ outcomes: z.array(recentOutcome) })),
+      answer: 'Newest first. The list is not recorded, so read it in a step if a replay needs the same one.',
+      errors: ['SUSPENDED'],
+    },
+  ),
+  scope: { ...OF_AGENT, calls: ({ capabilities = [] }: z.output<typeof outcomeOptions>) => capabilities },
+};
+
 export const operations = [
   endAttempts,
   dependencyResults,
+  recentOutcomes,
   report(
     'progress',
     'reportProgress',

@@ -87,6 +87,7 @@ describe('within its permissions', () => {
         thread?: string;
         lock?: string;
       };
+      if ('learn' in (input as object)) return context.approval('go').then(() => context.recentOutcomes());
       if (lock !== undefined) return context.lock(lock, ({ token }) => typeof token);
       if (vote !== undefined) await context.client.votes.cast(vote, { choice: 'yes' });
       if (thread !== undefined) await context.client.threads.send(thread, 'Voted.');
@@ -145,6 +146,15 @@ describe('within its permissions', () => {
       (count) => count > 0,
       { withinMs: 30_000 },
     );
+  });
+
+  it('it reads recent failures and refusals, without the dead letters or the journal', async () => {
+    const task = await client.submit('work', { learn: true });
+    await eventually(() => locked.w.client.refuse(task, { reason: 'Not today' }), Boolean);
+    expect(await client.result(task)).toMatchObject([
+      { kind: 'refused', text: 'Not today' },
+      { kind: 'failed', text: 'attempt 1 was to fail' },
+    ]);
   });
 
   it('it takes part in a session', async () => {

@@ -178,6 +178,7 @@ describe('objects of an agent', () => {
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     markUntrusted: { token: 1, source: 'web' },
+    readRecentOutcomes: { token: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: {} },

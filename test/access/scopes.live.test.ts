@@ -401,6 +401,9 @@ describe('agents and guests', () => {
     const { id } = await fleet.client.submit('page', {}, { tenant: 'acme' });
     const [{ token }] = (await ask('eve', 'POST /agents/eve/claim', { holding: [], wait_seconds: 10 })).body.tasks;
     expect((await submit('eve', { capability: 'secret', parent: id })).code).toBe('FORBIDDEN');
+    const learn = async (capability: string) =>
+      (await ask('eve', `POST /agents/eve/tasks/${id}/outcomes`, { token, capabilities: [capability] })).status;
+    expect([await learn('page'), await learn('secret')]).toEqual([200, 403]);
     const child = await submit('eve', { capability: 'echo', parent: id });
     expect((await ask('eve', `GET /api/v1/tasks/${child.id}`)).body.tenant).toBe('acme');
     const checkpoint = { namespace: '', id: '1', checkpoint: { text: MARKER, uses: [] } };

@@ -479,6 +479,7 @@ describe('every operation', () => {
     const ended = { path: { task_id: held.path.task_id }, query: { after: 'end' } };
     expect((await call('followLogs', ended)).status).toBe(204);
     expect((await say('extendAttempt', held, { seconds: 60 })).status).toBe(204);
+    expect((await say('readRecentOutcomes', held, { capabilities: ['never'] })).body).toEqual({ outcomes: [] });
     expect((await say('markUntrusted', held, { source: 'web' })).status).toBe(204);
     const lock = { lock: 'env:loom' };
     expect((await say('takeLock', held, lock)).body.fencing_token).toEqual(expect.any(Number));
@@ -1072,6 +1073,7 @@ describe('every error', () => {
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },
     markUntrusted: { token: 1, source: 'web' },
+    readRecentOutcomes: { token: 1 },
     completeTask: { token: 1 },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     releaseTask: { token: 1 },

@@ -115,6 +115,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       ],
     ],
     ['tenants', [['ann', 'chat']]],
+    ['outcomes', [['ann', 'announce']]],
     [
       'labels',
       [

@@ -17,6 +17,8 @@ import { type HandoffAsked, Handoffs } from '../../features/handoffs/client.js';
 import type { HandoffTerms } from '../../features/handoffs/contract.js';
 import type { Instance } from '../../features/instance.js';
 import type { Held } from '../../features/locks/store.js';
+import type { OutcomeOptions, RecentOutcome } from '../../features/outcomes/contract.js';
+import { readOutcomes } from '../../features/outcomes/read.js';
 import { storedCard } from '../../features/registry/card.js';
 import { type AgentRecord, agentCard, isReplica } from '../../features/registry/contract.js';
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
@@ -240,6 +242,12 @@ export class HttpAgents {
         onUntrusted,
       )),
     };
+  }
+
+  /** Rejects like markUntrusted(). */
+  async recentOutcomes(attempt: AttemptRef, options: OutcomeOptions): Promise<RecentOutcome[]> {
+    const { task } = await this.#held(attempt);
+    return readOutcomes(this.#instance.ports.tasks, task, options, (mark) => this.markUntrusted(attempt, mark));
   }
 
   /** Marks the task as untrusted. Rejects with LEASE_LOST, or with SUSPENDED if its capability is guarded. */

@@ -11,6 +11,7 @@ from ._locks import Lock
 from ._messaging import Gathered
 from ._operating import Approval, Explanation
 from ._options import Breaker, Retry, TaskOptions, Unique
+from ._recent import RecentOutcome, describe_outcomes
 from ._schedules import Schedule
 from ._stream import Chunk, Reset
 from ._threads import Message
@@ -53,6 +54,7 @@ __all__ = [
     "MusterError",
     "NonRetryable",
     "RateLimited",
+    "RecentOutcome",
     "Reservation",
     "Reset",
     "Retry",
@@ -71,4 +73,5 @@ __all__ = [
     "Vote",
     "WaitTimeout",
     "WorkflowStatus",
+    "describe_outcomes",
 ]

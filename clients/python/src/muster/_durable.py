@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import zlib
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
 from dataclasses import dataclass
 from datetime import datetime
@@ -18,6 +19,7 @@ from ._locks import Lock, attempt_lock, held_tickets, workflow_lock
 from ._loop import unordered_branch
 from ._options import TaskOptions
 from ._outcomes import refused_result
+from ._recent import RecentOutcome, outcomes_of, read_outcomes
 from ._schema import schema_of
 from ._step_code import Code, idempotency_key, not_supported, reader
 from ._steps import Json, Steps
@@ -139,6 +141,29 @@ class Durable:
             raise WaitTimeout(f"The caller has not answered '{key}' in time.", retryable=False)
         return reader(returns, key)(self._steps.output_of(completion))
 
+    async def recent_outcomes(
+        self, *, capabilities: Sequence[str] | None = None, limit: int | None = None, untrusted: bool | None = None
+    ) -> list[RecentOutcome]:
+        """The recent failures, refusals and approval comments of this capability, newest first. Empty in a request.
+
+        `untrusted=True` includes those of untrusted tasks, and marks this task if it receives one. Outside a step or
+        once(), the list is recorded, so a replay gets the same one.
+        """
+        steps = self._steps
+        if steps.attempt.requester is not None:
+            return []
+        options = present(capabilities=capabilities, limit=limit, untrusted=untrusted)
+        # A replay skips the code of a step, so its calls must not be counted.
+        if idempotency_key.get() is not None:
+            return outcomes_of(await read_outcomes(steps.attempt, options))
+        if steps.versions is None:
+            key = f"recent outcomes {zlib.crc32(repr(options).encode()):08x}"
+            numbered = f"{key} #{_count(steps.counts, key)}"
+            return outcomes_of(await self.once(numbered, read_outcomes, steps.attempt, options))
+        name = f"#outcomes {_count(steps.counts, 'outcomes')}:recent outcomes"
+        code = Code(name, read_outcomes, (steps.attempt, options))
+        return outcomes_of(code.read(steps.output_of(await steps.begin({"kind": "step", "name": name}, code))))
+
     def lock(
         self, name: str, *, shared: bool = False, timeout: Duration | None = None
     ) -> AbstractAsyncContextManager[Lock]:
@@ -210,6 +235,7 @@ class SyncDurable:
     sleep = _waiting(Durable.sleep)
     approve = _waiting(Durable.approve)
     ask_caller = _waiting(Durable.ask_caller)
+    recent_outcomes = _waiting(Durable.recent_outcomes)
     hand_off = _waiting(Durable.hand_off)
 
     @property

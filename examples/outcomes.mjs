@@ -1,0 +1,19 @@
+// A handler learns from the refusal of an earlier task. See docs/guides/outcomes.md.
+import { setTimeout } from 'node:timers/promises';
+import { agent, capability, connect, describeOutcomes } from 'muster';
+
+const announce = capability('announce').handle(async ({ draft }, context) => {
+  // Add this block to the prompt of your model.
+  const lessons = describeOutcomes(await context.recentOutcomes({ limit: 5 }));
+  if (draft) await context.approval('send', { question: `Send "${draft}"?` });
+  return lessons;
+});
+
+const client = await connect();
+const ann = await agent('ann', announce).start(client);
+const first = await client.submit('announce', { draft: 'BUY NOW' });
+while (!(await client.refuse(first, { reason: 'Do not shout.' }))) await setTimeout(50);
+const lessons = await client.result(await client.submit('announce', {}));
+console.log(lessons.slice(lessons.indexOf('<')));
+await ann.stop();
+await client.close();
