@@ -23,7 +23,7 @@ const SMOKE = ['smoke.live.test.ts'];
 /** `.ci/run` adds these: tests that need servers, a browser or other programs, and long runs with random input. */
 const INTEGRATION = [
   '.*.live.test.ts',
-  '(dashboard|e2e|faults|local|protocol|python|reference|sim|upgrade)/',
+  '(coding|dashboard|e2e|faults|local|protocol|python|reference|sim|upgrade)/',
   'mcp/conformance.test.ts',
   '(agent|langgraph)/equivalence',
 ];
@@ -47,13 +47,16 @@ const common = {
   sandboxInjectedGlobals: ['Array', 'JSON', 'Map', 'Math', 'Number', 'Object', 'Promise', 'Set', 'String'],
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
-  // The A2A library requires jose, which is an ES module, as is Octokit's package.
-  transformIgnorePatterns: ['/node_modules/(?!@opentelemetry/otlp-exporter-base/|jose/|@octokit/webhooks-methods/)'],
+  // The A2A library requires jose, which is an ES module, as are the packages of Octokit and ACP.
+  transformIgnorePatterns: [
+    '/node_modules/(?!@agentclientprotocol/|@opentelemetry/otlp-exporter-base/|jose/|@octokit/webhooks-methods/)',
+  ],
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
     '^muster/chat$': '<rootDir>/src/chat/index.ts',
     '^muster/chat/browser$': '<rootDir>/src/chat/browser/index.ts',
+    '^muster/coding$': '<rootDir>/src/coding/index.ts',
     '^muster/a2a$': '<rootDir>/src/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/ai/index.ts',
     '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',

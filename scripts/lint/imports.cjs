@@ -19,6 +19,7 @@ const FOLDERS = [
   'a2a',
   'planner',
   'repositories',
+  'coding',
   'reference',
   'operations',
   'api',

@@ -16,6 +16,7 @@ const ENVIRONMENT = [
   // Programs started from here inherit it, or a named part of it.
   'local/',
   'repositories/command.ts',
+  'coding/environment.ts',
   'cli/fleet/fleet.ts',
   'cli/commands/agent/run.ts',
   // Passed to loadConfig(), where explicit settings override it.

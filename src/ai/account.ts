@@ -3,7 +3,7 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import { throughOutages } from '../agent/durable/outage.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { findBudgets, type Reservation } from '../features/budgets/reservations.js';
-import { firstSpent, spentError, tightest } from '../features/budgets/rules.js';
+import { firstSpent, isSpent, spentError, tightest } from '../features/budgets/rules.js';
 import { spend } from '../features/budgets/spend.js';
 import type { StoredBudget } from '../features/budgets/store.js';
 import type { Instance } from '../features/instance.js';
@@ -76,6 +76,13 @@ export class Account {
 
   calibration(model: Model): Calibration {
     return calibrationOf(this.#attempt.client.instance, this.root, model);
+  }
+
+  /** Records usage of work in progress, and resolves to whether a budget is spent. The caller decides when to stop. */
+  async charge(used: Amounts): Promise<boolean> {
+    const { client, spender } = this.#attempt;
+    const budgets = await spend(client.instance, spender, used, { isOver: () => client.instance.closed });
+    return budgets.some((budget) => isSpent(budget));
   }
 
   /** Unlike context.spend(), this succeeds under a spent budget. */

@@ -80,7 +80,7 @@ export function runCommand(program: string, args: readonly string[], options: Co
 
     child.once('error', (cause) => {
       settle();
-      reject(missing(program, options.cwd, cause));
+      reject(commandMissing(program, options.cwd, cause));
     });
     child.once('exit', () => {
       // Kill leftover background processes, which could also keep the pipes open.
@@ -171,7 +171,7 @@ function endGroup(child: ChildProcess): void {
   }, graceMs).unref();
 }
 
-function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
+export function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   if (child.pid === undefined) return;
   try {
     process.kill(-child.pid, signal);
@@ -194,7 +194,7 @@ function killGroupsAtExit(): void {
   });
 }
 
-function missing(program: string, cwd: string, cause: unknown): ReferenceFailure {
+export function commandMissing(program: string, cwd: string, cause: unknown): ReferenceFailure {
   return new ReferenceFailure(
     'COMMAND_MISSING',
     {

@@ -1,5 +1,5 @@
-// The errors of agents that work on repositories. Each states the cause, the effect and the next step. Programs should check
-// `code`, not the message.
+// The errors of agents that work on repositories. Each states the cause, the effect and the next step. Programs
+// should check `code`, not the message.
 import { type ErrorTraits, MusterError } from '../base/errors/muster-error.js';
 
 /** `retryable: false`: another attempt with the same input would fail in the same way. */
@@ -32,6 +32,12 @@ const failures = {
   NO_SUCH_SITE: { status: 404, retryable: false },
   ENVIRONMENT_TAKEN: { status: 409, retryable: false },
   TOO_MANY_SITES: { status: 409, retryable: false },
+  CODER_FAILED: { status: 502, retryable: true },
+  CODER_MISCONFIGURED: { status: 500, retryable: false },
+  CODER_REFUSED: { status: 422, retryable: false },
+  APPROVAL_SKIPPED: { status: 409, retryable: false },
+  SECRET_IN_CHANGE: { status: 422, retryable: false },
+  TOO_MANY_TURNS: { status: 422, retryable: false },
   GIT_FAILED: { status: 500, retryable: true },
   COMMAND_MISSING: { status: 500, retryable: true },
 } as const satisfies Record<string, ErrorTraits>;

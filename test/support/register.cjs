@@ -11,6 +11,7 @@ const entries = {
   muster: 'src/index.ts',
   'muster/chat': 'src/chat/index.ts',
   'muster/chat/browser': 'src/chat/browser/index.ts',
+  'muster/coding': 'src/coding/index.ts',
   'muster/a2a': 'src/a2a/index.ts',
   'muster/ai': 'src/ai/index.ts',
   'muster/langgraph': 'src/langgraph/index.ts',

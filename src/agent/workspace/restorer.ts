@@ -74,6 +74,12 @@ export class Restorer {
     return false;
   }
 
+  /** Whether the path, or anything in it, is missing. This does not count as a use. */
+  lacksPartOf(path: string): boolean {
+    const isPart = (missing: string): boolean => missing === '.' || `${missing}/`.startsWith(`${path}/`);
+    return [...this.#missing.keys()].some((missing) => isPart(missing) && this.isMissing(missing));
+  }
+
   /**
    * A missing path that was used since the last call, also by another process or by code that ignored the error. Most
    * file systems record the use of a link in its access time. On the others, only `error` reveals it.

@@ -73,6 +73,11 @@ export class Workspace {
     return this.#unsaved.size > 0;
   }
 
+  /** For code that can do without a folder of the workspace, but not with part of it. */
+  lacksPartOf(folder: string): boolean {
+    return this.#restorer?.lacksPartOf(folder) === true;
+  }
+
   /** Runs the code of a step, possibly again after a failure. Rejects with WORKSPACE_LOST if it used a missing file. */
   async run<T>(step: string, code: () => T | Promise<T>): Promise<T> {
     this.check();

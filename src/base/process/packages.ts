@@ -12,6 +12,7 @@ export const OPTIONAL_PACKAGES = {
   'Live events over WebSocket': ['ws'],
   'The MCP server': ['@modelcontextprotocol/server', '@modelcontextprotocol/node'],
   A2A: ['@a2a-js/sdk'],
+  'Running a coding agent': ['@agentclientprotocol/sdk'],
   'Signing in with tokens of an identity provider': ['fast-jwt'],
   'Storing states of workflows in PostgreSQL': ['pg'],
   'Storing blobs in S3': ['aws4fetch'],

@@ -1,0 +1,192 @@
+// codingAgent(): a workflow whose steps are the turns of a program that speaks the Agent Client Protocol.
+import type { Attempt } from '../agent/attempt/attempt.js';
+import { capability } from '../agent/capability.js';
+import type { Flow } from '../agent/workflow/flow.js';
+import { type Workflow, workflow } from '../agent/workflow/workflow.js';
+import { InvalidInput } from '../base/errors/errors.js';
+import { show } from '../base/names.js';
+import { validate } from '../base/validation/validate.js';
+import type { Amounts } from '../features/budgets/contract.js';
+import { addAmounts } from '../features/costs/rules.js';
+import { branchName, diffstatOf } from '../repositories/branches.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { diffText } from '../repositories/repository.js';
+import { Checkout, type Position } from './checkout.js';
+import { type CodingInput, type CodingRequest, type CodingResult, codingCapability } from './contract.js';
+import { Environment } from './environment.js';
+import { Meter } from './meter.js';
+import { type CodingAgentOptions, type ProgramOptions, programOptions } from './options.js';
+import { decisionOf } from './permissions.js';
+import {
+  afterDecision,
+  CONTINUE,
+  commitMessage,
+  type Exchange,
+  firstPrompt,
+  LOST_FILES,
+  withRecap,
+} from './prompts.js';
+import { locate, publish } from './source.js';
+import { type Ending, Turn, type TurnSetup } from './turn.js';
+
+/** The result of a turn's step. */
+interface TurnRecord {
+  readonly ending: Ending;
+  readonly summary: string;
+  readonly commit: string;
+  readonly usage: Amounts;
+  readonly session: NonNullable<TurnSetup['earlier']>;
+  /** The paths in the checkout that git ignores. */
+  readonly ignored: readonly string[];
+}
+
+/**
+ * Defines a capability that has a coding agent implement a request in a git repository, and returns a commit. Muster
+ * supplies no sandbox: the program runs with the permissions of this process.
+ */
+export function codingAgent(
+  name: string,
+  options: CodingAgentOptions,
+): Workflow<CodingInput, CodingResult, CodingRequest> {
+  const program = validate(programOptions, options, `The options of the coding agent ${show(name)}`);
+  const others = Object.entries(options).filter(([key]) => !Object.hasOwn(programOptions.shape, key));
+  const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> =
+    Object.fromEntries(others);
+  const { input, output } = codingCapability;
+  return workflow(
+    capability(name, { ...codingCapability, ...ofCapability, input, output }),
+    (request, flow) => new Work(request, flow, program).run(),
+    { version, previous, errors, strict },
+  );
+}
+
+class Work {
+  readonly #input: CodingRequest;
+  readonly #flow: Flow;
+  readonly #context: Attempt;
+  readonly #options: ProgramOptions;
+  readonly #turns: (TurnRecord & Exchange)[] = [];
+  #position!: Position;
+  #branch!: string;
+
+  constructor(input: CodingRequest, flow: Flow, options: ProgramOptions) {
+    this.#input = input;
+    this.#flow = flow;
+    this.#context = flow.context as Attempt;
+    this.#options = options;
+  }
+
+  async run(): Promise<CodingResult> {
+    let prompt = await this.#prepare();
+    let answered: TurnSetup['answered'];
+    for (let counted = 0; counted < this.#options.maxTurns; ) {
+      const turn = await this.#flow.step(`turn ${this.#turns.length + 1}`, () => this.#turn(prompt, answered));
+      const { ending, commit } = turn;
+      this.#turns.push({ ...turn, prompt });
+      this.#position = { ...this.#position, latest: commit, ...(ending.kind === 'finished' && { finished: commit }) };
+      [prompt, answered] = [CONTINUE, undefined];
+      if (ending.kind === 'finished' || ending.kind === 'limited') counted += 1;
+      if (ending.kind === 'asked') {
+        const decision = await decisionOf(this.#context, ending.ask);
+        [prompt, answered] = [afterDecision(ending.ask, decision), { ask: ending.ask, approved: decision.approved }];
+      }
+      if (ending.kind !== 'finished') continue;
+      const result = await this.#publish('publish', this.#input.push);
+      const next = await this.#options.next?.(result, this.#flow);
+      if (next == null) {
+        if (result.commit === result.base) throw unchanged(result.summary);
+        return result;
+      }
+      if (typeof next !== 'string' || next.trim() === '')
+        throw InvalidInput("The result of the option 'next'", `${show(next)} is neither a prompt nor undefined`);
+      prompt = next;
+    }
+    throw unfinished(await this.#publish('keep', false), this.#options.maxTurns);
+  }
+
+  /** Returns the first prompt. */
+  async #prepare(): Promise<string> {
+    const { request, head = 'HEAD', branch: wanted } = this.#input;
+    const { base, branch, lessons } = await this.#flow.step('prepare', async () => ({
+      branch: branchName(wanted, request, this.#flow.id),
+      base: (await locate(this.#input, head, this.#context)).commit,
+      lessons: '',
+    }));
+    this.#position = { base, finished: base, latest: base };
+    this.#branch = branch;
+    return firstPrompt(request, lessons);
+  }
+
+  async #turn(prompt: string, answered: TurnSetup['answered']): Promise<TurnRecord> {
+    const [context, options, last] = [this.#context, this.#options, this.#turns.at(-1)];
+    const environment = new Environment(options);
+    const { source } = await locate(this.#input, this.#position.base, context);
+    const reservation = await context.reserve(options.reserve);
+    const meter = new Meter(context, reservation);
+    return Checkout.open(context, source, this.#position, async (checkout) => {
+      const { hasSession, lostIgnored } = await checkout.restore(last?.ignored ?? []);
+      const told = lostIgnored ? `${prompt}\n\n${LOST_FILES}` : prompt;
+      const { ending, session, summary } = await new Turn({
+        context,
+        options,
+        environment,
+        meter,
+        number: this.#turns.length + 1,
+        directories: checkout,
+        earlier: hasSession ? last?.session : undefined,
+        answered,
+        prompt: (isResumed) => (isResumed ? told : withRecap(this.#turns, told)),
+      }).run();
+      const commit = await checkout.commit(commitMessage(this.#input.request, summary));
+      const patch = await diffText(checkout.history, this.#position.finished, commit, context.signal);
+      const secret = environment.secretIn(patch.replace(/^[^+].*$/gm, ''));
+      if (secret !== undefined) throw leaked(secret);
+      await checkout.saveCommit(commit);
+      const isLast = ending.kind === 'finished' && options.next === undefined;
+      const ignored = isLast ? [] : await checkout.saveForNextTurn(options.session);
+      return { ending, summary, commit, usage: meter.used, session: { id: session, totals: meter.totals }, ignored };
+    }).finally(reservation.release);
+  }
+
+  /** A step of its own, so that a failure to push does not repeat the turn. */
+  async #publish(step: string, pushed: boolean): Promise<CodingResult> {
+    const [context, branch, turns] = [this.#context, this.#branch, this.#turns.length];
+    const { base, latest: commit } = this.#position;
+    const { signal } = context;
+    const published = await this.#flow.step(`${step} ${turns}`, async () => {
+      const { source } = await locate(this.#input, base, context);
+      if (commit === base) return { repo: source.path, pushed: false, diffstat: { files: [], added: 0, deleted: 0 } };
+      return Checkout.open(context, source, this.#position, async ({ history: directory }) => ({
+        repo: await publish({ source, directory, branch, commit, signal }, pushed, context),
+        pushed,
+        diffstat: await diffstatOf(directory, base, commit, signal),
+      }));
+    });
+    const usage = this.#turns.map((turn) => turn.usage).reduce(addAmounts, {});
+    return { ...published, commit, base, branch, summary: this.#turns.at(-1)!.summary, turns, usage };
+  }
+}
+
+function unchanged(summary: string): ReferenceFailure {
+  return new ReferenceFailure('EMPTY_CHANGE', {
+    why: `The coding agent changed no file, and answered ${JSON.stringify(summary.slice(-1000))}.`,
+    effect: 'No commit was made.',
+    next: 'Submit a request that takes its answer into account.',
+  });
+}
+
+function unfinished({ repo, commit, base }: CodingResult, turns: number): ReferenceFailure {
+  return new ReferenceFailure('TOO_MANY_TURNS', {
+    why: `The coding agent has not finished after ${turns} ${turns === 1 ? 'turn' : 'turns'}.`,
+    effect: commit === base ? 'It changed no file.' : `Its work so far is commit ${commit} in ${JSON.stringify(repo)}.`,
+    next: 'Split the request, or raise `maxTurns`.',
+  });
+}
+
+function leaked(variable: string): ReferenceFailure {
+  return new ReferenceFailure('SECRET_IN_CHANGE', {
+    why: `The coding agent wrote the value of ${quoted(variable)} into a file of the repository.`,
+    effect: 'The changes of this turn were discarded.',
+    next: 'Check what in the request or the repository told it to.',
+  });
+}

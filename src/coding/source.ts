@@ -1,0 +1,58 @@
+// The repository of a coding agent's task, and the branch on which its commits appear.
+import { join } from 'node:path';
+import type { Attempt } from '../agent/attempt/attempt.js';
+import { keepCommit, type Publication } from '../repositories/branches.js';
+import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { keptDirectory } from '../repositories/kept.js';
+import { mirrorOf, remoteCommit } from '../repositories/remote.js';
+import { openRepository, resolveCommit, runGit, type SourceRepository } from '../repositories/repository.js';
+import type { CodingRequest } from './contract.js';
+
+export interface Source extends SourceRepository {
+  /** Set for a mirror. */
+  readonly url?: string;
+}
+
+/** Each step calls this, since the agent that runs it may have no mirror yet. */
+export async function locate(
+  { repo, repo_url }: CodingRequest,
+  ref: string,
+  context: Attempt,
+): Promise<{ readonly source: Source; readonly commit: string }> {
+  if (repo_url !== undefined) {
+    const source = await mirrorOf(repo_url, context);
+    return { source, commit: await remoteCommit(source, ref, context.signal) };
+  }
+  const source = await openRepository(repo!, context.signal);
+  return { source, commit: await resolveCommit(source, ref, context.signal) };
+}
+
+/** Returns the path of a repository that has the commit. Safe to repeat. Throws `BRANCH_TAKEN` or `GIT_FAILED`. */
+export async function publish(
+  publication: Publication & { readonly source: Source },
+  isPushed: boolean,
+  context: Attempt,
+): Promise<string> {
+  const { source, directory } = publication;
+  if (!isPushed && source.url === undefined)
+    return keepCommit(publication, join(await keptDirectory(context), 'repository.git'));
+  await push(directory, source.path, publication);
+  if (isPushed && source.url !== undefined) await push(source.path, source.url, publication);
+  return source.path;
+}
+
+async function push(from: string, to: string, { branch, commit, signal }: Publication): Promise<void> {
+  const result = await runGit(from, ['push', '--porcelain', '--', to, `${commit}:refs/heads/${branch}`], signal);
+  if (result.exitCode === 0) return;
+  if (result.stdout.includes('[rejected]'))
+    throw new ReferenceFailure('BRANCH_TAKEN', {
+      why: `${quoted(to)} already has a branch ${quoted(branch)} with other commits.`,
+      effect: 'The branch is unchanged, and the new commit was not published.',
+      next: 'Rename or delete that branch, and replay the task. Finished turns are not repeated.',
+    });
+  throw new ReferenceFailure('GIT_FAILED', {
+    why: `The branch ${quoted(branch)} could not be pushed to ${quoted(to)}: ${result.stderr.trim().slice(0, 300)}.`,
+    effect: 'The new commit was not published.',
+    next: 'Check its hooks and permissions, and replay the task. Finished turns are not repeated.',
+  });
+}
