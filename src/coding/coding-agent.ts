@@ -1,5 +1,6 @@
 // codingAgent(): a workflow whose steps are the turns of a program that speaks the Agent Client Protocol.
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { lessonsOf } from '../agent/attempt/lessons.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { type Workflow, workflow } from '../agent/workflow/workflow.js';
@@ -15,7 +16,7 @@ import { Checkout, type Position } from './checkout.js';
 import { type CodingInput, type CodingRequest, type CodingResult, codingCapability } from './contract.js';
 import { Environment } from './environment.js';
 import { Meter } from './meter.js';
-import { type CodingAgentOptions, type ProgramOptions, programOptions } from './options.js';
+import { allOptions, type CodingAgentOptions, passedOn, type ProgramOptions } from './options.js';
 import { decisionOf } from './permissions.js';
 import {
   afterDecision,
@@ -48,10 +49,9 @@ export function codingAgent(
   name: string,
   options: CodingAgentOptions,
 ): Workflow<CodingInput, CodingResult, CodingRequest> {
-  const program = validate(programOptions, options, `The options of the coding agent ${show(name)}`);
-  const others = Object.entries(options).filter(([key]) => !Object.hasOwn(programOptions.shape, key));
-  const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> =
-    Object.fromEntries(others);
+  const program = validate(allOptions, options, `The options of the coding agent ${show(name)}`);
+  const others = Object.entries(options).filter(([key]) => Object.hasOwn(passedOn, key));
+  const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> = Object.fromEntries(others);
   const { input, output } = codingCapability;
   return workflow(
     capability(name, { ...codingCapability, ...ofCapability, input, output }),
@@ -107,14 +107,13 @@ class Work {
   /** Returns the first prompt. */
   async #prepare(): Promise<string> {
     const { request, head = 'HEAD', branch: wanted } = this.#input;
-    const { base, branch, lessons } = await this.#flow.step('prepare', async () => ({
+    const { base, branch } = await this.#flow.step('prepare', async () => ({
       branch: branchName(wanted, request, this.#flow.id),
       base: (await locate(this.#input, head, this.#context)).commit,
-      lessons: '',
     }));
     this.#position = { base, finished: base, latest: base };
     this.#branch = branch;
-    return firstPrompt(request, lessons);
+    return firstPrompt(request, await lessonsOf(this.#context, { capabilities: this.#options.learnFrom }));
   }
 
   async #turn(prompt: string, answered: TurnSetup['answered']): Promise<TurnRecord> {

@@ -88,7 +88,7 @@ const pathInHome = text
   .refine((path) => !/^(\/|~$|$|\.\.?(\/|$))/.test(path), 'must be a path below the home directory');
 const callback = <T>() => z.custom<T>((value) => typeof value === 'function', 'must be a function');
 
-export const programOptions = z.object({
+export const programOptions = z.strictObject({
   command,
   env: variables,
   inheritEnv: z.array(variable).default([]),
@@ -118,3 +118,24 @@ export const programOptions = z.object({
 });
 
 export type ProgramOptions = z.output<typeof programOptions>;
+
+const any = z.unknown().optional();
+/** capability() and workflow() check these. */
+export const passedOn = {
+  description: any,
+  costEstimate: any,
+  tags: any,
+  timeoutMs: any,
+  retry: any,
+  breaker: any,
+  expose: any,
+  untrusted: any,
+  limits: any,
+  version: any,
+  previous: any,
+  errors: any,
+  strict: any,
+} satisfies Record<Exclude<keyof CodingAgentOptions, keyof ProgramOptions>, unknown>;
+
+/** Strict, since a misspelled option could leave the program unguarded. */
+export const allOptions = programOptions.extend(passedOn);

@@ -1,5 +1,6 @@
 // The planner's workflow: plan, validate and repair, approve, run, replan after a failure, and summarize.
 import { z } from 'zod';
+import { lessonsOf } from '../agent/attempt/lessons.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { workflow } from '../agent/workflow/workflow.js';
@@ -7,7 +8,6 @@ import { errorRecord } from '../base/errors/record.js';
 import { name } from '../base/names.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
-import { describeOutcomes } from '../features/outcomes/describe.js';
 import { catalogOf } from './catalog.js';
 import { type Checked, checkResponse } from './check.js';
 import {
@@ -74,7 +74,7 @@ class Request {
   }
 
   async run(): Promise<PlanResult> {
-    const outcomes = this.#flow.patched('recent outcomes') ? await this.#recentOutcomes() : '';
+    const outcomes = this.#flow.patched('recent outcomes') ? await lessonsOf(this.#flow.context) : '';
     for (let number = 1; ; number++) {
       const plan = await this.#propose(number, outcomes);
       if (typeof plan === 'string') return this.#end(number === 1 ? 'no_plan' : 'failed', this.#withSteps(plan));
@@ -94,19 +94,6 @@ class Request {
       if (unfunded !== undefined) throw unfunded;
       if (number > this.#input.max_replans || (await this.#wasStopped(number, errors)))
         return this.#end('failed', await this.#summarize());
-    }
-  }
-
-  /** They only improve a plan, so a failure to read them must not fail the request. */
-  async #recentOutcomes(): Promise<string> {
-    const { recentOutcomes, signal, log } = this.#flow.context;
-    try {
-      return describeOutcomes(await recentOutcomes());
-    } catch (error) {
-      const { code, message } = errorRecord(error);
-      if (signal.aborted || code === 'SUSPENDED') throw error;
-      log.warn(`Planning without the outcomes of earlier requests, which could not be read: ${message}`);
-      return '';
     }
   }
 

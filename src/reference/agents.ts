@@ -24,6 +24,7 @@ import {
 } from './capabilities.js';
 import { runTests } from './cicd.js';
 import { codeReview } from './code-review.js';
+import { configuredCoder } from './coder.js';
 import { diagnoseChanges, diagnoseHealth, diagnoseLog } from './diagnosis.js';
 import { writeDocs } from './documentation.js';
 import { applyChange } from './feature-dev.js';
@@ -34,15 +35,19 @@ import { languageModel } from './language-model.js';
 import { breakDemoSite, checkSite, repairSite, stopDeployments } from './sites.js';
 import { parallelDocumentation } from './workflows/parallel-documentation.js';
 import { prDeployment } from './workflows/pr-deployment.js';
+import { requestToDeployment } from './workflows/request-to-deployment.js';
 import { selfHealing } from './workflows/self-healing.js';
+
+type Settings = Pick<Config, 'MUSTER_LLM_MODEL' | 'MUSTER_CODING_AGENT'>;
 
 export interface ReferenceAgent {
   readonly definition: AgentDefinition;
   /**
    * The same agent under another id. Two processes with the same id would replace each other. If `config` has a
-   * language model, the agent also offers the capabilities that need one. `without`: capabilities to omit.
+   * language model or a coding agent, the agent also offers the capabilities that need one. `without`: capabilities to
+   * omit.
    */
-  as(id: string, config?: Pick<Config, 'MUSTER_LLM_MODEL'>, without?: readonly string[]): AgentDefinition;
+  as(id: string, config?: Settings, without?: readonly string[]): AgentDefinition;
   /** Stops anything that outlives the agent's tasks, such as served sites. Call it after the agent has stopped. */
   cleanUp(): Promise<void>;
 }
@@ -51,10 +56,12 @@ const none = async (): Promise<void> => undefined;
 
 /** By agent id. */
 export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
-  one('feature-dev', 'Feature development', [
-    applyChangeContract.handle(applyChange),
-    diagnoseChangesContract.handle(diagnoseChanges),
-  ]),
+  one(
+    'feature-dev',
+    'Feature development',
+    [applyChangeContract.handle(applyChange), diagnoseChangesContract.handle(diagnoseChanges)],
+    { configured: ({ MUSTER_CODING_AGENT: file }) => (file === undefined ? [] : [configuredCoder(file)]) },
+  ),
   one('code-review', 'Code review', [
     codeReviewContract.handle((input, context) => codeReview(input, context, languageModel(context))),
     reviewPr,
@@ -92,9 +99,14 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
     ],
     { concurrency: 3 },
   ),
-  one('orchestrator', 'Orchestrator', [prDeployment, selfHealing, parallelDocumentation, patterns()], {
-    withModel: planner,
-  }),
+  one(
+    'orchestrator',
+    'Orchestrator',
+    [prDeployment, requestToDeployment, selfHealing, parallelDocumentation, patterns()],
+    {
+      configured: ({ MUSTER_LLM_MODEL: model }) => (model === undefined ? [] : [planner()]),
+    },
+  ),
 ]);
 
 /**
@@ -109,17 +121,17 @@ export const deployableAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
 interface Options {
   readonly cleanUp?: () => Promise<void>;
   readonly concurrency?: number;
-  readonly withModel?: () => Offer;
+  readonly configured?: (config: Settings) => readonly Offer[];
 }
 
 function one(
   id: string,
   name: string,
   offers: Offer | readonly Offer[],
-  { cleanUp = none, withModel, ...options }: Options = {},
+  { cleanUp = none, configured, ...options }: Options = {},
 ): [string, ReferenceAgent] {
   const as: ReferenceAgent['as'] = (other, config, without = []) => {
-    const more = withModel === undefined || config?.MUSTER_LLM_MODEL === undefined ? [] : [withModel()];
+    const more = configured?.(config ?? {}) ?? [];
     const offered = [offers, more].flat().filter((offer) => !without.includes(offer.name));
     return agent(other, offered, { name, tags: ['reference'], ...options });
   };

@@ -226,7 +226,7 @@ it('plans without outcomes, and logs why, if they cannot be read', async () => {
   expect(await client.result(task)).toMatchObject({ status: 'completed' });
   const lines = [];
   for await (const line of client.logs(task)) lines.push(line.message);
-  expect(lines).toEqual([expect.stringContaining('Planning without the outcomes of earlier requests')]);
+  expect(lines).toEqual([expect.stringContaining('Continuing without the outcomes of earlier requests')]);
 });
 
 it('replans with a new approval and repeats no finished task or model call, also on another agent', async () => {

@@ -280,6 +280,10 @@ export const settings = z.object({
     .url({ protocol: /^https?$/ })
     .optional()
     .meta({ description: 'Loki URL, including any credentials. Log lines go to both Loki and stderr.' }),
+  MUSTER_CODING_AGENT: z.string().min(1).optional().meta({
+    description:
+      'A YAML file with the options of a coding agent. With it, the sample agent feature-dev offers `implement`.',
+  }),
   MUSTER_GIT_HOSTS: z
     .string()
     .max(4000)

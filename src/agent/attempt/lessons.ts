@@ -1,0 +1,17 @@
+// The recent outcomes of a capability, as the bundled agents put them into their prompts.
+import { errorRecord } from '../../base/errors/record.js';
+import type { OutcomeOptions } from '../../features/outcomes/contract.js';
+import { describeOutcomes } from '../../features/outcomes/describe.js';
+import type { Context } from './context.js';
+
+/** They only improve a prompt, so a failure to read them is logged, and does not fail the task. */
+export async function lessonsOf({ recentOutcomes, signal, log }: Context, options?: OutcomeOptions): Promise<string> {
+  try {
+    return describeOutcomes(await recentOutcomes(options));
+  } catch (error) {
+    const { code, message } = errorRecord(error);
+    if (signal.aborted || code === 'SUSPENDED') throw error;
+    log.warn(`Continuing without the outcomes of earlier requests, which could not be read: ${message}`);
+    return '';
+  }
+}

@@ -1,0 +1,90 @@
+// The workflow request-to-deployment, with the bundled agents and a scripted coding agent.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { referenceAgents } from '../../src/reference/agents.js';
+import { stopDeployments } from '../../src/reference/sites.js';
+import { requestToDeploymentContract } from '../../src/reference/workflows/request-to-deployment.js';
+import { git } from '../../src/repositories/repository.js';
+import { type Action, aQuestion, aScript, filesOf } from '../coding/support.js';
+import { type World, world } from '../support/world.js';
+import { aGitServer } from './git-server.js';
+import { aDirectory, aRepository, never } from './support.js';
+
+jest.setTimeout(240_000);
+
+const SHOP = {
+  'package.json': JSON.stringify({ scripts: { test: 'node --test' } }),
+  'price.js': 'exports.price = 2;\n',
+  'price.test.js': `require('node:test')('is positive', () => require('node:assert').ok(require('./price.js').price > 0));\n`,
+  'index.html': '<h1>Shop</h1>\n',
+};
+const PAGE = { write: ['index.html', '<h1>Sale</h1>\n'] };
+const price = (code: string): Action[] => [{ write: ['price.js', code] }, { say: 'Changed.' }, { end: 'end_turn' }];
+
+let w: World;
+let server: Awaited<ReturnType<typeof aGitServer>>;
+beforeEach(async () => {
+  server = await aGitServer();
+  w = await world({ settings: { WORKSPACE_DIR: await aDirectory(), MUSTER_GIT_HOSTS: server.host }, random: () => 0 });
+  await w.manager();
+  for (const id of ['code-review', 'cicd', 'infrastructure', 'orchestrator'])
+    await w.join(id, referenceAgents.get(id)!.definition.offers);
+});
+afterEach(async () => {
+  await w.close();
+  await stopDeployments();
+});
+
+async function coder(actions: Action[]) {
+  const { command, seen, folder } = await aScript(actions);
+  const file = join(folder, 'coder.yaml');
+  writeFileSync(file, `\ufeffcommand: ${JSON.stringify(command)}\r\napprove: [execute]\r\n`);
+  await w.join('feature-dev', referenceAgents.get('feature-dev')!.as('x', { MUSTER_CODING_AGENT: file }).offers);
+  return seen;
+}
+const request = (input: object) => w.client.submit(requestToDeploymentContract, { request: 'Start a sale', ...input });
+
+it('returns the findings of the review and the tests to the coder, and deploys what was approved', async () => {
+  const seen = await coder([PAGE, ...price('price = ;\n'), ...price('exports.price = 0;\n'), ...price('exports.price = 1;\n')]);
+  const repo = await aRepository(SHOP);
+  const task = await request({ repo });
+  const { task: asking, text } = await aQuestion(w.client, 'Start a sale');
+  await w.client.approve(asking);
+  const result = await w.client.result(task);
+  expect(result).toMatchObject({ status: 'deployed', rounds: 3, repo });
+  expect(text).toContain(result.commit.slice(0, 12));
+  expect(await (await fetch(result.url!)).text()).toContain('Sale');
+  expect((await filesOf({ repo, commit: result.branch }))['price.js']).toBe('exports.price = 1;\n');
+  expect(await filesOf({ repo, commit: 'main' })).toEqual(SHOP);
+  expect(seen('prompt')[1]).toMatch(/Start a sale.*price\.js:1/s);
+  expect(seen('prompt')[2]).toMatch(/Start a sale.*is positive/s);
+});
+
+it.each([
+  ['after its rounds', 2, [...price('exports.price = 0;\n'), ...price('exports.price = -1;\n')], 'last of 2'],
+  ['if the coder changes nothing more', 1, price('exports.price = 0;\n'), 'changed no file'],
+])('deploys nothing %s', async (_, rounds, actions, reason) => {
+  await coder(actions);
+  const result = await w.client.result(await request({ repo: await aRepository(SHOP), rounds: 2 }));
+  expect(result).toMatchObject({ status: 'tests_failed', rounds, url: null, reason: expect.stringContaining(reason) });
+});
+
+it('pushes to a remote repository, and tells the next coder why a deployment was refused', async () => {
+  const seen = await coder([PAGE, ...price('exports.price = 0;\n'), ...price('exports.price = 1;\n')]);
+  const repo = await aRepository(SHOP);
+  const repo_url = server.serve(repo);
+  const task = await request({ repo_url, push: true });
+  await w.client.refuse((await aQuestion(w.client, 'Start a sale')).task, { reason: 'No sales in December.' });
+  const result = await w.client.result(task);
+  expect(result).toMatchObject({ status: 'not_approved', rounds: 2, comment: 'No sales in December.', url: null });
+  expect((await git(repo, ['rev-parse', result.branch], never)).trim()).toBe(result.commit);
+
+  const second = await w.client.result(await request({ repo_url, rounds: 1 }));
+  expect(seen('prompt').at(-1)).toContain('No sales in December.');
+  expect(await git(repo, ['branch', '--list', second.branch], never)).toBe('');
+});
+
+it('says what to configure if there is no coder', async () => {
+  const { error } = await w.client.outcome(await request({ repo: await aRepository(SHOP) }));
+  expect(error).toMatchObject({ code: 'NO_CODER', message: expect.stringContaining('MUSTER_CODING_AGENT') });
+});
