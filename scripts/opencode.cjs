@@ -20,4 +20,6 @@ function installed() {
 requireNode();
 installDependencies();
 process.env.MUSTER_TEST_OPENCODE ||= installed();
-process.exit(run(process.execPath, ['node_modules/jest/bin/jest.js', 'test/coding/opencode', ...process.argv.slice(2)]));
+process.exit(
+  run(process.execPath, ['node_modules/jest/bin/jest.js', 'test/coding/opencode', ...process.argv.slice(2)]),
+);

@@ -16,7 +16,7 @@ import { Checkout, type Position } from './checkout.js';
 import { type CodingInput, type CodingRequest, type CodingResult, codingCapability } from './contract.js';
 import { Environment } from './environment.js';
 import { Meter } from './meter.js';
-import { allOptions, type CodingAgentOptions, passedOn, type ProgramOptions } from './options.js';
+import { allOptions, type CodingAgentOptions, type ProgramOptions, passedOn } from './options.js';
 import { decisionOf } from './permissions.js';
 import {
   afterDecision,
@@ -51,7 +51,8 @@ export function codingAgent(
 ): Workflow<CodingInput, CodingResult, CodingRequest> {
   const program = validate(allOptions, options, `The options of the coding agent ${show(name)}`);
   const others = Object.entries(options).filter(([key]) => Object.hasOwn(passedOn, key));
-  const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> = Object.fromEntries(others);
+  const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> =
+    Object.fromEntries(others);
   const { input, output } = codingCapability;
   return workflow(
     capability(name, { ...codingCapability, ...ofCapability, input, output }),

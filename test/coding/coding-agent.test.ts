@@ -17,7 +17,10 @@ const agents: RunningAgent[] = [];
 
 beforeEach(async () => {
   workspaces = await aDirectory();
-  client = await connect({ memory: true, settings: { WORKSPACE_DIR: workspaces, MUSTER_MAX_WORKSPACE: 20_000, MUSTER_LOG_LEVEL: 'silent' } });
+  client = await connect({
+    memory: true,
+    settings: { WORKSPACE_DIR: workspaces, MUSTER_MAX_WORKSPACE: 20_000, MUSTER_LOG_LEVEL: 'silent' },
+  });
 });
 afterEach(async () => {
   for (const each of agents.splice(0)) await each.stop();

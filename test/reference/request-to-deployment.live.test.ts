@@ -45,7 +45,12 @@ async function coder(actions: Action[]) {
 const request = (input: object) => w.client.submit(requestToDeploymentContract, { request: 'Start a sale', ...input });
 
 it('returns the findings of the review and the tests to the coder, and deploys what was approved', async () => {
-  const seen = await coder([PAGE, ...price('price = ;\n'), ...price('exports.price = 0;\n'), ...price('exports.price = 1;\n')]);
+  const seen = await coder([
+    PAGE,
+    ...price('price = ;\n'),
+    ...price('exports.price = 0;\n'),
+    ...price('exports.price = 1;\n'),
+  ]);
   const repo = await aRepository(SHOP);
   const task = await request({ repo });
   const { task: asking, text } = await aQuestion(w.client, 'Start a sale');

@@ -79,7 +79,7 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
 
 /** The task would otherwise wait for an agent that nobody has configured. */
 async function findCoder({ context }: Flow): Promise<void> {
-  if ((await context.client.agents({ capability: implementContract.name })).length > 0) return;
+  if ((await context.client.agents({ capabilities: [implementContract.name] })).length > 0) return;
   throw new ReferenceFailure('NO_CODER', {
     why: `No agent offers '${implementContract.name}'.`,
     effect: 'Nothing was changed.',
