@@ -25,6 +25,7 @@ import { UntrustedRefused } from '../features/tasks/errors.js';
 import { type Untrusted, untrustedFrom } from '../features/tasks/untrusted/contract.js';
 import { chainText } from '../features/tasks/untrusted/rules.js';
 import { runAs, type Work } from '../features/tasks/untrusted/work.js';
+import { selectsStrict, strictResponse } from '../wire/agent-events.js';
 import type { Context, Log } from './attempt/context.js';
 import type { Offer } from './capability.js';
 import type { requestSteps } from './durable/request-steps.js';
@@ -189,11 +190,12 @@ export class Responder {
       if (reply.status === 'success')
         this.#reply(event, message, { status: 'error', error: { code, message: text } }, durationMs);
     };
+    const sent = selectsStrict(message.headers) ? strictResponse(response) : response;
     try {
       const answer = {
         exchange: exchangeName(prefix, 'reply'),
         routingKey: message.replyTo,
-        body: Buffer.from(encodeResult(response, `The response to '${event.action}'`)),
+        body: Buffer.from(encodeResult(sent, `The response to '${event.action}'`)),
         persistent: false,
         type: 'agent_response',
         correlationId: event.event_id,

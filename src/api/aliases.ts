@@ -1,8 +1,10 @@
 // Applies the aliases of src/wire/ to requests and responses. Operations see only the names of the core.
-import type { z } from 'zod';
+import { z } from 'zod';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../base/validation/named-schemas.js';
+import { validate } from '../base/validation/validate.js';
 import type { Instance } from '../features/instance.js';
 import { LeaseLost, TaskNotFound } from '../features/tasks/errors.js';
+import { STRICT_EVENTS, selectsStrict } from '../wire/agent-events.js';
 import { ACTING_AGENT, fromAliases, type Lookup, REQUEST_ALIASES } from '../wire/requests.js';
 import { RESPONSE_ALIASES, withAliases } from '../wire/responses.js';
 import { isFields } from '../wire/values.js';
@@ -11,12 +13,15 @@ import type { Call, Route, RouteResponse } from './route.js';
 
 type Sent = Pick<Call, 'body' | 'headers'>;
 
+const strictHeader = z.enum(['true', 'false']).optional();
+
 /** Rejects with INVALID_INPUT, or with the error of a lookup. */
 export async function translateRequest(
   route: Route,
   { body, headers, params }: Sent & { readonly params: unknown },
   instance: Instance,
 ): Promise<Sent> {
+  if (STRICT_EVENTS in headers) validate(strictHeader, headers[STRICT_EVENTS], `The ${STRICT_EVENTS} header`);
   const table = route.body && REQUEST_ALIASES[REQUEST_SCHEMAS.get(route.body)?.id ?? ''];
   if (table === undefined || !isFields(body)) return { body, headers };
   const { session_id: session } = params as { readonly session_id?: string };
@@ -27,11 +32,13 @@ export async function translateRequest(
   return { body: own.body, headers: { ...headers, [ACTING_AGENT]: own.actingAgent } };
 }
 
-export function translateResponse({ responses }: Route, response: RouteResponse): RouteResponse {
+export function translateResponse({ responses }: Route, response: RouteResponse, { headers }: Sent): RouteResponse {
   const schema = responses[response.status]?.schema;
   const table = schema && RESPONSE_ALIASES[RESPONSE_SCHEMAS.get(schema)?.id ?? ''];
   const { body } = response;
-  return table !== undefined && isFields(body) ? { ...response, body: withAliases(table, body) } : response;
+  return table !== undefined && isFields(body)
+    ? { ...response, body: withAliases(table, body, selectsStrict(headers)) }
+    : response;
 }
 
 const lookupIn = (instance: Instance): Lookup => ({

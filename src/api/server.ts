@@ -254,7 +254,11 @@ class Server {
         const handled = await handleInScope(route, call, (allowed) => handleForSurvivor(route, allowed));
         const response = marks === undefined ? handled : await marks.addTo(handled, route, call);
         watchDelivery(request, reply, response);
-        return sendResponse(reply, route, await redactFor(call.principal, route, translateResponse(route, response)));
+        return sendResponse(
+          reply,
+          route,
+          await redactFor(call.principal, route, translateResponse(route, response, call)),
+        );
       } catch (error) {
         const status = this.sendError(error, request, reply).statusCode;
         if (status >= 500) failSpan(error);

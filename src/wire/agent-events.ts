@@ -5,8 +5,14 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { type PriorityInput, toPriority, toWord } from '../base/priority.js';
 
-/** With the value `true`, the caller gets response events in the strict form. */
+/** A header of HTTP and AMQP. With the value `true`, the caller gets responses in the strict form. */
 export const STRICT_EVENTS = 'muster-strict-events';
+
+export const selectsStrict = (headers: Readonly<Record<string, unknown>>): boolean =>
+  headers[STRICT_EVENTS] === 'true' || headers[STRICT_EVENTS] === true;
+
+/** The code of an error that has none. */
+const NO_CODE = 'ERROR';
 
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
@@ -20,6 +26,7 @@ export function uuidOf(id: string): string {
 
 interface Request {
   readonly event_id: string;
+  readonly parameters: unknown;
   readonly priority: PriorityInput;
   readonly timeout_seconds: number;
   readonly callback_url?: string | null | undefined;
@@ -38,6 +45,7 @@ export const completeRequest = <R extends Request>(request: R): R => ({
 export const strictRequest = <R extends Request>(request: R): R => ({
   ...completeRequest(request),
   event_id: uuidOf(request.event_id),
+  parameters: request.parameters ?? {},
   priority: toWord(toPriority(request.priority)),
 });
 
@@ -52,9 +60,9 @@ export const strictResponse = ({ error, ...response }: Response): object => ({
   ...response,
   event_id: uuidOf(response.event_id),
   result: response.result ?? null,
-  error: error == null ? null : `${error.code}: ${error.message}`,
+  error: error == null ? null : error.code === NO_CODE ? error.message : `${error.code}: ${error.message}`,
   duration_ms: Math.round(response.duration_ms),
 });
 
 /** The `error` of a strict response, as the core has it. */
-export const errorInText = z.string().transform((message) => ({ code: 'ERROR', message }));
+export const errorInText = z.string().transform((message) => ({ code: NO_CODE, message }));

@@ -1,6 +1,6 @@
 // Adds the aliases to the schemas of the OpenAPI document.
 import { z } from 'zod';
-import { envelopeFields } from './envelope.js';
+import { ENVELOPE_TYPES, envelopeFields } from './envelope.js';
 import { ACTING_AGENT, type BodyAliases, fieldOf, REQUEST_ALIASES } from './requests.js';
 import { RESPONSE_ALIASES, type ResponseAliases } from './responses.js';
 
@@ -43,14 +43,16 @@ function ofRequest(body: BodyAliases, schema: Schema): Schema {
   if (envelope !== undefined) {
     const fields = z.toJSONSchema(z.object(envelopeFields), { io: 'input' }).properties as Record<string, Schema>;
     for (const [name, field] of Object.entries(fields))
-      properties[name] = { ...field, description: `Only in a coordination message, with \`${envelope}\`.` };
+      properties[name] = { ...field, description: 'Only in a coordination message.' };
     const own = properties.type;
-    properties.type = { ...own, type: 'string', enum: [...((own?.enum as string[] | undefined) ?? []), envelope] };
-    properties[envelope] = {
-      type: 'object',
-      description: `The body, in a coordination message with \`source\` and the \`type\` \`${envelope}\`.`,
-    };
-    for (const name of required) if (name !== 'type') replacedBy.set(name, envelope);
+    if (envelope !== 'any')
+      properties.type = { ...own, type: 'string', enum: [...((own?.enum as string[] | undefined) ?? []), envelope] };
+    for (const type of envelope === 'any' ? ENVELOPE_TYPES : [envelope])
+      properties[type] = {
+        type: 'object',
+        description: `The body, in a coordination message with \`source\` and the \`type\` \`${type}\`.`,
+      };
+    for (const name of required) if (name !== 'type') replacedBy.set(name, envelope === 'any' ? 'source' : envelope);
   }
   for (const [name, alias] of Object.entries(aliases)) {
     const field = fieldOf(alias);

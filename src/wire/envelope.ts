@@ -8,7 +8,7 @@ import { type Fields, isFields } from './values.js';
 export const ENVELOPE_TYPES = ['finding', 'action', 'request', 'response'] as const;
 export type EnvelopeType = (typeof ENVELOPE_TYPES)[number];
 
-/** The fields around the body. `id` and `timestamp` are not stored. */
+/** The fields around the body. Only a thread stores `id` and `timestamp`. */
 export const envelopeFields = {
   id: z.string().max(128).nullish(),
   timestamp: z.string().max(64).nullish(),
@@ -18,12 +18,28 @@ export const envelopeFields = {
 /** No body that accepts an envelope has a field `source`. */
 export const isEnvelope = (given: Fields): boolean => isFields(given.source);
 
+/** What a route takes: the body of one type, or 'any' whole message. */
+export type EnvelopeUse = EnvelopeType | 'any';
+
+interface Opened {
+  readonly body: Fields;
+  readonly agent: string;
+}
+
 /** `session`: the session in the path, if any. Throws INVALID_INPUT. */
-export function openEnvelope(
-  type: EnvelopeType,
-  given: Fields,
-  session: string | undefined,
-): { readonly body: Fields; readonly agent: string } {
+export const openEnvelope = (use: EnvelopeUse, given: Fields, session: string | undefined): Opened =>
+  use === 'any' ? asThreadMessage(given) : bodyOf(use, given, session);
+
+/** The thread stores the message as it was written. */
+function asThreadMessage({ thread_id, to_agent_id, ...message }: Fields): Opened {
+  const { type } = validate(z.object({ type: z.enum(ENVELOPE_TYPES) }), message, 'The message');
+  const { agent } = bodyOf(type, message, undefined);
+  const thread = thread_id ?? (message.source as Fields).session;
+  if (thread == null) throw InvalidInput('The message', 'name its thread in thread_id or source.session');
+  return { body: { thread, to: to_agent_id, type, text: JSON.stringify(message) }, agent };
+}
+
+function bodyOf(type: EnvelopeType, given: Fields, session: string | undefined): Opened {
   const envelope = z.strictObject({
     ...envelopeFields,
     type: z.literal(type, { error: `this route takes the type '${type}'` }),

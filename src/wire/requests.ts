@@ -5,7 +5,7 @@ import { digestOf } from '../base/json/digest.js';
 import { agentName } from '../base/names.js';
 import { validate } from '../base/validation/validate.js';
 import { errorInText } from './agent-events.js';
-import { type EnvelopeType, isEnvelope, openEnvelope } from './envelope.js';
+import { type EnvelopeUse, isEnvelope, openEnvelope } from './envelope.js';
 import { swarm } from './swarm.js';
 import { duration, type Fields, isFields, objectAsText } from './values.js';
 
@@ -33,7 +33,7 @@ export interface BodyAliases {
   /** Optional fields that have one possible value, and no effect. */
   readonly constants?: Readonly<Record<string, string>>;
   /** The body may be wrapped in a coordination message of this type. */
-  readonly envelope?: EnvelopeType;
+  readonly envelope?: EnvelopeUse;
   /** The fields of a body that have no effect, and that the core would refuse. */
   readonly ignored?: (given: Fields) => readonly string[];
   /** Required fields that may be omitted if the body has the alias `with`. */
@@ -81,6 +81,7 @@ export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
     derived: { with: 'thread_type', fields: ['subject'], read: async ({ type }) => ({ subject: type }) },
   },
   MessageSpec: {
+    envelope: 'any',
     aliases: {
       thread_id: 'thread',
       from_agent_id: { of: ACTING_AGENT, schema: agentName },

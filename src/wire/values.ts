@@ -18,6 +18,14 @@ export const duration = z
   .refine((text) => durationMs(text) !== undefined, { error: notDuration })
   .transform((text) => durationMs(text)!);
 
+/** The inverse of `duration`, in the largest unit that fits. */
+export function durationText(ms: number): string {
+  const whole = Math.round(ms);
+  const units = Object.entries({ h: 3_600_000, m: 60_000, s: 1000, ms: 1 });
+  const [unit, size] = units.find(([, size]) => whole % size === 0)!;
+  return `${whole / size}${unit}`;
+}
+
 export const jsonObject = z.record(z.string(), json);
 
 /** An object that the core stores as a string. */

@@ -114,6 +114,10 @@ describe('a Python annotation', () => {
     expect([1, null, undefined, 'a'].map((value) => valid({ value }))).toEqual([true, true, true, false]);
   });
 
+  it('is not mistaken for the description of a JSON Schema', () => {
+    expect(schemaOf({ description: 'Optional[str]', files: 'List[str]' })).toMatchObject({ required: ['files'] });
+  });
+
   it.each([
     'List[',
     'List[]',

@@ -22,7 +22,7 @@ import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
 import { BUSY } from '../../features/requests/reply.js';
 import { UntrustedRefused } from '../../features/tasks/errors.js';
 import { chainText, guardOf } from '../../features/tasks/untrusted/rules.js';
-import { completeRequest, strictRequest } from '../../wire/agent-events.js';
+import { completeRequest, selectsStrict, strictRequest, strictResponse } from '../../wire/agent-events.js';
 import type { InputCheck } from './input-check.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
@@ -49,6 +49,8 @@ const returnAddress = z.strictObject({
   action: requestEvent.shape.action,
   since: z.number(),
   untrusted: requestEvent.shape.untrusted,
+  /** The caller has selected the strict form. */
+  strict: z.literal(true).optional(),
 });
 
 export const busy = (agent: string, why: string): Outcome => ({
@@ -66,11 +68,14 @@ export function readRequest(
     const request = validate(requestEvent, JSON.parse(message.body.toString()), 'The request');
     checkSource(config.MUSTER_IDENTITY, config.MUSTER_PREFIX, request.source_agent, message.userId);
     const since = ports.clock.now();
-    const waitedMs = Math.max(0, since - Date.parse(request.created_at) - CLOCK_SKEW_MS) || 0;
+    // Python writes a time without an offset for both UTC and local time, so such a time does not give the age.
+    const createdAt = /(?:Z|[+-]\d\d:?\d\d)$/i.test(request.created_at) ? Date.parse(request.created_at) : since;
+    const waitedMs = Math.max(0, since - createdAt - CLOCK_SKEW_MS) || 0;
     const timeout_seconds = request.timeout_seconds - waitedMs / 1000;
     if (timeout_seconds <= 0) return undefined;
     const { event_id, source_agent: source, action, untrusted } = request;
-    const address = { key: message.replyTo, request: event_id, source, action, since, untrusted };
+    const strict = selectsStrict(message.headers) || undefined;
+    const address = { key: message.replyTo, request: event_id, source, action, since, untrusted, strict };
     const { traceparent } = message.headers;
     const isTraced = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
     return {
@@ -153,7 +158,9 @@ export async function respond(instance: Instance, agent: string, replyTo: string
   const message = {
     exchange: exchangeName(config.MUSTER_PREFIX, 'reply'),
     routingKey: key,
-    body: Buffer.from(encodeResult(response, `The response to '${action}'`)),
+    body: Buffer.from(
+      encodeResult(address.strict ? strictResponse(response) : response, `The response to '${action}'`),
+    ),
     persistent: false,
     type: 'agent_response',
     correlationId: request,

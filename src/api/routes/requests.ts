@@ -7,7 +7,6 @@ import { json } from '../../base/json/value.js';
 import { AGENT_PATTERN, agentName, name, show, taskId } from '../../base/names.js';
 import { priorityInput } from '../../base/priority.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
-import { validate } from '../../base/validation/validate.js';
 import type { Client } from '../../client/client.js';
 import { type ResponseEvent, responseEvent } from '../../features/requests/contract.js';
 import { RequestFailed } from '../../features/requests/errors.js';
@@ -15,7 +14,7 @@ import { STRATEGIES } from '../../features/requests/rules.js';
 import { originOfParent } from '../../features/tasks/parent.js';
 import { untrusted } from '../../features/tasks/untrusted/contract.js';
 import { OF_PARENT, type Scoping } from '../../operations/scoping.js';
-import { STRICT_EVENTS, strictResponse, uuidOf } from '../../wire/agent-events.js';
+import { selectsStrict, strictResponse, uuidOf } from '../../wire/agent-events.js';
 import { actorOf, callerOf, originOf } from '../actor.js';
 import { type Call, ok, type Route, type RouteResponse, route } from '../route.js';
 
@@ -87,7 +86,6 @@ const gathering = takes(
     ...common,
   }),
 );
-const strictHeader = z.enum(['true', 'false']).optional();
 const response = gives('AgentResponse', responseEvent);
 const accepted = gives('AcceptedRequest', z.strictObject({ request_id: z.string() }));
 const gathered = gives(
@@ -127,7 +125,7 @@ export const requestRoutes: readonly Route[] = [
     errors: ['REQUEST_TIMEOUT', 'REQUEST_FAILED', 'NO_AGENT_AVAILABLE', 'CIRCUIT_OPEN', 'OVERLOADED', ...ERRORS],
     async handle(given) {
       const { body, signal } = given;
-      const isStrict = validate(strictHeader, given.headers[STRICT_EVENTS], `The ${STRICT_EVENTS} header`) === 'true';
+      const isStrict = selectsStrict(given.headers);
       const call = { ...given, isStrict, client: await senderOf(given, body.source_agent) };
       const to = (body.target ?? body.target_agent)!;
       const id = body.event_id ?? uuidOf(call.client.instance.ports.names.runId());

@@ -71,13 +71,15 @@ export function parametersSchema(parameters: JsonSchema, where: string): SchemaR
 function isJsonSchema(parameters: JsonSchema): boolean {
   const fields = Object.entries(parameters);
   if (fields.length === 0 || fields.some(([field, value]) => isKeyword(field, value))) return true;
-  if (fields.some(([field, value]) => !AMBIGUOUS.has(field) && shortType(value) !== undefined)) return false;
+  if (fields.some(([field, value]) => !AMBIGUOUS.has(field) && isType(value))) return false;
   return fields.some(([field, value]) =>
-    field === 'type'
-      ? SCHEMA_TYPES.has(value)
-      : AMBIGUOUS.has(field) && isText(value) && shortType(value) === undefined,
+    field === 'type' ? SCHEMA_TYPES.has(value) : AMBIGUOUS.has(field) && isText(value) && !isType(value),
   );
 }
+
+/** A word such as 'None' is no evidence: {"type": "string", "default": "None"} is a JSON Schema. */
+const isType = (value: unknown): boolean =>
+  (shortType(value) ?? (/[[|]/.test(String(value)) ? pythonType(value) : undefined)) !== undefined;
 
 function isKeyword(field: string, value: unknown): boolean {
   if (isText(value)) return field.startsWith('$') && shortType(value) === undefined;
@@ -97,7 +99,6 @@ function shortType(value: unknown): { schema: JsonSchema; optional: boolean } | 
   return Object.hasOwn(TYPES, name) ? { schema: { ...TYPES[name] }, optional } : undefined;
 }
 
-/** isJsonSchema() ignores these types: {"type": "string", "default": "None"} is a JSON Schema. */
 function pythonType(value: unknown): ReturnType<typeof shortType> {
   if (!isText(value)) return undefined;
   const found = annotationSchema(value.replace(/\?$/, ''), (name) => shortType(name)?.schema);

@@ -111,7 +111,9 @@ export class Mailbox {
         return;
       }
       const body: unknown = JSON.parse(message.body.toString());
-      switch (message.type) {
+      // Other programs may name the type only in the body.
+      const isResponse = !message.type && Object(body).event_type === 'agent_response';
+      switch (isResponse ? 'agent_response' : message.type) {
         case 'agent_response': {
           const response = validateQuickly(isUsualResponse, receivedResponse, body, 'The response');
           this.#checkReply(response.source_agent, message);

@@ -345,6 +345,7 @@ export const task = z.strictObject({
   order_key: z.string().optional(),
   merged: z.int().optional().meta({ description: 'The number of debounced submissions that replaced its input.' }),
   risk: z.number().optional().meta({ description: 'For a task that needs approval: from 0 (harmless) to 1.' }),
+  constraints: constraints.pick({ timeout: true, requires_approval: true }).optional(),
   root: runId.optional().meta({
     description: 'The root run, if a handler submitted this task. All tasks with the same root share a budget.',
   }),

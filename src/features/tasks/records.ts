@@ -52,7 +52,10 @@ export function isAlone(id: string, { digest }: TaskFields): boolean {
 
 export function toTask(id: string, { fields, body, outcome, open, after, dueAt, dispatchAt }: StoredTask): Task {
   const ended = outcome === null ? undefined : (JSON.parse(outcome) as TaskOutcome);
-  const message = body === null ? {} : (JSON.parse(body) as Pick<Task, 'parameters' | 'parameters_blob' | 'schedule'>);
+  const message =
+    body === null
+      ? {}
+      : (JSON.parse(body) as Pick<Task, 'parameters' | 'parameters_blob' | 'schedule' | 'constraints'>);
   const { state, progress, progress_note, limit, locks } = fields;
   const optional = {
     reason: fields.reason === '' ? undefined : fields.reason,
@@ -67,6 +70,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     order_key: fields.order_key,
     merged: fields.merged || undefined,
     risk: fields.risk,
+    constraints: message.constraints && constraintsOf(message.constraints),
     root: fields.root,
     parent: fields.parent,
     step: fields.step,
@@ -112,6 +116,12 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     ...(Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as Partial<Task>),
   };
 }
+
+/** The message of another program may have further fields. */
+const constraintsOf = ({ timeout, requires_approval }: NonNullable<Task['constraints']>): Task['constraints'] => ({
+  ...(timeout !== undefined && { timeout }),
+  ...(requires_approval !== undefined && { requires_approval }),
+});
 
 export function toRunningAttempt(id: string, fields: TaskFields, body: string | null): RunningAttempt | undefined {
   if (fields.state !== 'running') return undefined;
