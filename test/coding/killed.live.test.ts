@@ -110,7 +110,7 @@ it('asks again if its agent is killed during an approval, and withdraws the firs
   const first = await aQuestion(w.client, 'publish');
   worker!.kill('SIGKILL');
   await eventually(
-    async () => (await w.client.approvals()).flatMap(({ questions }) => Object.keys(questions)),
+    async () => (await w.client.approvals()).flatMap(({ questions }) => Object.keys(questions ?? {})),
     (keys) => keys.length === 1 && keys[0] !== first.key,
   );
   await w.client.approve(task);

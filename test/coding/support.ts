@@ -33,7 +33,7 @@ export async function filesOf({ repo, commit }: { repo: string; commit: string }
 /** Waits for an open question. */
 export async function aQuestion(client: Client, containing = '') {
   const open = async () =>
-    (await client.approvals()).flatMap(({ task, questions }) =>
+    (await client.approvals()).flatMap(({ task, questions = {} }) =>
       Object.entries(questions).flatMap(([key, text]) => (text.includes(containing) ? [{ task, key, text }] : [])),
     );
   return (await eventually(open, (all) => all.length > 0, { withinMs: 100_000 }))[0]!;

@@ -22,7 +22,15 @@ export const requestToDeploymentInput = z
     base: refField.optional().describe('The branch to build on; default: HEAD'),
     rounds: z.int().min(1).max(10).default(3).describe('How many commits the coding agent may offer'),
     push: z.boolean().default(false).describe('Whether to push the branch to `repo_url`. `repo` always gets it'),
-    ...prDeploymentInput.pick({ site: true, expires_minutes: true, tests: true, outputDirectory: true }).shape,
+    ...prDeploymentInput.pick({
+      site: true,
+      expires_minutes: true,
+      tests: true,
+      install: true,
+      directory: true,
+      environment: true,
+      outputDirectory: true,
+    }).shape,
   })
   .refine(...hasOneRepository);
 
@@ -53,7 +61,8 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
     const checked = await flow.task(`check and deploy ${round}`, prDeploymentContract, {
       ...deployment,
       repo: change.repo,
-      base,
+      // A branch also supplies the project's commands.
+      base: head ?? base,
       head: commit,
       title: titleOf(request, change),
     });
