@@ -7,7 +7,7 @@ import { type MirrorContext, mirrorOf, pullRequestCommit, remoteCommit } from '.
 import { checkout, defaultBase, git, listFiles, resolveCommit } from '../../src/repositories/repository.js';
 import { Chance } from '../../src/testing/simulation/seeded-random.js';
 import { aGitServer, type GitServer } from './git-server.js';
-import { aCommit, aDirectory, aRepository, failure, never } from './support.js';
+import { aCommit, aDirectory, aRepository, failure, never, withEnvironment } from './support.js';
 
 const rules = (MUSTER_GIT_HOSTS: string) => loadConfig({ MUSTER_GIT_HOSTS }, '/');
 const contextFor = async (hosts: string): Promise<MirrorContext> => ({
@@ -114,6 +114,25 @@ describe('a mirror', () => {
 
     await mirrorOf(url, context);
     expect(await listFiles(path, 'main', never)).toEqual(['a.txt', 'b.txt']);
+  });
+
+  it("uses the operator's credential helper and SSH command", async () => {
+    const [repo, home, guarded] = [await aRepository({ 'a.txt': 'a' }), await aDirectory(), await aGitServer()];
+    guarded.intercept = ({ headers }, response) =>
+      headers.authorization !== `Basic ${btoa('me:pw')}` &&
+      !!response.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
+    const context = await contextFor(guarded.host);
+    const config = join(home, 'config');
+    await withEnvironment({ GIT_CONFIG_GLOBAL: config }, async () => {
+      await expect(mirrorOf(guarded.serve(repo), context)).rejects.toThrow('credential helper');
+      const set = (name: string, value: string) => run(home, 'config', '--file', config, name, value);
+      await set('credential.helper', '!echo username=me; echo password=pw; true');
+      // Stands in for ssh, and opens no connection.
+      await set('core.sshCommand', `git upload-pack '${repo}'; true`);
+      await set('ssh.variant', 'ssh');
+      for (const url of [guarded.serve(repo), `ssh://git@${guarded.host}/acme/shop.git`])
+        expect(await listFiles((await mirrorOf(url, context)).path, 'HEAD', never)).toEqual(['a.txt']);
+    });
   });
 
   it('names the cause if the repository is missing or empty', async () => {
