@@ -6,6 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { catalogOf } from '../../src/planner/catalog.js';
 import { referenceAgents } from '../../src/reference/agents.js';
+import { PROJECT_FILE } from '../../src/reference/project/settings.js';
 import type { SiteState } from '../../src/reference/sites.js';
 import { git } from '../../src/repositories/repository.js';
 import { environmentOf } from '../cli/terminal.js';
@@ -104,7 +105,7 @@ describe.each([
   ['task', task],
   ['request', request],
   ['event', event],
-])('as a %s', (environment, call) => {
+])('%s', (environment, call) => {
   it('reviews and tests pull requests', async () => {
     const { repo_url, trunk, pulls } = await shop();
     const review = await call('code-review', 'review_pr', { repo_url, pr_number: 2 });
@@ -190,6 +191,19 @@ it('applies no fix to a newer release, to a healthy one, or twice', async () => 
   const outcomes = await Promise.all([apply(fix), apply(fix)]);
   expect(outcomes.filter(({ applied }) => applied)).toHaveLength(1);
   expect(await health('stale')).toMatchObject({ commit: pulls[0] });
+});
+
+it("deploys with the default branch's own commands, and rolls back with them", async () => {
+  const { repo, repo_url, trunk, pulls } = await shop();
+  const live = join(await aDirectory(), 'live');
+  const commands = { deploy: `echo $DEPLOY_ENVIRONMENT $DEPLOY_COMMIT > ${live}`, health: `grep -q own ${live}` };
+  await aCommit(repo, { [PROJECT_FILE]: JSON.stringify(commands) });
+  await deploy(repo_url, 'own', trunk);
+  expect(await deploy(repo_url, 'own', 'pr-1')).toMatchObject({ commit: pulls[0], url: null, healthy: true });
+  await writeFile(live, '');
+  const { fix_parameters } = await request('cicd', 'diagnose', { issue: (await health('own')).issues[0] });
+  expect(await request('cicd', 'apply_fix', fix_parameters)).toMatchObject({ applied: true });
+  expect(await readFile(live, 'utf8')).toBe(`own ${trunk}\n`);
 });
 
 it('never rolls back the only release', async () => {

@@ -5,12 +5,13 @@ import { capability } from '../../agent/capability.js';
 import { quoted, ReferenceFailure } from '../../repositories/errors.js';
 import { commitFields } from '../context.js';
 import { deploySite, deploySiteInput, deploySiteOutput } from '../infrastructure.js';
+import { environmentField as projectEnvironment } from '../project/settings.js';
 import { fetchWanted, repoUrlField } from '../remote-commit.js';
 import { checkSite, type SiteState, servedRelease } from '../sites.js';
 import { siteLock } from '../workflows/pr-deployment.js';
 import { versionField, versionOf } from './repository.js';
 
-export const environmentField = z.string().min(1).max(100).describe('The name of a site, such as staging');
+export const environmentField = projectEnvironment.describe('The name of a site, such as staging');
 
 const health = z.object({
   healthy: z.boolean(),
@@ -29,13 +30,17 @@ const health = z.object({
 export const deployService = capability('deploy_service', {
   input: z.object({
     repo_url: repoUrlField,
-    environment: environmentField,
+    environment: environmentField.describe("The name of the site, which is also passed to the project's commands"),
     version: versionField,
     replace: z.boolean().nullish().describe('Whether to deploy even if the environment serves another repository'),
   }),
-  output: deploySiteOutput
-    .pick({ release: true, url: true, build: true, notes: true })
-    .extend({ environment: z.string(), version: z.string(), commit: commitFields.commit, ...health.shape }),
+  output: deploySiteOutput.pick({ release: true, build: true, notes: true }).extend({
+    environment: z.string(),
+    version: z.string(),
+    url: z.string().nullable(),
+    commit: commitFields.commit,
+    ...health.shape,
+  }),
   description: 'Deploys a version of a remote repository to an environment, without review, tests or approval',
   costEstimate: '~30s compute',
   tags: ['git', 'execute', 'serve'],
@@ -48,7 +53,8 @@ export const deployService = capability('deploy_service', {
     if (served !== undefined && served.repo !== source.path && replace !== true) throw taken(environment, source.url);
     const wanted = deploySiteInput.parse({ repo: source.path, head, name: environment, environment, install: true });
     const deployed = await deploySite(wanted, context);
-    return { ...deployed, environment, version, ...healthOf(environment, await stateOf(environment, context)) };
+    const state = await stateOf(environment, context);
+    return { ...deployed, environment, version, url: deployed.url || null, ...healthOf(environment, state) };
   }),
 );
 
