@@ -1,6 +1,7 @@
 // A step that a retry or replay repeats keeps the place of its first end in the order of completions, so that it wins
 // the races that it would have won. What ended later overtakes it only as it would have overtaken the first run: once
 // the step has been running for as long. A time limit therefore neither runs out while the workflow is dead, nor moves.
+// Timers are not moved, because the engine cannot know which steps a timer limits.
 import type { Cancel } from '../../base/time/clock.js';
 import { type Numbered, placeOf, type StepEntry } from '../../features/workflows/history.js';
 import type { History } from './history.js';

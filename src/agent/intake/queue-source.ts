@@ -1,6 +1,9 @@
 // Produces work from the agent's queues in RabbitMQ (docs/internals/adr/0018).
 //   pull  Fetches one message for each free slot, in one step. An empty queue is watched instead of polled.
 //   push  Consumes from every queue with a prefetch. For short tasks, where a round trip for each would cost too much.
+//
+// Pull mode has no permanent consumer with a prefetch of the slots: each task from another queue would leave a surplus
+// message here, and lowering a prefetch means cancelling the consumer.
 
 import { type FailureEmitter, reportFailure } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';

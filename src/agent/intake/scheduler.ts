@@ -348,7 +348,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   /**
    * Leaves push mode, even if it is configured, once a message has waited this long for a slot. Returning only that
-   * message would not do: a consumer would receive it again.
+   * message would not do: a consumer would receive it again. Keeping it would let RabbitMQ's consumer_timeout close the
+   * channel repeatedly, until the waiting tasks reach the delivery limit.
    */
   limitWait(ms: number): void {
     const since = this.#deps.clock.monotonic() - ms;

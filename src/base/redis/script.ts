@@ -89,7 +89,8 @@ export function jsonForLua(value: object): string {
 
 /**
  * Runs a script by digest, and reloads it if Redis does not have it (restart, SCRIPT FLUSH). The first argument must be
- * the key prefix. Rejects with STORE_UNAVAILABLE.
+ * the key prefix, from which scripts build their key names. KEYS is empty, except for one key that names the slot in a
+ * cluster (slot.ts). Rejects with STORE_UNAVAILABLE.
  */
 export async function runScript(redis: Redis, script: Script, args: readonly Argument[]): Promise<Reply> {
   try {

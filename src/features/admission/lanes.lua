@@ -1,4 +1,4 @@
--- Tasks that need several limits, or a limit and locks (docs/adr/0009). Part of the module limits().
+-- Tasks that need several limits, or a limit and locks (docs/internals/adr/0009). Part of the module limits().
 --
 -- Waiting tasks with the same needs, route and tenant form a lane. Only its head waits at a place: in the wait queue of
 -- one limit, or for the locks. When its turn comes, it is invited if nothing blocks it, or moves to a place that

@@ -1,8 +1,10 @@
--- Limits: which tasks may become ready, in what order, and which may start (docs/adr/0009). The last file of the module
--- limits(), whose files scripts.ts lists.
+-- Limits: which tasks may become ready, in what order, and which may start (docs/internals/adr/0009). The last file of
+-- the module limits(), whose files scripts.ts lists.
 --
 -- Only a running task holds a slot of each of its limits, and has spent tokens. The exception is a ready task that an
 -- agent may start without asking: see `invite`. Ready tasks of earlier versions hold slots too.
+-- Slots are set members that never expire, so that the audit can find those that no task accounts for. Tasks also take
+-- slots under undefined keys, so that a limit defined later counts them.
 -- `task`: the result of read_task, or the same fields.
 
 -- Records what follows from the state that a task leaves: whether it needs tokens, and its age.

@@ -1,4 +1,4 @@
--- The only way into the state `running` (docs/adr/0009). Included after common.lua and cancel-gate.lua.
+-- The only way into the state `running` (docs/internals/adr/0009). Included after common.lua and cancel-gate.lua.
 --
 -- `task`: the result of read_task for a ready task. A task that is being submitted has the same fields, but no state.
 

@@ -4,7 +4,7 @@
 -- ARGV[1..2], in every script:
 --   prefix of all keys
 --   the time in ms (set only by tests) | '': use Redis's clock
--- Script-specific arguments start at ARGV[3]. KEYS is always empty (docs/adr/0001).
+-- Script-specific arguments start at ARGV[3]. Scripts ignore KEYS: see base/redis/script.ts.
 --
 -- A breaker's state is JSON in the hash `breakers`. Breakers that are not closed are also in the set `open-breakers`,
 -- which is read when tasks are dispatched.

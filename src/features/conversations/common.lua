@@ -5,7 +5,7 @@
 --   key prefix
 --   current time in ms (set only by tests) | '' to use the Redis clock
 --   conversation
--- Script-specific arguments start at ARGV[4]. KEYS is always empty (ADR 0001).
+-- Script-specific arguments start at ARGV[4]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX, id = ARGV[1], ARGV[3]
 local now = tonumber(ARGV[2])
 if not now then

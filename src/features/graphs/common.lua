@@ -6,7 +6,7 @@
 --   current time in ms (set only by tests) | '' to use the Redis clock
 --   retention_ms: how long a thread is kept after its last write
 --   thread
--- Script-specific arguments start at ARGV[5]. KEYS is always empty (ADR 0001).
+-- Script-specific arguments start at ARGV[5]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX, thread = ARGV[1], ARGV[4]
 local retention_ms = tonumber(ARGV[3])
 local now = tonumber(ARGV[2])

@@ -1,4 +1,4 @@
-// Which waiting task is admitted next, and when a rate allows another one (docs/adr/0009).
+// Which waiting task is admitted next, and when a rate allows another one (docs/internals/adr/0009).
 
 import type { LimitState, Rate, TenantWaiting } from './store.js';
 import { laneOwner } from './uses.js';
@@ -38,7 +38,10 @@ export function waitForToken(rate: Rate, spentUntil: number, now: number, weight
 
 export const burstOf = ({ tokens, burst = tokens }: Rate): number => Math.min(burst, tokens);
 
-/** The time in which `weight` tokens accrue. A weight above the whole rate counts as the whole rate. */
+/**
+ * The time in which `weight` tokens accrue. A weight above the whole rate counts as the whole rate, so that one wrong
+ * estimate cannot block a shared limit for longer than one period.
+ */
 export const costOf = ({ tokens, perMs }: Rate, weight: number): number => (perMs * Math.min(weight, tokens)) / tokens;
 
 /** `spentUntil` after `weight` more tokens. */

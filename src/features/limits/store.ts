@@ -1,4 +1,4 @@
-// The interface of the store of limits (docs/adr/0009).
+// The interface of the store of limits (docs/internals/adr/0009).
 import type { PriorityClass } from '../../base/priority.js';
 import type { ReadyTask } from '../tasks/store-types.js';
 

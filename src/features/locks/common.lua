@@ -4,7 +4,7 @@
 -- ARGV[1..2], for every script:
 --   key prefix
 --   the time in ms (tests only) | '' to use the Redis clock
--- Each script's own arguments start at ARGV[3]. KEYS is always empty (docs/adr/0001).
+-- Each script's own arguments start at ARGV[3]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX, GIVEN_TIME = ARGV[1], ARGV[2]
 local now_us
 if GIVEN_TIME == '' then

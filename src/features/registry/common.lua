@@ -4,7 +4,7 @@
 -- ARGV[1..2], for every script:
 --   key prefix
 --   the time in ms (tests only) | '' to use the Redis clock
--- Each script's own arguments start at ARGV[3]. KEYS is always empty (docs/adr/0001).
+-- Each script's own arguments start at ARGV[3]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX = ARGV[1]
 local now = tonumber(ARGV[2])
 if not now then

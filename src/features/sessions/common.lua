@@ -7,7 +7,7 @@
 --   retention_ms: how long a session is kept after its last change, unless managers have published a policy
 --   session
 --   who: the calling agent or client
--- Script-specific arguments start at ARGV[6]. KEYS is always empty (docs/adr/0001).
+-- Script-specific arguments start at ARGV[6]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX, id, who = ARGV[1], ARGV[4], ARGV[5]
 -- Redis itself expires a session, so the period must be right when it is set.
 local retention_ms = tonumber(redis.pcall('HGET', PREFIX .. ':epoch', EPOCH.retention_ms) or '') or tonumber(ARGV[3])

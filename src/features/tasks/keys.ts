@@ -7,7 +7,7 @@ import { key } from '../../base/redis/keys.js';
 
 /**
  * The keys of one run share the hash tag {run}. Indexes are global, so that one script can move a task between them
- * (docs/adr/0001).
+ * (docs/internals/adr/0014).
  */
 const ofTask = (kind: string) => (id: string) => {
   const { run, key } = splitTaskId(id);

@@ -6,7 +6,7 @@
 --   current time in ms (set only by tests) | '' to use the Redis clock
 --   retention in ms after a thread ends
 --   idle time in ms after which an open thread is archived
--- Script-specific arguments start at ARGV[5]. KEYS is always empty (ADR 0001).
+-- Script-specific arguments start at ARGV[5]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX, RETENTION, IDLE_MS = ARGV[1], tonumber(ARGV[3]), tonumber(ARGV[4])
 local now = tonumber(ARGV[2])
 if not now then

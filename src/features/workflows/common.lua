@@ -4,7 +4,7 @@
 -- ARGV[1..2], common to all scripts:
 --   key prefix
 --   current time in ms (set only by tests) | '' to use the Redis clock
--- Script-specific arguments start at ARGV[3]. KEYS is always empty (ADR 0001).
+-- Script-specific arguments start at ARGV[3]. Scripts ignore KEYS: see base/redis/script.ts.
 local PREFIX = ARGV[1]
 local now = tonumber(ARGV[2])
 if not now then

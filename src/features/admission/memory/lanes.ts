@@ -1,4 +1,5 @@
-// Tasks that need several limits, or a limit and locks, in the task model. The model of lanes.lua (docs/adr/0009).
+// Tasks that need several limits, or a limit and locks, in the task model. The model of lanes.lua
+// (docs/internals/adr/0009).
 
 import { firstOf } from '../../limits/rules.js';
 import { LOCKS_PLACE, readUses } from '../../limits/uses.js';

@@ -1,5 +1,5 @@
 // Limits in the task model: admits waiting tasks, and sets, clears and pauses limits. The model of limits.lua and the
-// scripts beside it (docs/adr/0009).
+// scripts beside it (docs/internals/adr/0009).
 
 import { BUS_ONLY } from '../../../base/instances.js';
 import { firstOf, isPattern, MAIN_LINE, maxAhead, removeTask } from '../../limits/rules.js';

@@ -1,5 +1,9 @@
--- The prelude of the scripts of the archive. Included after marks.lua. docs/internals/adr/0023-the-archive.md describes
--- the protocol.
+-- The prelude of the scripts of the archive. Included after marks.lua. See docs/internals/adr/0023-the-archive.md.
+--
+-- To archive a tree, a manager reserves it with a token, computes its digest, reads it, and commits the row. One script
+-- then checks the token and the digest, sets the marks, and removes the tree from all indexes. Further scripts delete
+-- the tasks of a large tree. A restore takes a new token, writes the tasks, and in its last script adds the indexes and
+-- removes the marks. A row is replaced only by one that was read later.
 local PREFIX = ARGV[1]
 local DUE, RUNS = PREFIX .. ':once:#archive-due', PREFIX .. ':runs'
 local seconds, micros = unpack(redis.call('TIME'))

@@ -52,7 +52,7 @@ const ACCEPTED = { status: 'accepted' } as const;
 const ADOPTION_MS = 250;
 const ADOPTION_POLLS = 8;
 
-/** The fields of each report type. Unknown fields are allowed unless they poll like a misnamed field (SYNONYMS). */
+/** The fields of each report type. Unknown fields are allowed unless they look like a misnamed field (SYNONYMS). */
 const FIELDS = new Map(reportSchema.options.map(({ shape }) => [shape.type.value, Object.keys(shape)]));
 const SYNONYMS = {
   output: ['result', 'results', 'value', 'returnvalue', 'response'],

@@ -303,7 +303,7 @@ function messageOf({ id, priority, attempt, deaths = 0 }: ReadyTask, checks = 0)
 
 /**
  * The AMQP message of a ready task. All headers are scalars, and those with a default value are left out, because each
- * header costs the broker about 3 us (docs/adr/0006).
+ * header costs the broker about 3 us (docs/internals/adr/0006).
  */
 function taskMessageOf(
   task: ReadyTask,

@@ -1,5 +1,5 @@
-// Combines the task messages published to the same queue in one tick into packs (docs/adr/0016). No task waits for a
-// pack to fill.
+// Combines the task messages published to the same queue in one tick into packs (docs/internals/adr/0016). No task
+// waits for a pack to fill.
 import type { Bus, OutgoingMessage } from '../../../../base/bus/port.js';
 import { PACK_TASKS, pack } from './message.js';
 

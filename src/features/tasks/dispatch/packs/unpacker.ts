@@ -1,4 +1,5 @@
-// Reads task queues for the agents in this process, which get one delivery per task even from a pack (docs/adr/0016).
+// Reads task queues for the agents in this process, which get one delivery per task even from a pack
+// (docs/internals/adr/0016).
 
 import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../../../base/async/service.js';

@@ -5,8 +5,8 @@
 --   prefix of all keys
 --   the time in ms (set only by tests) | '': use the Redis clock
 --   the retention period of finished runs, in ms
--- A script's own arguments start at ARGV[4]. KEYS is always empty: a script knows which keys it needs only after it has
--- read a task, so it builds them itself (docs/adr/0001).
+-- A script's own arguments start at ARGV[4]. Scripts ignore KEYS: a script knows which keys it needs only after it has
+-- read a task, so it builds them itself (docs/internals/adr/0014).
 --
 -- TASK.state, RUN.total and so on are hash fields. The feature's keys.ts describes each field and defines its short
 -- name in Redis. `local task = HMGET(key, TASK.state, TASK.token)` reads fields into task.state and task.token, which
