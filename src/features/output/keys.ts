@@ -1,6 +1,6 @@
 // Redis keys of chunks and log lines. They are named like `once` and the channel of an instance, because Redis users
-// Records are in sorted sets, because Redis users created by an earlier version lack the stream commands.
 // that an earlier version created may use only the key families of that version.
+// Records are in sorted sets, because such users of agents and clients lack the stream commands.
 import { defineHash, number, text, time } from '../../base/redis/fields.js';
 import { key } from '../../base/redis/keys.js';
 
