@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createOpenAI } from '@ai-sdk/openai';
 import { capability, NonRetryableError, planner } from '../../src/index.js';
+import { checkWorkflows } from '../../src/testing/index.js';
 import { eventually } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';
 import { world } from '../support/world.js';
@@ -49,14 +50,12 @@ const plan = (steps: object): string => JSON.stringify({ explanation: 'A plan.',
       );
       old.disconnect();
       await gone;
-      await w.join('planner', [
-        planner({ model: createOpenAI({ baseURL: server.url, apiKey: 'test' }).chat('gpt-4o') }),
-      ]);
+      const current = planner({ model: createOpenAI({ baseURL: server.url, apiKey: 'test' }).chat('gpt-4o') });
+      expect(await checkWorkflows(current, { from: w.client, ids: [task.id] })).toMatchObject({ findings: [] });
+      await w.join('planner', [current]);
       await w.client.approve(held!.task);
       expect(await w.client.result(task)).toMatchObject({ status: 'completed' });
       expect([ran, server.calls.length]).toEqual([['charge', 'fix', 'held', 'ship'], 3]);
-      const steps = await w.client.workflows.steps(task.id);
-      expect(steps.filter(({ name }) => name.includes('outcomes'))).toEqual([]);
     } finally {
       old.kill('SIGKILL');
       await Promise.all([gone, w.close(), server.stop()]);
