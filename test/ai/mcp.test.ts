@@ -29,6 +29,11 @@ function isAlive(pid: number): boolean {
 }
 const processes = () => lines().flatMap((line) => (line.startsWith('pid ') ? [Number(line.slice(4))] : []));
 
+function loseAttempt(context: Context): never {
+  interrupt(context);
+  throw context.signal.reason;
+}
+
 describe.each(['stdio', 'http'])('over %s', (transport) => {
   let client: Client;
   let worker: RunningAgent | undefined;
@@ -125,7 +130,7 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
     async (host) => {
       let losses = 0;
       const code = loop(['lookUp', 'refund'], {
-        beforeModel: (results, context) => results === 1 && losses++ === 0 && new Promise(() => interrupt(context)),
+        beforeModel: (results, context) => results === 1 && losses++ === 0 && loseAttempt(context),
       });
       const id = await submit(host === 'workflow' ? support(code) : contract().handle((_, context) => code(context)));
       expect((await suspended(id))!.untrusted).toMatchObject({ source: 'mcp:shop' });
