@@ -84,7 +84,7 @@ it('gives a caller on AMQP the form of response that it selects, from SDK agents
   const { bus } = client.instance.ports;
   fleet.note('sdk', ['weigh']);
   const broken = Object.assign(new Error('no scale'), { code: 'ERROR' });
-  const weigh = capability('weigh').handle(({ kg }: never) => (kg ? { kg } : Promise.reject(broken)));
+  const weigh = capability('weigh').handle((input) => (Object(input).kg ? input : Promise.reject(broken)));
   const sdk = await agent('sdk', weigh).start(await fleet.connect('sdk'));
   const card = { agent_id: 'web', agent_name: 'Web', capabilities: ['weigh'], request_delivery: 'claim' };
   await http.ask('POST /register', { body: card });
