@@ -195,7 +195,7 @@ with zipfile.ZipFile('left-1-py3-none-any.whl', 'w') as z:
     ['==== 1 failed, 3 passed, 2 skipped, 1 warning, 1 error in 0.12s ====', [7, 3, 2, 2]],
     ['297 passed in 61.20s (0:01:01)', [297, 297, 0, 0]],
     ['Ran 5 tests in 0.1s\n\nFAILED (errors=1, skipped=1, expected failures=1)', [5, 2, 1, 2]],
-  ])('has test counts: %s', (output, [total, passed, failed, skipped]) => {
+  ])('has test counts: %j', (output, [total, passed, failed, skipped]) => {
     expect(testCounts(output)).toMatchObject({ total, passed, failed, skipped });
   });
 });

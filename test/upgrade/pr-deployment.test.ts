@@ -1,0 +1,56 @@
+// A deployment that release 566a41e1 left waiting for approval finishes with the question that was asked.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { referenceAgents } from '../../src/reference/agents.js';
+import { stopDeployments } from '../../src/reference/sites.js';
+import { environmentOf } from '../cli/terminal.js';
+import { scripted } from '../reference/projects.js';
+import { aDirectory, aRepository } from '../reference/support.js';
+import { eventually } from '../support/eventually.js';
+import { world } from '../support/world.js';
+import { checkOut } from './check-out.cjs';
+
+const earlier = checkOut('566a41e1');
+afterAll(() => earlier?.remove());
+
+(earlier === undefined ? it.skip : it)(
+  'deploys after one approval, and repeats no step',
+  async () => {
+    const w = await world({ settings: { WORKSPACE_DIR: await aDirectory() } });
+    const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
+    const file = (name: string) => join(earlier!.directory, name);
+    w.note('old', ['pr-deployment']);
+    const program = [
+      '-r',
+      file('test/support/register.cjs'),
+      file('src/cli/reference-agent.ts'),
+      'orchestrator',
+      'old',
+    ];
+    const old = spawn(process.execPath, program, { env: { ...process.env, ...environmentOf(w) }, stdio: 'ignore' });
+    const gone = once(old, 'exit');
+    try {
+      await w.manager();
+      for (const id of ['code-review', 'cicd', 'infrastructure']) await joins(id);
+      // A new workflow would mention this change of a script in its question.
+      const repo = await aRepository({ 'public/index.html': 'home' }, scripted({ test: 'true' }));
+      const { id } = await w.client.submit('pr-deployment', { repo });
+      const isWaiting = async () => (await w.client.approvals()).length > 0;
+      await eventually(isWaiting, Boolean, { withinMs: 90_000 });
+      old.kill('SIGTERM');
+      await gone;
+      await joins('orchestrator');
+      await w.client.approve(id);
+      expect(await w.client.result(id)).toMatchObject({ status: 'deployed', unchecked: [] });
+      const names = (await w.client.workflows.steps(id)).map(({ name }) => name);
+      expect(names).not.toContain('read the commands');
+      for (const capability of ['code-review', 'run-tests', 'deploy-site'])
+        expect(w.seen('task.started', { capability })).toHaveLength(1);
+    } finally {
+      old.kill('SIGKILL');
+      await Promise.all([gone, w.close(), stopDeployments()]);
+    }
+  },
+  180_000,
+);
