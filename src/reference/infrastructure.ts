@@ -55,6 +55,10 @@ export const deploySiteInput = z.object({
     .boolean()
     .default(false)
     .describe('Whether to write API documentation of the commit too, and serve it with the site'),
+  requireSite: z
+    .boolean()
+    .default(false)
+    .describe('Whether to fail if the commit has no site, rather than serve only the requested documentation'),
   requireTests: z
     .boolean()
     .default(true)
@@ -146,7 +150,8 @@ async function serveFiles(job: Job, results: Record<string, unknown>): Promise<D
       ? siteDirectory(after, written)
       : ({ path: job.directory, evidence: 'configured' } as const);
   // A run that makes this task depend on write-docs asks for that documentation to be published.
-  if (place === undefined && !hasDocs(results)) throw noSite(job.build?.text);
+  const mayServeDocs = !input.requireSite && (input.documentation || hasDocs(results));
+  if (place === undefined && !mayServeDocs) throw noSite(job.build?.text);
 
   const release = await newRelease(input.outputDirectory, commit);
   try {

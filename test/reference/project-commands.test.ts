@@ -222,7 +222,14 @@ describe('the site', () => {
     [{ 'dist/index.html': 'stale', 'package.json': '{' }, /JSON/],
     [{ 'a.js': 'exports.a = 1;' }, /no deploy command and no build/],
   ])('is not guessed: %j', async (files, message) => {
-    await expect(deploy({ repo: await aRepository(files), documentation: true })).rejects.toThrow(message);
+    await expect(deploy({ repo: await aRepository(files), documentation: true, requireSite: true })).rejects.toThrow(
+      message,
+    );
+  });
+
+  it('is the documentation of a library if the caller asks for that', async () => {
+    const repo = await aRepository({ 'a.js': 'exports.a = 1;' });
+    expect(await deploy({ repo, documentation: true })).toMatchObject({ served: 'generated documentation' });
   });
 
   it('is never replaced by documentation', async () => {

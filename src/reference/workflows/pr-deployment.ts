@@ -51,6 +51,10 @@ export const prDeploymentInput = z.strictObject({
   install: z.boolean().optional().describe('Whether to install missing packages; default: true'),
   directory: deploySiteInput.shape.directory,
   environment: deploySiteInput.shape.environment,
+  requireSite: z
+    .boolean()
+    .optional()
+    .describe('Default: true. With false, a library is deployed as its API documentation, unless a site is live'),
   outputDirectory: outputDirectoryField,
 });
 
@@ -153,6 +157,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
           ...shared,
           base: branch,
           documentation: true,
+          requireSite: input.requireSite ?? true,
           ...(input.site && { name: input.site }),
           ...(input.directory && { directory: input.directory }),
           ...(input.environment && { environment: input.environment }),
@@ -193,7 +198,7 @@ async function readCommands({ repo, base, head }: Change, input: z.infer<typeof 
   );
   const changes = await commandChanges(source, project, base, context.signal);
   try {
-    assertDeployable(project, input.directory);
+    if (input.requireSite !== false) assertDeployable(project, input.directory);
     return { changes, obstacle: null };
   } catch (error) {
     if (!(error instanceof ReferenceFailure)) throw error;

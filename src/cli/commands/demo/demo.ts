@@ -130,7 +130,7 @@ async function deploy(context: DemoContext, client: Client, fleet: Fleet): Promi
   const tests = text(options, 'tests');
   const { repo, base, head } = choice;
   const input = { repo, base, head, outputDirectory: outputs, ...(tests && { tests: tests.split(/\s+/) }) };
-  const { id } = await client.submit(prDeploymentContract, input);
+  const { id } = await client.submit(prDeploymentContract, { ...input, requireSite: false });
   output.note(`\nWorkflow ${id} on ${choice.title}`);
   if (choice.note !== undefined) output.note(choice.note);
   const { workflow, steps } = await followWorkflow(client, id, output, interruption.signal);
