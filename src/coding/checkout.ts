@@ -9,14 +9,14 @@
 //
 // The last two are dropped if they could not be saved. The checkout and the home directory lie beside the workspace, so
 // that they are never saved.
-import { cp, lstat, mkdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { cp, lstat, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { Directory } from '../agent/workspace/directory.js';
 import { propertyOf } from '../base/errors/record.js';
 import { WorkspaceLost } from '../features/workflows/errors.js';
 import { authoredBy } from '../repositories/branches.js';
-import { git, type SourceRepository } from '../repositories/repository.js';
+import { git, runGit, type SourceRepository } from '../repositories/repository.js';
 
 const REF = 'refs/heads/change';
 /** The commits that the program sees in `git log`. */
@@ -25,12 +25,16 @@ const AUTHOR = authoredBy('coding-agent');
 /** In addition to the repository's own rules, since a new project may have none. */
 const NEVER_COMMITTED = 'node_modules/\n__pycache__/\n.venv/\n';
 
+/** Conversions would change files that the program has not touched. */
+const UNCONVERTED = '* -text -ident -filter -working-tree-encoding\n';
+const SUBMODULE = /(?:^|\0)160000 [^\t]+\t([^\0]+)/g;
+
 /** Full commit ids. */
 export interface Position {
   readonly base: string;
   /** The commit of the last finished turn. */
   readonly finished: string;
-  /** Includes the work of unfinished turns. */
+  /** Includes the work of unfinished turns. Then its parent holds what the program had staged. */
   readonly latest: string;
 }
 
@@ -81,7 +85,8 @@ export class Checkout {
     await cp(this.history, join(this.repo, '.git'), { recursive: true });
     await git(this.repo, ['config', 'core.bare', 'false'], this.#context.signal);
     await git(this.repo, ['checkout', '--quiet', '--force', '--detach', latest], this.#context.signal);
-    await git(this.repo, ['reset', '--quiet', finished], this.#context.signal);
+    await git(this.repo, ['reset', '--quiet', latest === finished ? latest : `${latest}^`], this.#context.signal);
+    await git(this.repo, ['reset', '--quiet', '--soft', finished], this.#context.signal);
     await mkdir(this.home, { mode: 0o700 });
     const identity = `[user]\nname = ${AUTHOR.GIT_AUTHOR_NAME}\nemail = ${AUTHOR.GIT_AUTHOR_EMAIL}\n`;
     await writeFile(join(this.home, '.gitconfig'), identity);
@@ -93,14 +98,45 @@ export class Checkout {
     return { hasSession, lostIgnored: ignored.length > 0 && !hasIgnored };
   }
 
-  /** Commits the files of the checkout on the last finished commit, or returns that one if they are the same. */
-  async commit(message: string): Promise<string> {
-    const { finished, latest } = this.#position;
-    await this.#git(['read-tree', latest]);
+  /**
+   * Records what `git add --all` would stage in the checkout, on the last finished commit. Returns that commit if
+   * nothing differs.
+   */
+  async commit(message: string, isFinished: boolean): Promise<string> {
+    const { finished } = this.#position;
+    await this.#copyIndex();
+    await this.#flattenRepositories();
+    const hasConflicts = (await this.#git(['ls-files', '--unmerged'])) !== '';
+    const staged = isFinished || hasConflicts ? undefined : await this.#git(['write-tree']);
     await this.#git(['add', '--all']);
-    const tree = (await this.#git(['write-tree'])).trim();
-    if (tree === (await this.#git(['rev-parse', `${finished}^{tree}`])).trim()) return finished;
-    return (await this.#git(['commit-tree', '-p', finished, '-m', message.replaceAll('\0', ''), tree])).trim();
+    const tree = await this.#git(['write-tree']);
+    const before = await this.#git(['rev-parse', `${finished}^{tree}`]);
+    if (tree === before && (staged ?? before) === before) return finished;
+    const commit = async (tree: string, parent: string, text: string): Promise<string> =>
+      (await this.#git(['commit-tree', '-p', parent, '-m', text.replaceAll('\0', ''), tree.trim()])).trim();
+    return commit(tree, isFinished ? finished : await commit(staged ?? tree, finished, 'Staged changes'), message);
+  }
+
+  /** The submodules that have files, which a commit of this repository cannot hold. Call it after commit(). */
+  async filledSubmodules(): Promise<string[]> {
+    const filled: string[] = [];
+    const listing = await this.#git(['ls-files', '-z', '--stage']);
+    for (const [, path = ''] of listing.matchAll(SUBMODULE))
+      if ((await exists(join(this.repo, path))) && (await readdir(join(this.repo, path))).length > 0) filled.push(path);
+    return filled;
+  }
+
+  /** Whether more files than before contain the string, including binary ones. */
+  async adds(commit: string, text: string): Promise<boolean> {
+    const pattern = join(this.history, 'pattern');
+    await writeFile(pattern, text, { mode: 0o600 });
+    const filesIn = async (where: string): Promise<string[]> => {
+      const { stdout } = await runGit(this.history, ['grep', '-lzF', '-f', pattern, where], this.#context.signal);
+      return stdout.split('\0').map((name) => name.slice(where.length));
+    };
+    const found = await filesIn(commit);
+    const before = found.length > 1 ? await filesIn(this.#position.finished) : found;
+    return found.some((name) => !before.includes(name));
   }
 
   async saveCommit(commit: string): Promise<void> {
@@ -120,12 +156,44 @@ export class Checkout {
     return move(this.repo, this.#saved('ignored'), all);
   }
 
+  /** The program's index says which ignored files are tracked. */
+  async #copyIndex(): Promise<void> {
+    const own = join(this.repo, '.git');
+    if (await exists(join(own, 'index'))) {
+      const options = { recursive: true, force: false, preserveTimestamps: true };
+      await cp(join(own, 'objects'), join(this.history, 'objects'), options);
+      await cp(join(own, 'index'), join(this.history, 'index'), options);
+    } else await this.#git(['read-tree', this.#position.finished]);
+  }
+
+  /** Git would record only the commit id of a repository that a tool has created or cloned inside the checkout. */
+  async #flattenRepositories(): Promise<void> {
+    const { signal } = this.#context;
+    const listed = await runGit(
+      this.repo,
+      ['config', '-z', '--file', '.gitmodules', '--get-regexp', '\\.path$'],
+      signal,
+    );
+    const declared = listed.stdout.split('\0').map((entry) => entry.slice(entry.indexOf('\n') + 1));
+    for (const path of await this.filledSubmodules())
+      if (!declared.includes(path)) await this.#git(['update-index', '--force-remove', '--', path]);
+    for (let isFlat = false; !isFlat; ) {
+      isFlat = true;
+      for (const path of (await this.#git(['ls-files', '-z', '--others', '--exclude-standard'])).split('\0')) {
+        if (!path.endsWith('/') || !(await exists(join(this.repo, path, '.git')))) continue;
+        await rm(join(this.repo, path, '.git'), { recursive: true });
+        isFlat = false;
+      }
+    }
+  }
+
   async #fetch(source: SourceRepository): Promise<void> {
     const { base, latest } = this.#position;
     const { id, signal } = this.#context;
     await fetchBare(source, base, this.history, signal);
     await mkdir(join(this.history, 'info'), { recursive: true });
     await writeFile(join(this.history, 'info/exclude'), NEVER_COMMITTED);
+    await writeFile(join(this.history, 'info/attributes'), UNCONVERTED);
     if (latest === base) return;
     const bundle = this.#saved('change.bundle');
     await stat(bundle).catch((error) => {

@@ -11,7 +11,6 @@ import type { Amounts } from '../features/budgets/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
 import { branchName, diffstatOf } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
-import { diffText } from '../repositories/repository.js';
 import { Checkout, type Position } from './checkout.js';
 import { type CodingInput, type CodingRequest, type CodingResult, codingCapability } from './contract.js';
 import { Environment } from './environment.js';
@@ -126,7 +125,11 @@ class Work {
     return Checkout.open(context, source, this.#position, async (checkout) => {
       const { hasSession, lostIgnored } = await checkout.restore(last?.ignored ?? []);
       const told = lostIgnored ? `${prompt}\n\n${LOST_FILES}` : prompt;
-      const { ending, session, summary } = await new Turn({
+      const {
+        ending,
+        session,
+        summary: said,
+      } = await new Turn({
         context,
         options,
         environment,
@@ -137,13 +140,14 @@ class Work {
         answered,
         prompt: (isResumed) => (isResumed ? told : withRecap(this.#turns, told)),
       }).run();
-      const commit = await checkout.commit(commitMessage(this.#input.request, summary));
-      const patch = await diffText(checkout.history, this.#position.finished, commit, context.signal);
-      const secret = environment.secretIn(patch.replace(/^[^+].*$/gm, ''));
+      const commit = await checkout.commit(commitMessage(this.#input.request, said), ending.kind === 'finished');
+      const lost = (await checkout.filledSubmodules()).map(quoted).join(', ');
+      const summary = lost === '' ? said : `Muster has committed nothing inside the submodule ${lost}.\n\n${said}`;
+      const secret = await environment.findSecret((line) => checkout.adds(commit, line));
       if (secret !== undefined) throw leaked(secret);
       await checkout.saveCommit(commit);
       const isLast = ending.kind === 'finished' && options.next === undefined;
-      const ignored = isLast ? [] : await checkout.saveForNextTurn(options.session);
+      const ignored = isLast ? [] : await checkout.saveForNextTurn(options.session?.paths ?? []);
       return { ending, summary, commit, usage: meter.used, session: { id: session, totals: meter.totals }, ignored };
     }).finally(reservation.release);
   }

@@ -26,9 +26,11 @@ export class Environment {
     return { ...Object.fromEntries(basics), HOME: home, ...this.#given };
   }
 
-  /** The name of a variable whose secret value the text contains. */
-  secretIn(text: string): string | undefined {
-    return this.#secrets.find(([, value]) => text.includes(value))?.[0];
+  /** The name of the first variable whose secret passes the test. Of several lines, the longest stands for the value. */
+  async findSecret(test: (line: string) => Promise<boolean>): Promise<string | undefined> {
+    for (const [name, value] of this.#secrets)
+      if (await test(value.split('\n').reduce((a, b) => (b.length > a.length ? b : a)))) return name;
+    return undefined;
   }
 
   /** A copy of a JSON value without the secrets. */

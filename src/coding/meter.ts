@@ -30,11 +30,11 @@ export class Meter {
     if (cost === undefined) return;
     const unit = cost.currency.toLowerCase();
     const before = this.totals[unit] ?? 0;
-    // A lower total means that the program counts from zero in each process.
-    const isReset = cost.amount < before && this.used[unit] === undefined;
-    const increase = isReset ? cost.amount : Math.max(0, exact(exact(cost.amount) - before));
+    const total = exact(cost.amount);
+    this.totals[unit] = total;
+    // A lower total means that the program has begun to count from zero.
+    const increase = total < before ? total : exact(total - before);
     if (increase === 0) return;
-    this.totals[unit] = exact(cost.amount);
     this.used[unit] = exact((this.used[unit] ?? 0) + increase);
     this.isSpent = await new Account(this.#attempt).charge({ [unit]: increase });
   }

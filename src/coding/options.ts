@@ -57,11 +57,16 @@ export interface CodingAgentOptions
   readonly holdMs?: number;
   /** Reserved in the budget for each turn, and charged in the units for which the program reports no usage. */
   readonly reserve?: Amounts;
-  /**
-   * The paths in the home directory that hold the program's sessions. They are saved, so that a later turn can resume
-   * the session. Default: each turn begins a new session with a recap.
-   */
-  readonly session?: readonly string[];
+  /** Lets a later turn resume the session. Default: each turn begins a new session with a recap. */
+  readonly session?: {
+    /** The paths in the home directory that hold the program's sessions. They are saved with each turn. */
+    readonly paths: readonly string[];
+    /**
+     * Whether the cost that the program reports for a resumed session includes the earlier turns, as the protocol
+     * specifies, or only those of its process. The amounts do not reveal that.
+     */
+    readonly cost: 'per-session' | 'per-process';
+  };
   /** Called after each finished turn, as workflow code. Returns the prompt of another turn, or nothing to end. */
   readonly next?: (turn: FinishedTurn, flow: Flow) => string | undefined | Promise<string | undefined>;
   /** Turns that end for an approval, a budget or a shutdown do not count. Default: 10. */
@@ -99,7 +104,9 @@ export const programOptions = z.strictObject({
     .optional(),
   holdMs: z.number().min(0).max(DAY_MS).default(300_000),
   reserve: amounts.default({}),
-  session: z.array(pathInHome).default([]),
+  session: z
+    .strictObject({ paths: z.array(pathInHome).min(1), cost: z.enum(['per-session', 'per-process']) })
+    .optional(),
   next: callback<NonNullable<CodingAgentOptions['next']>>().optional(),
   maxTurns: z.int().min(1).max(1000).default(10),
   turnTimeoutMs: z.number().positive().max(DAY_MS).default(1_800_000),

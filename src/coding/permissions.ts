@@ -3,10 +3,12 @@
 // Invariant: a call that needs a person is allowed only after a person has approved exactly that call, and only once.
 import type * as acp from '@agentclientprotocol/sdk';
 import type { Context } from '../agent/attempt/context.js';
+import { canonical } from '../base/json/digest.js';
+import { MAX_QUESTION } from '../features/tasks/rules/approvals.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import type { Call } from './calls.js';
 import type { Environment } from './environment.js';
 import type { ProgramOptions } from './options.js';
-import type { Call } from './transcript.js';
 
 /** An approval step. */
 export interface Ask {
@@ -26,21 +28,27 @@ export function needsPerson({ approve }: ProgramOptions, { kind, title, input }:
   return approve === undefined || (kind === undefined ? approve.length > 0 : approve.includes(kind));
 }
 
-/** The protocol lets a program decide for which calls it asks. Throws `APPROVAL_SKIPPED` after a completed call. */
-export function checkWasAsked(options: ProgramOptions, call: Call, environment: Environment): void {
-  if (call.wasAsked || options.approve === undefined || call.kind === undefined || !needsPerson(options, call)) return;
-  throw new ReferenceFailure('APPROVAL_SKIPPED', {
+/** The protocol lets a program decide for which calls it asks, so Muster can only check that afterwards. */
+export const shouldHaveAsked = (options: ProgramOptions, call: Call): boolean =>
+  options.approve !== undefined && call.kind !== undefined && needsPerson(options, call);
+
+export function approvalSkipped(call: Call, environment: Environment): ReferenceFailure {
+  return new ReferenceFailure('APPROVAL_SKIPPED', {
     why: `The coding agent completed ${quoted(environment.hide(call.title))} (${call.kind}) without asking, although \`approve\` requires a person for it.`,
     effect: 'The call has taken effect. The agent was stopped, and its changes were discarded.',
     next: 'Configure the program to ask for such calls, or change `approve`.',
   });
 }
 
-/** Everything that the program has said about the call. */
+/** Everything that the program has said about the call. Throws if that is nothing, or too much to show. */
 export function questionOf({ kind, title, input, content, paths }: Call, environment: Environment): string {
   const hasInput = input !== undefined && JSON.stringify(input) !== '{}';
-  const call = { kind, title, ...(hasInput ? { input } : { paths, content }) };
-  return `Let the coding agent make this call? ${JSON.stringify(environment.hide(call))}`;
+  // With sorted fields, so that the same call in a later turn gives the same question.
+  const call = { kind, title, ...(hasInput ? { input: JSON.parse(canonical(input)) } : { paths, content }) };
+  const question = `Let the coding agent make this call? ${JSON.stringify(environment.hide(call))}`;
+  if (!hasInput && title === '' && paths.length + content.length === 0) throw notAskable('that it does not describe');
+  if (question.length > MAX_QUESTION) throw notAskable(`of the kind ${kind} with more than ${MAX_QUESTION} characters`);
+  return question;
 }
 
 /** "Always" would also allow later calls, which nobody has seen. */
@@ -48,9 +56,13 @@ export function allowing({ options }: acp.RequestPermissionRequest, isGuarded: b
   const ofKind = (kind: acp.PermissionOptionKind) => options.find((option) => option.kind === kind);
   const option = ofKind('allow_once') ?? (isGuarded ? undefined : ofKind('allow_always'));
   if (option !== undefined) return { outcome: { outcome: 'selected', optionId: option.optionId } };
-  throw new ReferenceFailure('CODER_MISCONFIGURED', {
-    why: 'The coding agent asks for a permission that cannot be given for one call only.',
+  throw notAskable('that cannot be allowed for one call only');
+}
+
+function notAskable(what: string): ReferenceFailure {
+  return new ReferenceFailure('CODER_MISCONFIGURED', {
+    why: `The coding agent asks for a permission ${what}, so a person cannot decide on it.`,
     effect: 'It was not given, and the agent was stopped.',
-    next: 'Use another `mode` of the program, or `approve: []` inside a sandbox.',
+    next: 'Use another `mode` of the program, or change `approve`.',
   });
 }

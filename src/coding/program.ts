@@ -2,7 +2,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { Readable, Writable } from 'node:stream';
+import { Readable, Transform, Writable } from 'node:stream';
 import type * as acp from '@agentclientprotocol/sdk';
 import { loadError } from '../base/process/packages.js';
 import { commandMissing, killGroup } from '../repositories/command.js';
@@ -34,12 +34,31 @@ export function within(ms: number, promise: Promise<unknown>): Promise<boolean> 
   });
 }
 
+/** Passes on each line from its first brace. Programs print logs and terminal escapes between and before messages. */
+function withoutNoise(onNoise: (text: string) => void): Transform {
+  let isInMessage = false;
+  return new Transform({
+    transform(chunk: Buffer, _, done) {
+      for (let at = 0; at < chunk.length; ) {
+        const found = chunk.indexOf(isInMessage ? '\n' : '{', at);
+        const end = found < 0 ? chunk.length : found + Number(isInMessage);
+        if (isInMessage) this.push(chunk.subarray(at, end));
+        else onNoise(chunk.toString('utf8', at, end));
+        if (found >= 0) isInMessage = !isInMessage;
+        at = end;
+      }
+      done();
+    },
+  });
+}
+
 export class Program {
   readonly connection: acp.ClientConnection;
   readonly exited: Promise<unknown>;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #mark: string;
   #stderr = '';
+  #stopped: Promise<void> | undefined;
 
   /** Rejects with `COMMAND_MISSING` or `PACKAGE_MISSING`. Call stop() in every case. */
   static async start(
@@ -60,15 +79,20 @@ export class Program {
     this.#child = child;
     this.#mark = mark;
     this.exited = new Promise((resolve) => child.once('exit', resolve));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    const keep = (text: string): void => {
       this.#stderr = (this.#stderr + text).slice(-KEPT_STDERR);
-    });
+    };
+    child.stderr.setEncoding('utf8').on('data', keep);
+    const messages = withoutNoise(keep);
     this.connection = sdk
       .client({ name: 'muster' })
       .onNotification('session/update', ({ params }) => handlers.onUpdate(params))
       .onRequest('session/request_permission', ({ params }) => handlers.onPermission(params))
       .connect(
-        sdk.ndJsonStream(Writable.toWeb(child.stdin), Readable.toWeb(child.stdout) as ReadableStream<Uint8Array>),
+        sdk.ndJsonStream(
+          Writable.toWeb(child.stdin),
+          Readable.toWeb(child.stdout.pipe(messages)) as ReadableStream<Uint8Array>,
+        ),
       );
     // A descendant could keep the pipes open, so the connection would not notice the exit.
     void this.exited.then(() => within(EXIT_MS, this.connection.closed)).then(() => this.connection.close());
@@ -85,8 +109,13 @@ export class Program {
     return exitCode === null ? undefined : `exited with code ${exitCode}`;
   }
 
-  /** Resolves when neither the program nor any of its descendants runs. */
-  async stop(isGraceful: boolean): Promise<void> {
+  /** Resolves when neither the program nor any of its descendants runs. Only the first call counts. */
+  stop(isGraceful: boolean): Promise<void> {
+    this.#stopped ??= this.#stop(isGraceful);
+    return this.#stopped;
+  }
+
+  async #stop(isGraceful: boolean): Promise<void> {
     const child = this.#child;
     if (isGraceful) {
       child.stdin.end();
@@ -96,6 +125,8 @@ export class Program {
     killGroup(child, 'SIGKILL');
     await Promise.all([this.exited, killMarked(this.#mark)]);
     unguardGroup(child.pid!, this.#mark);
+    // Its last messages may still be in the pipe.
+    if (isGraceful) await within(EXIT_MS, this.connection.closed);
     this.connection.close();
     for (const stream of [child.stdin, child.stdout, child.stderr]) stream.destroy();
   }

@@ -1,33 +1,20 @@
 // Follows the updates of one turn, and emits them to the task's stream as chunks of the AI SDK's UI message stream.
 import type * as acp from '@agentclientprotocol/sdk';
 import { type Chunks, toolError, toolOutput } from '../ai/chunks.js';
+import { type Call, Calls, type Source } from './calls.js';
 import type { Environment } from './environment.js';
-import type { ToolCall } from './options.js';
 
 const MAX_SUMMARY = 8000;
 /** A program may print or read whole files, which would fill the stream. */
 const MAX_OUTPUT = 8000;
 
-export interface Call extends ToolCall {
-  /** In the stream. */
-  readonly id: string;
-  /** The description that the program gives in addition to `input`. */
-  readonly content: readonly acp.ToolCallContent[];
-  readonly paths: readonly string[];
-  /** The program has asked for permission. */
-  wasAsked: boolean;
-  shownInput?: string;
-  hasEnded?: true;
-}
-
 export class Transcript {
   /** The end of the text that follows the last tool call. */
   summary = '';
+  readonly calls = new Calls(() => this.#beginCall());
   readonly #chunks: Chunks;
   readonly #environment: Environment;
   readonly #turn: number;
-  /** By the program's id. */
-  readonly #calls = new Map<string, Call>();
   #open: { readonly type: 'text' | 'reasoning'; readonly id: string } | undefined;
   #parts = 0;
 
@@ -52,37 +39,27 @@ export class Transcript {
     await this.emit({ type: `${type}-delta`, id: this.#open.id, delta: content.text });
   }
 
-  /** Merges an update, which has only the fields that have changed. Resolves to the whole call. */
-  async tool(update: acp.ToolCallUpdate): Promise<Call> {
-    const { toolCallId, status } = update;
-    const known = this.#calls.get(toolCallId);
-    // Some programs number the calls of each response from the start.
-    const isAnother = known === undefined || (known.hasEnded && (status === 'pending' || status === 'in_progress'));
-    const before = isAnother ? undefined : known;
-    if (isAnother) this.summary = '';
-    const call: Call = {
-      ...before,
-      id: before?.id ?? this.#newId(),
-      kind: update.kind ?? before?.kind,
-      title: update.title ?? before?.title ?? '',
-      input: update.rawInput ?? before?.input,
-      content: update.content ?? before?.content ?? [],
-      paths: update.locations?.map(({ path }) => path) ?? before?.paths ?? [],
-      wasAsked: before?.wasAsked ?? false,
-    };
-    this.#calls.set(toolCallId, call);
-    if (call.hasEnded) return call;
+  /** Resolves to the whole call, or to undefined if it had already ended. */
+  async tool(session: string, update: acp.ToolCallUpdate, source: Source): Promise<Call | undefined> {
+    const call = this.calls.describe(session, update, source);
+    if (call === undefined) return undefined;
+    const { state, kind = 'other', title, input = {} } = call;
     await this.#closeText();
-    const input = JSON.stringify(call.input ?? {});
-    if (input !== call.shownInput) {
-      call.shownInput = input;
-      const shown = { toolName: call.kind ?? 'other', title: call.title, input: call.input ?? {}, dynamic: true };
-      await this.emit({ type: 'tool-input-available', toolCallId: call.id, ...shown });
+    if (JSON.stringify(input) !== state.shownInput) {
+      state.shownInput = JSON.stringify(input);
+      await this.emit({
+        type: 'tool-input-available',
+        toolCallId: state.id,
+        toolName: kind,
+        title,
+        input,
+        dynamic: true,
+      });
     }
-    if (status === 'completed' || status === 'failed') {
+    if (source !== 'request' && (update.status === 'completed' || update.status === 'failed')) {
       const text = this.#environment.hide(textOf(call.content) || JSON.stringify(update.rawOutput ?? ''));
       const output = text.length > MAX_OUTPUT ? `…${text.slice(-MAX_OUTPUT)}` : text;
-      await this.#end(toolCallId, call, status === 'failed' ? toolError(call.id, output) : toolOutput(call.id, output));
+      await this.#end(call, update.status === 'failed' ? toolError(state.id, output) : toolOutput(state.id, output));
     }
     return call;
   }
@@ -90,16 +67,22 @@ export class Transcript {
   /** Leaves no part of the message open. */
   async finish(): Promise<void> {
     await this.#closeText();
-    for (const [id, call] of this.#calls)
-      if (!call.hasEnded) await this.#end(id, call, toolError(call.id, 'The turn ended before this call.'));
+    for (const call of this.calls.open)
+      await this.#end(call, toolError(call.state.id, 'The turn ended without a result of this call.'));
+    await this.emit({ type: 'finish-step' });
   }
 
   emit(chunk: { readonly type: string } & Record<string, unknown>): Promise<void> {
     return this.#chunks.emit(this.#environment.hide(chunk));
   }
 
-  #end(id: string, call: Call, chunk: { readonly type: string }): Promise<void> {
-    this.#calls.set(id, { ...call, input: undefined, content: [], shownInput: '', hasEnded: true });
+  #beginCall(): string {
+    this.summary = '';
+    return this.#newId();
+  }
+
+  #end({ state }: Call, chunk: { readonly type: string }): Promise<void> {
+    state.hasEnded = true;
     return this.emit({ ...chunk, dynamic: true });
   }
 
@@ -114,7 +97,7 @@ export class Transcript {
   }
 }
 
-export const textOf = (content: readonly acp.ToolCallContent[]): string =>
+const textOf = (content: readonly acp.ToolCallContent[]): string =>
   content
     .flatMap((part) => {
       if (part.type === 'diff') return `Changed ${part.path}`;

@@ -12,7 +12,16 @@ import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { Environment } from './environment.js';
 import type { Meter } from './meter.js';
 import type { ProgramOptions } from './options.js';
-import { type Ask, allowing, CANCELLED, checkWasAsked, decisionOf, needsPerson, questionOf } from './permissions.js';
+import {
+  type Ask,
+  allowing,
+  approvalSkipped,
+  CANCELLED,
+  decisionOf,
+  needsPerson,
+  questionOf,
+  shouldHaveAsked,
+} from './permissions.js';
 import { Program, within } from './program.js';
 import { openSession, type Session } from './session.js';
 import { Transcript } from './transcript.js';
@@ -20,6 +29,8 @@ import { Transcript } from './transcript.js';
 const START_MS = 120_000;
 /** How long a program has to answer a cancellation, which it may use to report its usage. */
 const CANCEL_MS = 10_000;
+/** Some programs send the last updates of a turn just after their answer. */
+const LATE_UPDATES_MS = 300;
 const AUTHENTICATION_REQUIRED = -32000;
 
 export type Ending =
@@ -52,7 +63,9 @@ export class Turn {
   readonly #failed = deferred<never>();
   readonly #interrupted = deferred<void>();
   #interruption: Ending | undefined;
-  /** Set while the prompt is unanswered. A program that loads a session sends its earlier updates again. */
+  /** Unset until the prompt, since a program that loads a session sends its earlier updates again. */
+  #isListening = false;
+  /** Set while the prompt is unanswered. */
   #isPrompted = false;
   /** Updates are handled one at a time, and so are permission requests. */
   #updates: Promise<unknown> = Promise.resolve();
@@ -71,24 +84,22 @@ export class Turn {
   async run(): Promise<{ readonly ending: Ending; readonly session: string; readonly summary: string }> {
     const { context, options, environment, directories } = this.#setup;
     const program = await Program.start(options.command, directories.repo, environment.variables(directories.home), {
-      onUpdate: ({ update }) => {
-        if (this.#isPrompted) void this.#inOrder(() => this.#onUpdate(update));
+      onUpdate: (notification) => {
+        if (this.#isListening) void this.#inOrder(() => this.#onUpdate(notification));
       },
       onPermission: (request) => this.#onPermission(request),
     });
     const stopListening = onAbort(context.signal, this.#failed.reject);
-    let isOrderly = false;
     try {
       const session = await this.#open(program);
       const ending = await this.#prompt(program, session);
-      isOrderly = true;
       return { ending, session: session.id, summary: environment.hide(this.#transcript.summary.trim()) };
     } catch (error) {
       context.signal.throwIfAborted();
       throw await this.#explain(error, program);
     } finally {
       stopListening();
-      await program.stop(isOrderly);
+      await program.stop(false);
     }
   }
 
@@ -104,7 +115,7 @@ export class Turn {
   async #prompt(program: Program, { id: sessionId, isResumed }: Session): Promise<Ending> {
     const { context, options, meter, earlier, answered } = this.#setup;
     const { agent } = program.connection;
-    if (isResumed) meter.totals = { ...earlier!.totals };
+    if (isResumed && options.session?.cost === 'per-session') meter.totals = { ...earlier!.totals };
     if (answered !== undefined) await this.#showApproval(answered.ask, answered.approved ? 'approved' : 'refused');
     await this.#transcript.emit({ type: 'start-step' });
     // If the agent was stopping before this turn, it could not hand the task over.
@@ -112,7 +123,7 @@ export class Turn {
     const stopListening = onAbort(stopping, () => this.#interrupt({ kind: 'interrupted' }));
     const timer = setTimeout(() => this.#interrupt({ kind: 'limited' }), options.turnTimeoutMs);
     let response: acp.PromptResponse | undefined;
-    this.#isPrompted = true;
+    [this.#isPrompted, this.#isListening] = [true, true];
     try {
       const prompt = [{ type: 'text' as const, text: this.#setup.prompt(isResumed) }];
       const answer = agent.request<acp.PromptResponse>('session/prompt', { sessionId, prompt }).then((given) => {
@@ -125,8 +136,10 @@ export class Turn {
         const cancelled = Promise.allSettled([agent.notify('session/cancel', { sessionId }), answer]);
         await within(CANCEL_MS, Promise.race([cancelled, this.#failed.promise]));
       }
+      await within(LATE_UPDATES_MS, this.#failed.promise);
+      await program.stop(true);
     } finally {
-      this.#isPrompted = false;
+      [this.#isPrompted, this.#isListening] = [false, false];
       clearTimeout(timer);
       stopListening();
       // An approval that is still open then becomes the ending, even if the program has stopped waiting for it.
@@ -136,7 +149,6 @@ export class Turn {
       await meter.settle(response);
     }
     await Promise.race([this.#failed.promise, this.#transcript.finish()]);
-    await this.#transcript.emit({ type: 'finish-step' });
     return this.#endingOf(response, program);
   }
 
@@ -168,8 +180,8 @@ export class Turn {
     return done;
   }
 
-  async #onUpdate(update: acp.SessionUpdate): Promise<void> {
-    const { options, environment, meter } = this.#setup;
+  async #onUpdate({ sessionId, update }: acp.SessionNotification): Promise<void> {
+    const { context, options, environment, meter } = this.#setup;
     switch (update.sessionUpdate) {
       case 'usage_update':
         return meter.onCost(update.cost);
@@ -183,26 +195,29 @@ export class Turn {
       case 'tool_call_update': {
         // Not before the next call, since a program that only writes its answer has finished work that is paid for.
         if (meter.isSpent && update.sessionUpdate === 'tool_call') this.#interrupt({ kind: 'interrupted' });
-        const call = await this.#transcript.tool(update);
-        if (update.status === 'completed' && !call.hasEnded) checkWasAsked(options, call, environment);
+        const call = await this.#transcript.tool(sessionId, update, update.sessionUpdate);
+        if (!call?.state.hasEnded || this.#transcript.calls.usePermission(call) || !shouldHaveAsked(options, call))
+          return;
+        if (update.status === 'completed') throw approvalSkipped(call, environment);
+        // The program may have rejected the call without running it.
+        if (this.#interruption === undefined)
+          context.log.warn(`The coding agent did not ask for ${quoted(environment.hide(call.title))}, which failed.`);
       }
     }
   }
 
   async #onPermission(request: acp.RequestPermissionRequest): Promise<acp.RequestPermissionResponse> {
-    const call = await this.#inOrder(async () => {
-      const known = await this.#transcript.tool({ ...request.toolCall, status: 'pending' });
-      known.wasAsked = true;
-      return known;
-    });
+    const call = await this.#inOrder(() => this.#transcript.tool(request.sessionId, request.toolCall, 'request'));
     const { options, environment } = this.#setup;
     const answer = this.#requests.then(async () => {
       if (call === undefined || !this.#isPrompted || this.#interruption !== undefined) return CANCELLED;
       const isGuarded =
         options.approve === undefined || typeof options.approve === 'function' || options.approve.length > 0;
       const allowed = allowing(request, isGuarded);
-      if (!needsPerson(options, call)) return allowed;
-      return (await this.#isApproved(questionOf(call, environment), call.id)) ? allowed : CANCELLED;
+      const { state } = call;
+      state.wasAllowed =
+        !needsPerson(options, call) || (await this.#isApproved(questionOf(call, environment), state.id));
+      return state.wasAllowed ? allowed : CANCELLED;
     });
     this.#requests = answer.catch(this.#failed.reject);
     return answer.catch(() => CANCELLED);

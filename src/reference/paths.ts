@@ -83,7 +83,7 @@ function unsafePath(name: string): ReferenceFailure {
   });
 }
 
-function tooMany(root: string, limit: number): ReferenceFailure {
+export function tooMany(root: string, limit: number): ReferenceFailure {
   return new ReferenceFailure('TOO_LARGE', {
     why: `${quoted(root)} has more than ${limit} files.`,
     effect: 'Nothing was copied.',

@@ -7,7 +7,8 @@ import { z } from 'zod';
 import { quoted } from '../repositories/errors.js';
 import { docsHtml, htmlName } from './docs-html.js';
 import { copyFiles, exists, filesBelow, inside } from './paths.js';
-import { nothingToDeploy, notServed } from './site-directory.js';
+import { nothingToDeploy } from './site-directory.js';
+import { siteFiles } from './site-files.js';
 
 export interface AssembleOptions {
   readonly checkout: string;
@@ -53,12 +54,15 @@ export async function newRelease(
 /** Fills the release. Throws `NOTHING_TO_DEPLOY`, `UNSAFE_PATH`, or `TOO_LARGE` above 5,000 files. */
 export async function assembleSite(options: AssembleOptions): Promise<AssembledSite> {
   const { place } = options;
+  const notes: string[] = [];
   if (place !== undefined) {
     const path = await inside(options.checkout, place);
     if (!(await isFile(join(path, 'index.html')))) throw nothingToDeploy(`There is no index.html in ${quoted(place)}.`);
-    await copyFiles(path, await filesBelow(path, notServed, maxFiles), options.release);
+    const { files, omitted } = await siteFiles(options.checkout, path, maxFiles);
+    await copyFiles(path, files, options.release);
+    const more = omitted.length > 10 ? `; and ${omitted.length - 10} more` : '';
+    if (omitted.length > 0) notes.push(`Not served: ${omitted.slice(0, 10).join('; ')}${more}.`);
   }
-  const notes: string[] = [];
   const docs = await addDocs(options, place !== undefined, notes);
   if (place === undefined && docs === null) throw nothingToDeploy(`The commit has no site. ${notes.join(' ')}`);
   return {

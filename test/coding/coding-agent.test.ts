@@ -86,6 +86,12 @@ describe('the result', () => {
     expect(await filesOf(await result())).toEqual({ ...START, 'b.txt': 'b\n', '.gitattributes': '* filter=x\n' });
   });
 
+  it('includes what arrives after a terminal escape, or just after the answer', async () => {
+    const late = [{ later: ['say', 'Done.'] }, { later: ['cost', 2] }];
+    const { result } = await start([WRITE, ...late, { print: 'Starting\n\x1b]0;title\x07' }]);
+    expect(await result()).toMatchObject({ summary: 'Done.', turns: 1, usage: { usd: 2 } });
+  });
+
   it('is pushed on request, and a failed push costs no second turn', async () => {
     const input = { push: true, branch: 'b', head: 'main' };
     const { repo, seen, id, result } = await start([{ call: { command: 'x' } }, WRITE], {}, { input });
@@ -118,8 +124,9 @@ describe('the result', () => {
     ['CODER_MISCONFIGURED', 'inheritEnv', [], { needsLogin: true }],
     ['CODER_MISCONFIGURED', 'version 1', [], { version: 7 }],
     ['CODER_MISCONFIGURED', 'one call only', [{ call: { command: 'x' } }], { options: ['allow_always'] }],
+    ['CODER_MISCONFIGURED', 'does not describe', [{ ask: { toolCallId: '1' } }], {}],
     ['TOO_MANY_TURNS', 'Its work so far is commit', [WRITE, { end: 'max_tokens' }, { end: 'max_tokens' }], {}],
-    ['SECRET_IN_CHANGE', 'API_KEY', [{ write: ['key.txt', `key: ${KEY}`] }], {}],
+    ['SECRET_IN_CHANGE', 'API_KEY', [{ write: ['key.db', `\0${KEY}`] }], {}],
   ])('is the failure %s, which names the cause: %s', async (code, cause, actions, script) => {
     const { error } = await start(actions, { maxTurns: 2, env: { API_KEY: KEY } }, { script });
     expect(await error()).toMatchObject({ code, message: expect.stringContaining(cause) });
@@ -146,14 +153,22 @@ describe('turns', () => {
     return turns === 1 ? 'Now add b.' : undefined;
   };
 
-  it('resume the session after a suspension, and save nothing else of the home directory', async () => {
-    const { result, seen, id } = await start(twoTurns, { next, session: ['~/.scripted'] });
-    expect(await result()).toMatchObject({ turns: 2, summary: 'Two.', usage: { usd: 0.75, tokens: 200 } });
-    expect(seen('prompt')[1]).toBe('Now add b.');
-    expect(new Set(seen('session')).size).toBe(1);
-    expect(seen('home')[1]).toEqual(['.gitconfig', '.scripted']);
-    expect(textOf(await chunksOf(client, id))).toBe('One.Two.');
-  });
+  it.each(['per-session', 'per-process'] as const)(
+    'resume the session after a suspension, with its cost %s',
+    async (cost) => {
+      const script = { countsPerProcess: cost === 'per-process' };
+      const { result, seen, id } = await start(
+        twoTurns,
+        { next, session: { paths: ['~/.scripted'], cost } },
+        { script },
+      );
+      expect(await result()).toMatchObject({ turns: 2, summary: 'Two.', usage: { usd: 0.75, tokens: 200 } });
+      expect(seen('prompt')[1]).toBe('Now add b.');
+      expect(new Set(seen('session')).size).toBe(1);
+      expect(seen('home')[1]).toEqual(['.gitconfig', '.scripted']);
+      expect(textOf(await chunksOf(client, id))).toBe('One.Two.');
+    },
+  );
 
   it('get a recap without a session', async () => {
     const { result, seen } = await start(twoTurns, { next });
@@ -273,6 +288,32 @@ describe('permission requests', () => {
     expect(seen('ran')).toEqual(['npm test']);
   });
 
+  const announced = (fields: object) => ({ update: { sessionUpdate: 'tool_call', toolCallId: '1', ...fields } });
+  const completed = { update: { sessionUpdate: 'tool_call_update', toolCallId: '1', status: 'completed' } };
+  const harmless = announced({ kind: 'read', title: 'look', rawInput: { command: 'look' } });
+  const removal = announced({ kind: 'execute', title: 'rm data' });
+
+  it.each([
+    ['has ended', [harmless, completed, removal, { ask: { toolCallId: '1' } }]],
+    ['is open', [harmless, removal, { ask: { toolCallId: '1' } }]],
+    ['is of another session', [harmless, { ask: { sessionId: 'child', toolCallId: '1', title: 'rm data' } }]],
+  ])('show nothing of a call with the same id that %s', async (_, actions) => {
+    await start(actions, { approve: ['execute'] });
+    expect((await aQuestion(client, 'rm data')).text).not.toContain('look');
+  });
+
+  it.each([
+    [1, undefined],
+    [2, 'APPROVAL_SKIPPED'],
+  ])('cover one call if they have an id of their own (%i calls)', async (count, code) => {
+    const ask = { ask: { toolCallId: 'other', kind: 'execute', title: 'rm data' } };
+    const more = count === 1 ? [completed] : [removal, completed];
+    const { id, error } = await start([removal, ask, completed, ...more, WRITE], { approve: ['execute'] });
+    await aQuestion(client);
+    await client.approve(id);
+    expect((await error())?.code).toBe(code);
+  });
+
   it('must be made for the kinds in `approve`', async () => {
     const { error } = await start([{ call: { command: 'rm', asks: false } }, WRITE], { approve: ['execute'] });
     expect(await error()).toMatchObject({ code: 'APPROVAL_SKIPPED' });
@@ -319,7 +360,7 @@ it.each([
   [{ command: 'opencode acp' }, 'a list of the program and its arguments'],
   [{ command: [] }, 'command'],
   [{ command: ['x'], approve: ['run'] }, 'execute'],
-  [{ command: ['x'], session: ['../x'] }, 'below the home directory'],
+  [{ command: ['x'], session: { paths: ['../x'], cost: 'per-session' } }, 'below the home directory'],
   [{ command: ['x'], aprove: [] }, 'aprove'],
   [undefined, 'options'],
 ])('refuses the options %j', (options, message) => {

@@ -82,7 +82,7 @@ it.each([
     const { command, seen } = await aScript(actions);
     const start = { 'a.txt': 'a\n', '.gitignore': 'cache/\n' };
     const repo = await aRepository(start);
-    await startWorker({ command, session: ['.scripted'] }, isMoved);
+    await startWorker({ command, session: { paths: ['.scripted'], cost: 'per-session' } }, isMoved);
     try {
       const task = await w.client.submit(implementContract, { repo, request: 'Edit', push: true });
       const change = await w.client.result(task);

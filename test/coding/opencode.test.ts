@@ -56,7 +56,7 @@ async function start(reply: Parameters<typeof modelServer>[0], bash: string, opt
     // It would install a package for plugins.
     npm_config_registry: url,
   };
-  const session = ['.local/share/opencode'];
+  const session = { paths: ['.local/share/opencode'], cost: 'per-session' } as const;
   const implement = codingAgent('implement', { command: [program!, 'acp'], env, session, ...options });
   client = await connect({ memory: true, settings: { WORKSPACE_DIR: await aDirectory(), MUSTER_LOG_LEVEL: 'silent' } });
   coder = await agent('coder', implement).start(client);

@@ -43,6 +43,14 @@ const actions = {
     session.cost += amount;
     update('usage_update', { used: 1, size: 2, cost: { amount: session.cost, currency: 'USD' } });
   },
+  print: (text) => void process.stdout.write(text),
+  later: (action) => void setTimeout(() => actions[action[0]](action[1]), 20),
+  update: ({ sessionUpdate, ...fields }) => update(sessionUpdate, fields),
+  async ask({ sessionId = session.id, ...toolCall }, number) {
+    const options = OPTIONS.map((kind) => ({ kind, optionId: kind, name: kind }));
+    send({ id: number, method: 'session/request_permission', params: { sessionId, toolCall, options } });
+    await new Promise((resolve) => answers.set(number, resolve));
+  },
   end: (reason) => reason,
   hang: () => cancelled.then(() => script.onCancel ?? 'cancelled'),
   freeze: () => new Promise(() => setInterval(() => undefined, 1000)),
@@ -95,7 +103,7 @@ const methods = {
   'session/load'({ sessionId, cwd }) {
     const stored = JSON.parse(read(sessionFile(sessionId)));
     if (stored?.cwd !== cwd) throw { code: -32002, message: 'No such session' };
-    session = stored;
+    session = script.countsPerProcess ? { ...stored, cost: 0 } : stored;
     actions.say('An earlier message.');
     return {};
   },

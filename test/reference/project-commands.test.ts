@@ -227,6 +227,22 @@ describe('the site', () => {
     );
   });
 
+  it('includes the targets of its links in the commit, and names what is left out', async () => {
+    const repo = await aRepository({ 'public/index.html': 'site', 'assets/a.css': 'css', '.env': 'secret' });
+    const links = { assets: '../assets', loop: '..', env: '../.env', gone: 'nothing' };
+    for (const [name, target] of Object.entries(links)) await symlink(target, join(repo, 'public', name));
+    await aCommit(repo, {});
+    const { url, notes, fileCount } = await deploy({ repo });
+    expect([await (await fetch(`${url}assets/a.css`)).text(), fileCount]).toEqual(['css', 2]);
+    expect(notes).toEqual([expect.stringMatching(/^Not served: "env".*"gone".*"loop"/)]);
+  });
+
+  it('is not served with the pointers of Git LFS', async () => {
+    const pointer = 'version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n';
+    const repo = await aRepository({ 'index.html': 'site', 'logo.png': pointer });
+    await expect(deploy({ repo })).rejects.toThrow('"logo.png" is stored in Git LFS');
+  });
+
   it('is the documentation of a library if the caller asks for that', async () => {
     const repo = await aRepository({ 'a.js': 'exports.a = 1;' });
     expect(await deploy({ repo, documentation: true })).toMatchObject({ served: 'generated documentation' });

@@ -60,7 +60,7 @@ export async function projectOf(
   if (branch === undefined && tree.files.has(PROJECT_FILE))
     throw invalidProject(
       PROJECT_FILE,
-      'there is no main or master branch to read it from, and the input names no base branch',
+      "there is no main or master branch to read it from, and the input's `base` names no branch",
     );
   const layers = [
     branch === undefined ? {} : await settingsOfBranch(branch),

@@ -147,7 +147,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   }
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
-  const { site, release, url, problems, rolledBack } = await flow.context.lock(
+  const { site, release, url, problems, rolledBack, notes, external } = await flow.context.lock(
     siteLock(input.site ?? repo),
     async () => {
       const deployed = await flow.task(
@@ -179,9 +179,10 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     },
   );
   if (problems.length > 0) throw broken(url || site, release, problems, rolledBack);
+  const omissions = external ? '' : notes.map((note) => ` ${note}`).join('');
   const caveat = unchecked.length === 0 ? '' : ' It was approved although not everything was checked.';
   return {
-    ...ended('deployed', `Deployed${url && ` at ${url}`}, and healthy.${caveat}`),
+    ...ended('deployed', `Deployed${url && ` at ${url}`}, and healthy.${caveat}${omissions}`),
     site,
     url: url || null,
     comment,
