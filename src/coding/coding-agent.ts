@@ -135,6 +135,7 @@ class Work {
         environment,
         meter,
         number: this.#turns.length + 1,
+        subject: commitMessage(this.#input.request, ''),
         directories: checkout,
         earlier: hasSession ? last?.session : undefined,
         answered,

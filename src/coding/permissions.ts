@@ -41,10 +41,15 @@ export function approvalSkipped(call: Call, environment: Environment): Reference
 }
 
 /** Everything that the program has said about the call. Throws if that is nothing, or too much to show. */
-export function questionOf({ kind, title, input, content, paths }: Call, environment: Environment): string {
+export function questionOf(
+  { kind, title, input, content, paths }: Call,
+  request: string,
+  environment: Environment,
+): string {
   const hasInput = input !== undefined && JSON.stringify(input) !== '{}';
   // With sorted fields, so that the same call in a later turn gives the same question.
-  const call = { kind, title, ...(hasInput ? { input: JSON.parse(canonical(input)) } : { paths, content }) };
+  const details = hasInput ? { input: JSON.parse(canonical(input)) } : { paths, content };
+  const call = { kind, title: Object.values(Object(input)).includes(title) ? undefined : title, ...details, request };
   const question = `Let the coding agent make this call? ${JSON.stringify(environment.hide(call))}`;
   if (!hasInput && title === '' && paths.length + content.length === 0) throw notAskable('that it does not describe');
   if (question.length > MAX_QUESTION) throw notAskable(`of the kind ${kind} with more than ${MAX_QUESTION} characters`);

@@ -29,6 +29,8 @@ import { Transcript } from './transcript.js';
 const START_MS = 120_000;
 /** How long a program has to answer a cancellation, which it may use to report its usage. */
 const CANCEL_MS = 10_000;
+/** The same if the turn has failed or its task was cancelled. Otherwise its cost would often be unknown. */
+const ABORT_MS = 2000;
 /** Some programs send the last updates of a turn just after their answer. */
 const LATE_UPDATES_MS = 300;
 const AUTHENTICATION_REQUIRED = -32000;
@@ -48,6 +50,8 @@ export interface TurnSetup {
   readonly environment: Environment;
   readonly meter: Meter;
   readonly number: number;
+  /** The first line of the request, for approvers. */
+  readonly subject: string;
   readonly directories: { readonly repo: string; readonly home: string };
   /** The session of the previous turn, if its files are in the home directory. */
   readonly earlier: { readonly id: string; readonly totals: Meter['totals'] } | undefined;
@@ -124,20 +128,24 @@ export class Turn {
     const timer = setTimeout(() => this.#interrupt({ kind: 'limited' }), options.turnTimeoutMs);
     let response: acp.PromptResponse | undefined;
     [this.#isPrompted, this.#isListening] = [true, true];
+    const prompt = [{ type: 'text' as const, text: this.#setup.prompt(isResumed) }];
+    const answer = agent.request<acp.PromptResponse>('session/prompt', { sessionId, prompt }).then((given) => {
+      this.#isPrompted = false;
+      response = given;
+    });
+    // Programs answer a cancellation with any result or error, or exit.
+    const cancel = () => Promise.allSettled([agent.notify('session/cancel', { sessionId }), answer]);
     try {
-      const prompt = [{ type: 'text' as const, text: this.#setup.prompt(isResumed) }];
-      const answer = agent.request<acp.PromptResponse>('session/prompt', { sessionId, prompt }).then((given) => {
-        this.#isPrompted = false;
-        response = given;
-      });
       await Promise.race([answer, this.#interrupted.promise, this.#failed.promise]);
-      if (this.#interruption !== undefined) {
-        // Programs answer a cancellation with any result or error, or exit.
-        const cancelled = Promise.allSettled([agent.notify('session/cancel', { sessionId }), answer]);
-        await within(CANCEL_MS, Promise.race([cancelled, this.#failed.promise]));
-      }
+      if (this.#interruption !== undefined) await within(CANCEL_MS, Promise.race([cancel(), this.#failed.promise]));
       await within(LATE_UPDATES_MS, this.#failed.promise);
       await program.stop(true);
+    } catch (error) {
+      if (this.#isPrompted) {
+        this.#interrupt({ kind: 'interrupted' });
+        await within(ABORT_MS, cancel());
+      }
+      throw error;
     } finally {
       [this.#isPrompted, this.#isListening] = [false, false];
       clearTimeout(timer);
@@ -216,7 +224,8 @@ export class Turn {
       const allowed = allowing(request, isGuarded);
       const { state } = call;
       state.wasAllowed =
-        !needsPerson(options, call) || (await this.#isApproved(questionOf(call, environment), state.id));
+        !needsPerson(options, call) ||
+        (await this.#isApproved(questionOf(call, this.#setup.subject, environment), state.id));
       return state.wasAllowed ? allowed : CANCELLED;
     });
     this.#requests = answer.catch(this.#failed.reject);

@@ -32,6 +32,7 @@ export const runTestsInput = z.object({
     .max(64)
     .optional()
     .describe('The command to run instead of the project\'s tests; the first item must be "node" or "npm"'),
+  build: z.boolean().optional().describe("Whether the project's build must succeed too"),
   timeoutMs: z.int().min(1_000).max(3_600_000).optional().describe("Default: the project's limit, or 10 minutes"),
   outputDirectory: outputDirectoryField,
 });
@@ -74,22 +75,31 @@ export async function runTests(input: RunTestsInput, context: ReferenceContext):
 
   const given = input.command && ({ argv: input.command, text: input.command.join(' '), needs: 'npm' } as const);
   const command = given ?? project.test;
+  const build = input.build ? project.build : undefined;
+  const commands = [command, build].filter((each) => each !== undefined);
   const packages: Dependencies =
-    command === undefined
+    commands.length === 0
       ? { state: 'none', note: 'No packages are needed.' }
-      : await installFor(project, [command], { sourcePath: input.repo, shell, install: input.install, signal });
+      : await installFor(project, commands, { sourcePath: input.repo, shell, install: input.install, signal });
   await context.progress(0.3, packages.note);
   let verdict: Verdict;
-  if (command === undefined) verdict = notRun(whyNoTests(project));
-  else if (packages.failed !== undefined) verdict = notInstalled(packages.failed);
+  if (packages.failed !== undefined) verdict = notInstalled(packages.failed);
+  else if (command === undefined) verdict = notRun(whyNoTests(project));
   // The caller's own command may need no packages.
   else if (packages.state === 'missing' && given === undefined) verdict = notRun(packages.note);
   else verdict = await run(command, { ...shell, timeoutMs: input.timeoutMs ?? shell.timeoutMs }, signal);
+  if (build !== undefined && packages.state !== 'missing' && !haveFailed(verdict)) {
+    const built = await run(build, shell, signal);
+    if (haveFailed(built)) verdict = { ...built, reason: `The build ${quoted(build.text)} failed. ${built.reason}` };
+  }
   const log = await deliver(input.outputDirectory, 'run-tests', 'output.txt', verdict.output);
   context.log.info('ran tests', { commit, status: verdict.status, ...verdict.tests });
   await context.progress(1, verdict.reason);
   return { repo: source.path, commit, dependencies: packages.note, ...verdict, files: log === null ? [] : [log] };
 }
+
+export const haveFailed = ({ status }: Pick<RunTestsOutput, 'status'>): boolean =>
+  status === 'failed' || status === 'timed_out';
 
 /**
  * Whether the result has neither a failure nor a passing test. A test command can succeed without finding any tests.

@@ -116,7 +116,7 @@ export async function deploySite(input: DeploySiteInput, context: ReferenceConte
   const { environment } = input;
   const project = await projectOf({ source, commit }, { baseBranch: input.base, environment }, context);
   const deployment = deploymentOf(project);
-  const site = input.name ?? (environment === undefined ? source.path : `${source.path}:${environment}`);
+  const site = input.name ?? defaultSiteName(source.path, environment);
   const build = input.build ? project.build : undefined;
   const job = { input, context, source, commit, project, site, build, directory: input.directory ?? project.directory };
   const deployed = deployment === undefined ? await serveFiles(job, results) : await runDeployment(job, deployment);
@@ -125,6 +125,9 @@ export async function deploySite(input: DeploySiteInput, context: ReferenceConte
   const notes = [...deployed.notes, ...objections(results)];
   return { repo: source.path, commit, site, release: context.id, ...deployed, notes };
 }
+
+export const defaultSiteName = (repo: string, environment: string | undefined): string =>
+  environment === undefined ? repo : `${repo}:${environment}`;
 
 /** Throws what `deploySite` would, if the files of the commit already show that there is nothing to deploy. */
 export function assertDeployable(project: Project, wanted: string | undefined): void {

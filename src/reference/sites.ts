@@ -137,7 +137,13 @@ const releaseSchema = z.object({
   original: z.string().describe('Absolute path of a copy of the files as deployed'),
 });
 
-export const checkSiteInput = z.object({ site: siteField });
+export const checkSiteInput = z.object({
+  site: siteField,
+  allowMissing: z
+    .boolean()
+    .optional()
+    .describe('Whether an unknown site gives a result without releases, not an error'),
+});
 export const checkSiteOutput = z.object({
   site: z.string(),
   url: z.string(),
@@ -152,9 +158,11 @@ export type SiteState = z.infer<typeof checkSiteOutput>;
 
 /** Requests a site's pages and reports its health. Throws `NO_SUCH_SITE`. */
 export async function checkSite(
-  { site: name }: z.infer<typeof checkSiteInput>,
+  { site: name, allowMissing }: z.infer<typeof checkSiteInput>,
   { signal }: ReferenceContext,
 ): Promise<SiteState> {
+  if (allowMissing && servedRelease(name) === undefined)
+    return { site: name, url: '', isHealthy: false, problems: [], pid: null, log: '', releases: [] };
   const external = externalSites.get(name);
   if (external !== undefined) return serialized(name, () => externalState(name, external, signal));
   const { host, releases } = found(name);

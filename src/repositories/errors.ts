@@ -32,6 +32,7 @@ const failures = {
   NO_SUCH_SITE: { status: 404, retryable: false },
   ENVIRONMENT_TAKEN: { status: 409, retryable: false },
   TOO_MANY_SITES: { status: 409, retryable: false },
+  NOT_CORRECTED: { status: 422, retryable: false },
   NO_CODER: { status: 503, retryable: true },
   CODER_FAILED: { status: 502, retryable: true },
   CODER_MISCONFIGURED: { status: 500, retryable: false },

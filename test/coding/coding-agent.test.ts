@@ -256,7 +256,7 @@ describe('permission requests', () => {
   it('are approved while the program keeps running', async () => {
     const { result, seen, id } = await start(calls, { approve: ['execute'] });
     expect((await aQuestion(client)).text).toContain(
-      '{"kind":"execute","title":"shell","input":{"command":"npm test"}}',
+      '{"kind":"execute","title":"shell","input":{"command":"npm test"},"request":"Add b"}',
     );
     expect(seen('ran')).toEqual(['edit']);
     await client.approve(id);
@@ -330,6 +330,20 @@ describe('a budget', () => {
     await untilStatus(id, 'completed');
     expect((await filesOf(await result()))['b.txt']).toBe('b');
     expect((await spent(id)).usd).toBe(3);
+  });
+
+  it('is charged for a cancelled task whose program reports its cost only at the end', async () => {
+    const { id, seen } = await start(
+      [{ detach: 1 }, { hang: 1 }],
+      {},
+      { script: { costAtEnd: 2 }, submit: { budget: { usd: 5 } } },
+    );
+    await eventually(async () => seen('pids').length, Boolean);
+    await client.cancel(id);
+    await eventually(
+      () => spent(id),
+      ({ usd }) => usd === 2,
+    );
   });
 
   it('does not discard a finished turn that has exceeded it', async () => {

@@ -118,6 +118,7 @@ const methods = {
       stopReason = reason;
       break;
     }
+    if (script.costAtEnd) actions.cost(script.costAtEnd);
     write(sessionFile(session.id), JSON.stringify(session));
     write(join(homedir(), 'credentials'), 'private');
     return { stopReason, usage: { totalTokens: 100, inputTokens: 90, outputTokens: 10 } };

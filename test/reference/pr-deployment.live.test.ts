@@ -230,7 +230,10 @@ it('deploys nothing that the review or an approver rejects, and reports why', as
     comment: 'not on a Friday',
   });
   const approval = (await w.client.workflows.steps(id)).find(({ name }) => name === 'approval');
-  expect(approval).toMatchObject({ question: 'Deploy?\n\nThe change: Sell plums', risk: 0 });
+  expect(approval).toMatchObject({
+    question: expect.stringMatching(/^Deploy\?\n\nThe change: Sell plums\n.*Tests: 4 of 4/s),
+    risk: 0,
+  });
   expect(w.seen('task.submitted', { capability: 'deploy-site' })).toEqual([]);
 });
 

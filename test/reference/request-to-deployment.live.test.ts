@@ -66,12 +66,39 @@ it('returns the findings of the review and the tests to the coder, and deploys w
 });
 
 it.each([
-  ['after its rounds', 2, [...price('exports.price = 0;\n'), ...price('exports.price = -1;\n')], 'last of 2'],
-  ['if the coder changes nothing more', 1, price('exports.price = 0;\n'), 'changed no file'],
-])('deploys nothing %s', async (_, rounds, actions, reason) => {
+  ['after its rounds', [...price('exports.price = 0;\n'), ...price('exports.price = -1;\n')], 'round 2 of 2'],
+  ['if the coder changes nothing more', price('exports.price = 0;\n'), 'changed no file'],
+])('fails %s', async (_, actions, reason) => {
   await coder(actions);
-  const result = await w.client.result(await request({ repo: await aRepository(SHOP), rounds: 2 }));
-  expect(result).toMatchObject({ status: 'tests_failed', rounds, url: null, reason: expect.stringContaining(reason) });
+  const { error } = await w.client.outcome(await request({ repo: await aRepository(SHOP), rounds: 2 }));
+  expect(error).toMatchObject({ code: 'NOT_CORRECTED', message: expect.stringContaining(reason) });
+  expect(error!.message).toContain('muster/start-a-sale-');
+});
+
+it('returns a failed build to the coder before anyone is asked', async () => {
+  const seen = await coder([{ write: ['broken', ''] }, { end: 'end_turn' }, { remove: 'broken' }, PAGE]);
+  const build = 'build: "! test -e broken || { echo cannot resolve it; false; }"\n';
+  await request({ repo: await aRepository({ ...SHOP, 'muster-project.yaml': build }) });
+  expect((await aQuestion(w.client, 'Start a sale')).text).toMatch(/index\.html.*Tests: 1 of 1 tests passed/s);
+  expect(seen('prompt')[1]).toMatch(/The build .* failed.*\ncannot resolve it/s);
+});
+
+it('takes back a live change only if its approver was told', async () => {
+  await coder([{ shell: 'echo x > "page-$$.html"' }]);
+  const repo = await aRepository(SHOP);
+  const asked = async (name: string) => {
+    const task = await request({ repo, request: name });
+    const question = await aQuestion(w.client, name);
+    const approve = () => w.client.approve(question.task).then(() => w.client.result(task));
+    return { approve, text: question.text };
+  };
+  const [first, second] = [await asked('First page'), await asked('Second page')];
+  const { commit } = await first.approve();
+  const loss = `live commit ${commit.slice(0, 12)}, and may take back its changes to page-`;
+  expect(await second.approve()).toMatchObject({ status: 'not_approved', reason: expect.stringContaining(loss) });
+  const third = await asked('Third page');
+  expect(third.text).toContain(loss);
+  expect(await third.approve()).toMatchObject({ status: 'deployed', risk: 1 });
 });
 
 it('pushes to a remote repository, and tells the next coder why a deployment was refused', async () => {
@@ -84,9 +111,9 @@ it('pushes to a remote repository, and tells the next coder why a deployment was
   expect(result).toMatchObject({ status: 'not_approved', rounds: 2, comment: 'No sales in December.', url: null });
   expect((await git(repo, ['rev-parse', result.branch], never)).trim()).toBe(result.commit);
 
-  const second = await w.client.result(await request({ repo_url, rounds: 1 }));
+  await w.client.outcome(await request({ repo_url, rounds: 1 }));
   expect(seen('prompt').at(-1)).toContain('No sales in December.');
-  expect(await git(repo, ['branch', '--list', second.branch], never)).toBe('');
+  expect((await git(repo, ['branch', '--list', 'muster/*'], never)).trim()).toBe(result.branch);
 });
 
 it('says what to configure if there is no coder', async () => {

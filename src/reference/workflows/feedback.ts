@@ -1,5 +1,5 @@
 // Describes why a change was refused, in enough detail for its author to correct it.
-import type { RunTestsOutput } from '../cicd.js';
+import { haveFailed, type RunTestsOutput } from '../cicd.js';
 import type { CodeReviewOutput } from '../code-review.js';
 
 /** In characters. */
@@ -9,8 +9,6 @@ const MIN_OUTPUT = 4_000;
 
 type Review = Pick<CodeReviewOutput, 'findings' | 'counts'>;
 type Tests = Pick<RunTestsOutput, 'status' | 'reason' | 'output'>;
-
-export const haveFailed = ({ status }: Pick<Tests, 'status'>): boolean => status === 'failed' || status === 'timed_out';
 
 /** The errors of the review, followed by the end of the output of failed tests. */
 export function feedbackOf(review: Review, tests: Tests): string {

@@ -16,13 +16,14 @@ import {
   repairSiteContract,
   runTestsContract,
 } from '../capabilities.js';
-import { isUntested, runTestsInput } from '../cicd.js';
+import { haveFailed, isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
-import { assertDeployable, type DeploySiteOutput, deploySiteInput } from '../infrastructure.js';
+import { assertDeployable, type DeploySiteOutput, defaultSiteName, deploySiteInput } from '../infrastructure.js';
 import { commandChanges } from '../project/changes.js';
 import { projectOf } from '../project/project.js';
 import { type Change, changeOf, remoteFields } from './change.js';
-import { feedbackOf, haveFailed } from './feedback.js';
+import { feedbackOf } from './feedback.js';
+import { lackedLiveChanges } from './live-change.js';
 
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
@@ -51,6 +52,8 @@ export const prDeploymentInput = z.strictObject({
   install: z.boolean().optional().describe('Whether to install missing packages; default: true'),
   directory: deploySiteInput.shape.directory,
   environment: deploySiteInput.shape.environment,
+  checkBuild: z.boolean().optional().describe('Whether to run the build with the tests too, before the approval'),
+  checkLive: z.boolean().optional().describe('Whether a person must approve a commit that lacks changes that are live'),
   requireSite: z
     .boolean()
     .optional()
@@ -98,16 +101,29 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   };
   const { review, tests } = await flow.all({
     review: [codeReviewContract, { ...shared, base, baseBranch: branch, execute: true }],
-    tests: [runTestsContract, { ...shared, base: branch, ...(input.tests && { command: input.tests }) }],
+    tests: [
+      runTestsContract,
+      {
+        ...shared,
+        base: branch,
+        ...(input.tests && { command: input.tests }),
+        ...(input.checkBuild && { build: true }),
+      },
+    ],
   });
   const commands = flow.patched('read the commands')
     ? await flow.step('read the commands', () => readCommands({ repo, base, head }, input, flow))
     : { changes: [], obstacle: null };
+  const name = input.site ?? defaultSiteName(repo, input.environment);
+  const lacked = (when: string) => (input.checkLive ? lackedLiveChanges(flow, when, name, { repo, base, head }) : null);
+  const isRefused = review.verdict === 'request_changes' || haveFailed(tests);
+  const shownLoss = isRefused ? null : await lacked('before the approval');
   // Reviews recorded by earlier versions have no `unchecked`.
   const unchecked = [
     ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
     ...(review.unchecked ?? []),
     ...commands.changes,
+    ...(shownLoss === null ? [] : [shownLoss]),
   ];
   const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
@@ -139,45 +155,48 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   if (haveFailed(tests)) return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
   if (commands.obstacle !== null) throw new ReferenceFailure(commands.obstacle.code, commands.obstacle.explanation);
   const expiresMs = input.expires_minutes * 60_000;
-  const decision = await flow.decision('approval', { expiresMs, ...asked(input.title, risk, unchecked) });
+  const about = input.title && `${input.title}\n\nSite: ${name}\nReview: ${review.summary}\nTests: ${tests.reason}`;
+  const decision = await flow.decision('approval', { expiresMs, ...asked(about, risk, unchecked) });
   const comment = decision.comment ?? null;
   if (!decision.approved) {
-    const reason = `Not deployed: approval was denied or not given within ${input.expires_minutes} min.`;
-    return { ...ended('not_approved', reason), comment };
+    const why = decision.outcome === 'expired' ? `not given within ${input.expires_minutes} min` : 'denied';
+    return { ...ended('not_approved', `Not deployed: approval was ${why}.`), comment };
   }
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
-  const { site, release, url, problems, rolledBack, notes, external } = await flow.context.lock(
-    siteLock(input.site ?? repo),
-    async () => {
-      const deployed = await flow.task(
-        'deploy',
-        deploySiteContract,
-        {
-          ...shared,
-          base: branch,
-          documentation: true,
-          requireSite: input.requireSite ?? true,
-          ...(input.site && { name: input.site }),
-          ...(input.directory && { directory: input.directory }),
-          ...(input.environment && { environment: input.environment }),
-        },
-        {
-          undo: (done, context) =>
-            context
-              .subtask('roll back', repairSiteContract, rollBack(done))
-              .catch((error) => unlessStopped(error, done)),
-        },
-      );
-      const { isHealthy, problems } = await flow.task('check the site', checkSiteContract, { site: deployed.site });
-      const rolledBack = isHealthy
-        ? ''
-        : await flow
-            .task('roll back', repairSiteContract, rollBack(deployed))
-            .then((result) => effectOf(result, deployed), notRolledBack);
-      return { ...deployed, problems, rolledBack };
-    },
-  );
+  const outcome = await flow.context.lock(siteLock(input.site ?? repo), async () => {
+    const loss = await lacked('after the approval');
+    if (loss !== null && loss !== shownLoss) return loss;
+    const deployed = await flow.task(
+      'deploy',
+      deploySiteContract,
+      {
+        ...shared,
+        base: branch,
+        documentation: true,
+        requireSite: input.requireSite ?? true,
+        ...(input.site && { name: input.site }),
+        ...(input.directory && { directory: input.directory }),
+        ...(input.environment && { environment: input.environment }),
+      },
+      {
+        undo: (done, context) =>
+          context.subtask('roll back', repairSiteContract, rollBack(done)).catch((error) => unlessStopped(error, done)),
+      },
+    );
+    const { isHealthy, problems } = await flow.task('check the site', checkSiteContract, { site: deployed.site });
+    const rolledBack = isHealthy
+      ? ''
+      : await flow
+          .task('roll back', repairSiteContract, rollBack(deployed))
+          .then((result) => effectOf(result, deployed), notRolledBack);
+    return { ...deployed, problems, rolledBack };
+  });
+  if (typeof outcome === 'string') {
+    const reason = `Not deployed: another commit went live during the approval. ${outcome} Merge them, and start again.`;
+    return { ...ended('not_approved', reason), comment };
+  }
+  const { site, release, url, problems, rolledBack, notes, external } = outcome;
   if (problems.length > 0) throw broken(url || site, release, problems, rolledBack);
   const omissions = external ? '' : notes.map((note) => ` ${note}`).join('');
   const caveat = unchecked.length === 0 ? '' : ' It was approved although not everything was checked.';

@@ -13,7 +13,7 @@ import { prDeploymentContract, prDeploymentInput, prDeploymentOutput } from './p
 
 /** Leaves room for the findings in the request of a later round. */
 const MAX_REQUEST = 50_000;
-const MAX_IN_TITLE = 900;
+const MAX_IN_TITLE = 500;
 
 export const requestToDeploymentInput = z
   .strictObject({
@@ -56,15 +56,19 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   let change = await flow.task('implement 1', implementContract, { request, ...where, ...(head && { head }) });
   // Every round reviews the whole change.
   const { base, branch } = change;
+  const files = new Set<string>();
   for (let round = 1; ; round++) {
-    const { commit, summary } = change;
+    const { commit, summary, diffstat } = change;
+    for (const { file } of diffstat.files) files.add(file);
     const checked = await flow.task(`check and deploy ${round}`, prDeploymentContract, {
       ...deployment,
       repo: change.repo,
       // A branch also supplies the project's commands.
       base: head ?? base,
       head: commit,
-      title: titleOf(request, change),
+      title: titleOf(request, change, [...files]),
+      checkBuild: true,
+      checkLive: true,
     });
     const result = { ...checked, branch, summary, rounds: round };
     const { status, reason, feedback } = checked;
@@ -74,14 +78,14 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
         reason: `${reason} Merge the branch ${branch}, or the next deployment will lack the change.`,
       };
     if (status === 'not_approved') return result;
-    if (round === rounds) return { ...result, reason: `${reason} That was the last of ${rounds} allowed round(s).` };
+    if (round === rounds) throw notCorrected(reason, change, `That was round ${round} of ${rounds}.`);
     try {
       const again = { request: correction(request, summary, feedback ?? reason), ...where, head: commit, branch };
       change = await flow.task(`implement ${round + 1}`, implementContract, again);
     } catch (error) {
       const { cause } = errorRecord(error);
       if (cause?.code !== 'EMPTY_CHANGE') throw error;
-      return { ...result, reason: `${reason} ${cause.message}` };
+      throw notCorrected(reason, change, cause.message);
     }
   }
 });
@@ -96,9 +100,17 @@ async function findCoder({ context }: Flow): Promise<void> {
   });
 }
 
-function titleOf(request: string, { summary, branch, commit }: CodingResult): string {
+function notCorrected(reason: string, { repo, branch }: CodingResult, ending: string): ReferenceFailure {
+  return new ReferenceFailure('NOT_CORRECTED', {
+    why: `${reason} ${ending}`,
+    effect: `The work so far is on the branch ${branch} in ${JSON.stringify(repo)}.`,
+    next: 'Correct it there and start pr-deployment, or start again with a more precise request.',
+  });
+}
+
+function titleOf(request: string, { summary, branch, commit }: CodingResult, files: readonly string[]): string {
   const short = (text: string): string => (text.length > MAX_IN_TITLE ? `${text.slice(0, MAX_IN_TITLE)}…` : text);
-  return `${short(request)}\n\nCommit ${commit.slice(0, 12)} on ${branch}. The coding agent says: ${short(summary)}`;
+  return `${short(request)}\n\nCommit ${commit.slice(0, 12)} on ${branch} changes ${short(files.join(', '))}.\nThe coding agent says: ${short(summary)}`;
 }
 
 const correction = (request: string, summary: string, findings: string): string =>
