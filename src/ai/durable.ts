@@ -10,7 +10,7 @@ import { type McpOptions, mcpTools } from './mcp.js';
 import type { McpClient } from './mcp-connection.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
 import type { EmbeddingModel, Model } from './protocol.js';
-import { rulesOf } from './rules.js';
+import { toolStepRules } from './rules.js';
 import { Session } from './session.js';
 import { isFlow, type Steps, stepsOf } from './steps.js';
 import { type StreamSource, stream } from './stream.js';
@@ -65,7 +65,7 @@ export function durable(target: Flow | Context): Durable {
   const context = isFlow(target) ? target.context : target;
   const session = byContext.get(context) ?? new Session(steps);
   byContext.set(context, session);
-  steps.enforce(rulesOf(steps, session));
+  steps.enforce(toolStepRules(steps, session));
   if (context.kind === 'task') (context as Attempt).explain = explain;
   return {
     model: (models, options = {}) => durableModel(steps, session, models, options) as never,

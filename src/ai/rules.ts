@@ -11,7 +11,7 @@ import type { Steps } from './steps.js';
 const TOOL_STEP = /^tool .*\/\d+$/;
 const APPROVAL_STEP = /\bapprove .*\/\d+$/;
 
-export const rulesOf = (steps: Steps, { calls, demands, failedStreams }: Session): Rules => ({
+export const toolStepRules = (steps: Steps, { calls, demands, failedStreams }: Session): Rules => ({
   // Compensation replays the workflow to find each `undo`, and a replay does not run a finished tool.
   nested: ({ name, undo }, within) =>
     undo !== undefined && TOOL_STEP.test(within)

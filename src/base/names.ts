@@ -30,16 +30,16 @@ export const taskId = z.string().regex(TASK_ID_PATTERN, {
 export const LIMIT_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}$/;
 const keyGrammar = "letters, digits, '-', '_', '.' and ':', starting with a letter or digit, at most 63 characters";
 export const limitKey = z.string().regex(LIMIT_PATTERN, {
-  error: (issue) => `${show(issue.input)} is no key of a limit or a tenant: use ${keyGrammar}`,
+  error: (issue) => `${show(issue.input)} is not a valid limit key or tenant: use ${keyGrammar}`,
 });
 /** A key with an optional weight, such as 'openai=1200'. */
 export const limitKeyWithWeight = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}(?:=[1-9]\d{0,8})?$/, {
   error: (issue) =>
-    `${show(issue.input)} is no key of a limit: use ${keyGrammar}; a weight from 1 to 999999999 may follow, as in 'openai=1200'`,
+    `${show(issue.input)} is not a valid limit key: use ${keyGrammar}; a weight from 1 to 999999999 may follow, as in 'openai=1200'`,
 });
 /** A key, or a pattern such as 'customer:*'. */
 export const limitKeyOrPattern = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.:-]{0,62}|[A-Za-z0-9_.:-]{0,60}:\*)$/, {
-  error: (issue) => `${show(issue.input)} is no key of a limit: use ${keyGrammar}; a pattern ends with ':*'`,
+  error: (issue) => `${show(issue.input)} is not a valid limit key: use ${keyGrammar}; a pattern ends with ':*'`,
 });
 
 /**

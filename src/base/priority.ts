@@ -13,7 +13,7 @@ const WORDS: Readonly<Record<string, Priority>> = { critical: 'P0', high: 'P1', 
 const spellings = z
   .union([z.enum(PRIORITIES), z.enum(['critical', 'high', 'medium', 'low']), z.int().min(1).max(10)], {
     error: ({ input }) =>
-      `${show(input)} is no priority; use P0 to P3, critical, high, medium or low, or 1 to 10, where 10 is the most urgent`,
+      `${show(input)} is not a valid priority; use P0 to P3, critical, high, medium or low, or 1 to 10, where 10 is the most urgent`,
   })
   .meta({
     description:

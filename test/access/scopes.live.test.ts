@@ -460,7 +460,7 @@ describe('keys', () => {
 
   it.each<[Partial<KeyRequest>, string]>([
     [{ scope: { tenants: [] } }, 'an empty list allows nothing'],
-    [{ scope: { tenants: ['a b'] } }, 'is no key of a limit or a tenant'],
+    [{ scope: { tenants: ['a b'] } }, 'is not a valid limit key or tenant'],
     [{ role: 'agent', agent: 'a', capabilities: ['x'], scope: { capabilities: ['y'] } }, "but lacks 'x'"],
   ])('are refused with %j', (request, why) =>
     expect(desk.create({ role: 'viewer', label: 'x', ...request })).rejects.toThrow(why),

@@ -59,8 +59,8 @@ it('two tasks whose attempts have the same token are distinct holders', async ()
   const locks = new HttpLocks(w.client.instance, 10_000);
   const take = async (id: string) => {
     const task = (await w.client.task(id))!;
-    const wish = { lock: LOCK, mode: 'exclusive', waitMs: 0, holdMs: 10_000 } as const;
-    return locks.take({ task, holder: task.agent!, token: first.token }, wish, undefined);
+    const request = { lock: LOCK, mode: 'exclusive', waitMs: 0, holdMs: 10_000 } as const;
+    return locks.take({ task, holder: task.agent!, token: first.token }, request, undefined);
   };
   expect(await take(first.id)).toMatchObject({ outcome: 'held' });
   expect(await take(second.id)).toBeUndefined();

@@ -253,7 +253,7 @@ it(`responds to ${REQUESTS} requests with seed ${SEED}`, async () => {
       const answer = await send(fuzz).catch((error: Error) => ({ status: 0, type: '', text: error.message }));
       statuses.set(answer.status, (statuses.get(answer.status) ?? 0) + 1);
       const problem = answer.status >= 400 && fuzz.method !== 'HEAD' ? read(answer.text) : undefined;
-      const isTold =
+      const isWellFormed =
         answer.status < 400 ||
         fuzz.method === 'HEAD' ||
         (answer.type.startsWith('application/problem+json') &&
@@ -263,7 +263,7 @@ it(`responds to ${REQUESTS} requests with seed ${SEED}`, async () => {
         answer.status < 200 ||
         (answer.status >= 500 && !(answer.status === 503 && DOCUMENTED.has(String(problem?.code))));
       // The liveness and readiness probes respond with their findings.
-      if (isOurs || !isTold) wrong.push({ nth, fuzz, answer: { ...answer, text: answer.text.slice(0, 500) } });
+      if (isOurs || !isWellFormed) wrong.push({ nth, fuzz, answer: { ...answer, text: answer.text.slice(0, 500) } });
     }
   };
   await Promise.all(Array.from({ length: AT_ONCE }, work));

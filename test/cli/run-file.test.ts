@@ -39,7 +39,7 @@ it.each([
   [
     'a priority that is none',
     `${RUN}    priority: urgent\n`,
-    'line 3, column 15: tasks.0.priority: "urgent" is no priority; use P0 to P3',
+    'line 3, column 15: tasks.0.priority: "urgent" is not a valid priority; use P0 to P3',
   ],
   [
     'a day that does not exist',

@@ -83,7 +83,7 @@ it('accepts common spellings of priorities and times', async () => {
 });
 
 it.each([
-  [{ priority: 'urgent' }, '"urgent" is no priority; use P0 to P3, critical'],
+  [{ priority: 'urgent' }, '"urgent" is not a valid priority; use P0 to P3, critical'],
   [{ deadlineAt: '2027-02-30T12:00:00Z' }, 'there is no such day or time; write it with an offset, such as'],
   [{ deadlineAt: '2027-02-28' }, 'its time is missing'],
   [{ deadlineAt: '2027-02-28T12:00' }, 'its offset from UTC is missing'],

@@ -37,11 +37,11 @@ export class HttpAgent {
     return this.post(`/agents/${this.id}/heartbeat`, { holding: [...this.holding] });
   }
 
-  async claim(wish: object = {}): Promise<readonly Held[]> {
+  async claim(request: object = {}): Promise<readonly Held[]> {
     const answered = await this.post(`/agents/${this.id}/claim`, {
       holding: [...this.holding],
       wait_seconds: 50,
-      ...wish,
+      ...request,
     });
     if (answered.status !== 200) throw new Error(`claim: ${answered.status} ${answered.text}`);
     const { tasks } = answered.body as { tasks: readonly Held[] };
@@ -49,8 +49,8 @@ export class HttpAgent {
     return tasks;
   }
 
-  async one(wish: object = {}): Promise<Held> {
-    const [task] = await this.claim({ wait_seconds: 30, ...wish });
+  async one(request: object = {}): Promise<Held> {
+    const [task] = await this.claim({ wait_seconds: 30, ...request });
     if (task === undefined) throw new Error('Nothing came.');
     return task;
   }
@@ -62,12 +62,12 @@ export class HttpAgent {
   }
 
   /** Claims, runs and completes tasks until it is stopped. Failed requests are retried. */
-  work(does: (task: Held) => unknown, wish: object = {}): void {
+  work(does: (task: Held) => unknown, request: object = {}): void {
     const stopped = new AbortController();
     this.#stopped = stopped;
     this.#loop = (async () => {
       while (!stopped.signal.aborted) {
-        const tasks = await this.claim({ wait_seconds: 1, ...wish }).catch(() => this.#next());
+        const tasks = await this.claim({ wait_seconds: 1, ...request }).catch(() => this.#next());
         for (const task of tasks) await this.#finish(task, await does(task));
       }
     })();

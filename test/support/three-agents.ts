@@ -214,8 +214,8 @@ export class Fleet {
     return {
       next: async () => {
         for (;;) {
-          const wish = { instance, max: 1, waitMs: 1000, holding: [...holding] };
-          const { tasks } = await agents.claim(AGENT, wish, new AbortController().signal);
+          const request = { instance, max: 1, waitMs: 1000, holding: [...holding] };
+          const { tasks } = await agents.claim(AGENT, request, new AbortController().signal);
           const [task] = tasks;
           if (task === undefined) continue;
           const { id, attempt, token, parameters } = task;

@@ -4,7 +4,7 @@
 
 import { inBackground } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
-import { count, openOf, ownProbeIn, reserveProbes, rulesOf } from '../../features/breakers/capability.js';
+import { breakerRulesWith, count, openOf, ownProbeIn, reserveProbes } from '../../features/breakers/capability.js';
 import type { CountedResult } from '../../features/breakers/counted.js';
 import { Repeats } from '../../features/breakers/repeats.js';
 import { agentBreaker } from '../../features/breakers/rules.js';
@@ -177,7 +177,7 @@ export class OpenCapabilities {
     }
     if (result === 'released' || breaker === false) return;
     const { breakers } = this.#deps.instance;
-    if (error !== undefined && gate.failures.has(id, rulesOf(breakers.rules, breaker).windowMs)) return;
+    if (error !== undefined && gate.failures.has(id, breakerRulesWith(breakers.rules, breaker).windowMs)) return;
     count(breakers, this.#scopeOf(gate, message.tenant), breaker, error, id);
   }
 

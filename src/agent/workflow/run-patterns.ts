@@ -79,7 +79,7 @@ class PatternRun {
   }
 
   async run({ steps, output }: Pattern, input: unknown): Promise<unknown> {
-    const results = await this.#all(steps, { input, steps: {} }, '');
+    const results = await this.#runSteps(steps, { input, steps: {} }, '');
     if (output === undefined) return results[Object.keys(steps).at(-1)!] ?? null;
     return this.#fill(output, { input, steps: results });
   }
@@ -92,7 +92,7 @@ class PatternRun {
    * Runs each step as soon as its dependencies have ended. A step sees only their results, so timing cannot change what
    * it reads.
    */
-  async #all(steps: Steps, outer: Scope, prefix: string): Promise<Results> {
+  async #runSteps(steps: Steps, outer: Scope, prefix: string): Promise<Results> {
     const results = new Map<string, unknown>();
     const resultsOf = (names: Iterable<string>): Results =>
       Object.fromEntries([...names].map((name) => [name, results.get(name)]));
@@ -105,7 +105,7 @@ class PatternRun {
         const step = steps[name]!;
         const scope = withResults(outer, resultsOf(ancestors(name, after)));
         const isWanted = step.when === undefined || holds(step.when, scope, this.#truth);
-        results.set(name, isWanted ? await this.#one(`${prefix}${name}`, step, scope) : null);
+        results.set(name, isWanted ? await this.#runStep(`${prefix}${name}`, step, scope) : null);
       });
       ended.set(name, one);
       return one;
@@ -114,7 +114,7 @@ class PatternRun {
     return resultsOf(Object.keys(steps));
   }
 
-  async #one(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
+  async #runStep(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
     const text = (value: unknown): string => textOf(this.#fill(value, scope));
     const { task, approval, vote, session, gate, repeat, timeout_ms: timeoutMs } = step;
     if (task !== undefined) return this.#tasks(name, step, scope);
@@ -202,7 +202,7 @@ class PatternRun {
     let last: Results = {};
     for (let round = 1; ; round++) {
       const own = { ...scope, round };
-      last = await this.#all(steps, withResults(own, last), `${name} ${round} `);
+      last = await this.#runSteps(steps, withResults(own, last), `${name} ${round} `);
       const isMet = holds(until, withResults(own, last), this.#truth);
       if (isMet || round === most) return { rounds: round, is_met: isMet, ...last };
     }

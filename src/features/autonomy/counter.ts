@@ -8,7 +8,7 @@ import type { Clock, Names } from '../../base/time/clock.js';
 import { type CountedEvent, EventCounter } from '../events/counter.js';
 import { parseEvent } from '../events/parse-event.js';
 import { Dependents, VOTE } from './dependents.js';
-import { addOf, count, idsOf, SIGNAL_READERS, type Signal } from './rules.js';
+import { addCounts, count, idsOf, SIGNAL_READERS, type Signal } from './rules.js';
 import { type AutonomyStore, type Counts, DAY_MS, type Series } from './store.js';
 
 /** Bounds the backlog while the store is unavailable. Further signals are dropped. */
@@ -121,7 +121,7 @@ export class AutonomyCounter extends EventCounter {
   #add(series: Series, counts: Counts): void {
     const isListed = this.#counts.has(series) || this.#counts.size < MAX_SERIES || !series.includes(' ');
     if (!isListed) return;
-    addOf(this.#counts, series, counts);
+    addCounts(this.#counts, series, counts);
     this.#isStored = false;
   }
 

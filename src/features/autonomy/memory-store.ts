@@ -1,6 +1,6 @@
 // The AutonomyStore in memory.
 import type { Clock } from '../../base/time/clock.js';
-import { addOf } from './rules.js';
+import { addCounts } from './rules.js';
 import {
   type AutonomyStore,
   type CountedDay,
@@ -35,7 +35,7 @@ export class MemoryAutonomyStore implements AutonomyStore {
     return Array.from({ length: last - first + 1 }, (_, i) => {
       const sums = new Map<Series, Counts>();
       for (const own of this.#days.get(first + i)?.values() ?? [])
-        for (const [series, counts] of own) addOf(sums, series, counts);
+        for (const [series, counts] of own) addCounts(sums, series, counts);
       return sums;
     });
   }

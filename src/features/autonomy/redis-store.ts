@@ -5,7 +5,7 @@ import { type Command, writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import { replies } from '../tasks/redis/reading.js';
-import { addOf } from './rules.js';
+import { addCounts } from './rules.js';
 import {
   type AutonomyStore,
   type CountedDay,
@@ -45,7 +45,7 @@ export class RedisAutonomyStore implements AutonomyStore {
     return answers.map((stored) => {
       const sums = new Map<Series, Counts>();
       for (const [field, text] of Object.entries(stored as Record<string, string>))
-        addOf(sums, field.slice(field.indexOf(' ') + 1) as Series, JSON.parse(text) as Counts);
+        addCounts(sums, field.slice(field.indexOf(' ') + 1) as Series, JSON.parse(text) as Counts);
       return sums;
     });
   }

@@ -125,15 +125,15 @@ export function count(
       ...(again ? {} : { ended: 1, alone: one.completed && deeds.length === 0 ? 1 : 0 }),
       ...Object.fromEntries(deeds.map((deed) => [deed, 1])),
     };
-    addOf(counts, `${one.of}s`, ended);
-    addOf(counts, `${one.of} ${one.type}`, ended);
+    addCounts(counts, `${one.of}s`, ended);
+    addCounts(counts, `${one.of} ${one.type}`, ended);
     const left: Marks = one.of === 'run' && !one.completed ? ['counted'] : [];
     if (marks.length > 0 || left.length > 0) changed.set(id, left);
   }
   return changed;
 }
 
-export function addOf(sums: Map<Series, Counts>, series: Series, counts: Counts): void {
+export function addCounts(sums: Map<Series, Counts>, series: Series, counts: Counts): void {
   const sum = sums.get(series) ?? {};
   sums.set(series, sum);
   for (const [what, n] of Object.entries(counts) as [keyof Counts, number][]) sum[what] = (sum[what] ?? 0) + n;
@@ -142,7 +142,7 @@ export function addOf(sums: Map<Series, Counts>, series: Series, counts: Counts)
 /** `days` holds the counts of consecutive days, starting at day `first`. */
 export function autonomyOf(first: number, days: readonly ReadonlyMap<Series, Counts>[]): Autonomy {
   const sums = new Map<Series, Counts>();
-  for (const day of days) for (const [series, counts] of day) addOf(sums, series, counts);
+  for (const day of days) for (const [series, counts] of day) addCounts(sums, series, counts);
   const seriesOf = (series: Series): AutonomySeries => {
     const sum = sums.get(series) ?? {};
     return {

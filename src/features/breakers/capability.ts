@@ -94,7 +94,7 @@ function countNow(
 ): void {
   const { capability, agent, tenant } = of;
   const create = (own: string, fleet: Omit<Fleet, 'reporter'>) =>
-    breakers.circuit(own, { rules: rulesOf(breakers.rules, limits) }, { ...fleet, reporter: agent });
+    breakers.circuit(own, { rules: breakerRulesWith(breakers.rules, limits) }, { ...fleet, reporter: agent });
   const own = agentBreaker(capability, agent);
   (breakers.find(own) ?? create(own, { name: fleetBreaker(capability) })).countTask(tenant, error, task);
   if (tenant === undefined) return;
@@ -111,7 +111,7 @@ function countNow(
 }
 
 /** Overrides the configured defaults with the given limits. */
-export function rulesOf(base: BreakerRules, { ignore: _, ...limits }: BreakerLimits): BreakerRules {
+export function breakerRulesWith(base: BreakerRules, { ignore: _, ...limits }: BreakerLimits): BreakerRules {
   return {
     ...base,
     ...(Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined)) as object),

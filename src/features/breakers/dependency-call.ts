@@ -4,7 +4,7 @@ import { name as nameSchema } from '../../base/names.js';
 import type { BreakerRules } from '../../base/process/config.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
-import { rulesOf } from './capability.js';
+import { breakerRulesWith } from './capability.js';
 import { breakerLimits } from './contract.js';
 
 /**
@@ -29,7 +29,7 @@ export async function underBreaker<T>(
   const { breakers } = instance;
   const { timeoutMs, ignores, ...limits } = options;
   validate(nameSchema, name, "The breaker's name");
-  const rules = rulesOf(breakers.rules, validate(breakerLimits, limits, `The options of breaker '${name}'`));
+  const rules = breakerRulesWith(breakers.rules, validate(breakerLimits, limits, `The options of breaker '${name}'`));
   await breakers.start();
   const circuit = breakers.circuit(name, { rules, timeoutMs });
   return breakers.run(circuit, call, { ignores, stopped: signal });

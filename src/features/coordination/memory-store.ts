@@ -78,7 +78,8 @@ export class MemorySyncStore implements SyncStore {
     const answer = { outcome: 'arrived', round: refOf(round), isFirst: joined === undefined } as const;
     if (round.hasPassed || round.number === last) return answer;
     round.untrusted ??= arrival.untrusted;
-    if (round.arrived.push(party) < atLeast) return answer;
+    round.arrived.push(party);
+    if (round.arrived.length < atLeast) return answer;
     round.hasPassed = true;
     for (const each of this.#listeners) if (each.id === id) this.#notify(each.listener);
     return { ...answer, completes: [...round.arrived] };

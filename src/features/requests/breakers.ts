@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/time/clock.js';
 import type { Breakers } from '../breakers/breakers.js';
-import { type AgentCapability, count, openOf, reserveProbes, rulesOf } from '../breakers/capability.js';
+import { type AgentCapability, breakerRulesWith, count, openOf, reserveProbes } from '../breakers/capability.js';
 import type { BreakerLimits } from '../breakers/contract.js';
 import { type CountedResult, isCounted } from '../breakers/counted.js';
 import { Repeats } from '../breakers/repeats.js';
@@ -69,7 +69,7 @@ export class RequestBreakers {
     if (error !== undefined) {
       if (!isCounted(error, limits.ignore)) return;
       // Otherwise one caller that repeats a bad request could open the breaker for all.
-      if (this.#repeats.has(requestKeyOf(of, parameters), rulesOf(breakers.rules, limits).windowMs)) return;
+      if (this.#repeats.has(requestKeyOf(of, parameters), breakerRulesWith(breakers.rules, limits).windowMs)) return;
     }
     count(breakers, of, limits, error);
   }

@@ -4,7 +4,7 @@ import type { FailureEmitter } from '../../base/async/service.js';
 import type { Clock, Names } from '../../base/time/clock.js';
 import { type CountedEvent, EventCounter } from '../events/counter.js';
 import { type EventData, parseEvent } from '../events/parse-event.js';
-import { addOf, bucketOf, nothing } from './rules.js';
+import { addCounts, bucketOf, nothing } from './rules.js';
 import { ALL, type Counts, KEPT_MS, MINUTE_MS, type ThroughputStore } from './store.js';
 
 /** Beyond this many capabilities, events count only toward the total. */
@@ -61,7 +61,7 @@ export class ThroughputCounter extends EventCounter {
     minute.changedAt = clock.monotonic();
     const isListed = minute.counts.has(capability) || minute.counts.size <= MAX_CAPABILITIES;
     for (const name of isListed ? [ALL, capability] : [ALL]) {
-      addOf(minute.counts, name, counts);
+      addCounts(minute.counts, name, counts);
       minute.changed.add(name);
     }
   }

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/time/clock.js';
 import type { ChartRange } from './charts/contract.js';
 import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
-import { addOf } from './rules.js';
+import { addCounts } from './rules.js';
 import {
   type CountedMinute,
   type CountedPeriod,
@@ -36,7 +36,7 @@ export class MemoryThroughputStore implements ThroughputStore {
     return Array.from({ length: last - first + 1 }, (_, i) => {
       const sums = new Map<string, Counts>();
       for (const { capability, counts } of this.#minutes.get(first + i)?.values() ?? [])
-        addOf(sums, capability, counts);
+        addCounts(sums, capability, counts);
       return sums;
     });
   }

@@ -8,7 +8,7 @@ import type { Keys } from '../catalog.js';
 import { replies } from '../tasks/redis/reading.js';
 import type { ChartRange } from './charts/contract.js';
 import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
-import { addOf, fromText, toText } from './rules.js';
+import { addCounts, fromText, toText } from './rules.js';
 import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, type ThroughputStore } from './store.js';
 
 export class RedisThroughputStore implements ThroughputStore {
@@ -38,7 +38,7 @@ export class RedisThroughputStore implements ThroughputStore {
     return answers.map((stored) => {
       const sums = new Map<string, Counts>();
       for (const [field, text] of Object.entries(stored as Record<string, string>))
-        addOf(sums, field.slice(0, field.indexOf(' ')), fromText(text));
+        addCounts(sums, field.slice(0, field.indexOf(' ')), fromText(text));
       return sums;
     });
   }

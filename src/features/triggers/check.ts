@@ -15,7 +15,7 @@ import { InputNotMovable } from '../values/errors.js';
 import { filterProblem } from './check-filter.js';
 import { misplacedTemplate, sampleOf, templateProblem } from './check-templates.js';
 import { type CheckedTrigger, type EventTrigger, type FailureTrigger, plannedTask, triggerSpec } from './contract.js';
-import { rulesOf } from './health-check.js';
+import { callbackAddressRules } from './health-check.js';
 import { CAUSES_LABEL, isEventTrigger, TRIGGER_LABEL } from './rules.js';
 
 type Given = ReturnType<typeof triggerSpec.parse>;
@@ -47,7 +47,7 @@ function onFailures(given: Given, when: FailureTrigger['when'], config: Config, 
   const { name, most_per_hour = DEFAULT_PER_HOUR } = given;
   const other = (['pattern', 'send', 'trusted', 'most_per_minute'] as const).find((one) => given[one] !== undefined);
   if (other !== undefined) throw invalid(`${other}: only for triggers on a webhook or a topic`);
-  const problem = 'url' in when ? urlProblem(when.url, rulesOf(config, isLocal)) : undefined;
+  const problem = 'url' in when ? urlProblem(when.url, callbackAddressRules(config, isLocal)) : undefined;
   if (problem !== undefined) throw invalid(`url: ${problem}`);
   return { name, when, task: taskOf(given), most_per_hour };
 }

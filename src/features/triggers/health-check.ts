@@ -9,7 +9,7 @@ import type { Clock } from '../../base/time/clock.js';
 const TIMEOUT_MS = 5000;
 
 /** `isLocal` allows loopback and private addresses, unless the setting lists specific hosts. */
-export const rulesOf = ({ MUSTER_CALLBACK_HOSTS: hosts }: Config, isLocal: boolean): AddressRules =>
+export const callbackAddressRules = ({ MUSTER_CALLBACK_HOSTS: hosts }: Config, isLocal: boolean): AddressRules =>
   addressRules('MUSTER_CALLBACK_HOSTS', hosts, isLocal);
 
 /** failed: why the check failed. refused: the address is not allowed, so its health is unknown. */

@@ -6,7 +6,7 @@ import type { Instance } from '../instance.js';
 import { submitTask } from '../tasks/client.js';
 import { isFinal } from '../tasks/contract.js';
 import { nothing } from '../throughput/rules.js';
-import { checkHealth, rulesOf } from './health-check.js';
+import { callbackAddressRules, checkHealth } from './health-check.js';
 import {
   afterCheck,
   afterFiring,
@@ -99,7 +99,7 @@ class Watcher {
     signal: AbortSignal,
   ): Promise<readonly [seen: WatchedTrigger, reason: string | undefined]> {
     const { config, ports } = this.#instance;
-    const answer = await checkHealth(url, rulesOf(config, trigger.isLocal), ports.clock, signal);
+    const answer = await checkHealth(url, callbackAddressRules(config, trigger.isLocal), ports.clock, signal);
     if ('refused' in answer)
       return [trigger.problem === answer.refused ? trigger : { ...trigger, problem: answer.refused }, undefined];
     if ('works' in answer)

@@ -298,7 +298,7 @@ it('applies a pattern, a weight, a lock and a pause from the command line, and e
 
 it.each([
   [['gpu', { key: 'gpu', weight: 2 }], 'listed twice'],
-  [['customer:*'], 'is no key of a limit'],
+  [['customer:*'], 'is not a valid limit key'],
   [['gpu=0'], 'a weight from 1'],
   [[{ key: 'gpu', weight: 1.5 }], 'limits'],
   [[...'abcdefghi'], '8'],

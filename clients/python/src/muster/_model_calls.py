@@ -190,8 +190,8 @@ class ModelCall:
             raise self._price_unknown()
         if is_cut_off and "uncapped" in self._grant:
             # The API refuses this, and so announces that the budget has stopped the task.
-            wish = {"key": self._call["key"], "amounts": self._grant["uncapped"], "wait_seconds": 0}
-            await self._attempt.call("reserve", wish)
+            request = {"key": self._call["key"], "amounts": self._grant["uncapped"], "wait_seconds": 0}
+            await self._attempt.call("reserve", request)
             await self._release()
             raise BudgetSpent(f"The budget has cut off an answer of model '{self._model.name}'. Next: raise it.")
         if is_cut_off and self._limit is not None:

@@ -58,7 +58,7 @@ export class RemoteHost implements Host {
   stop: Stop | undefined;
   untrusted: Untrusted | undefined;
   workGuard: WorkGuard | undefined;
-  /** Receives the wish of the engine to suspend the task. */
+  /** Receives the request of the engine to suspend the task. */
   onSuspend: ((end: EarlyEnd) => void) | undefined;
   readonly #settleAttempt: HttpAttempt['settle'];
   readonly #abort = new AbortController();

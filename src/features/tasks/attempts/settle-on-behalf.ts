@@ -5,7 +5,7 @@
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground } from '../../../base/async/service.js';
 import { agentOf, keepsStoreConnection } from '../../../base/instances.js';
-import { type AgentCapability, count, limitsOf, namesOf, rulesOf } from '../../breakers/capability.js';
+import { type AgentCapability, breakerRulesWith, count, limitsOf, namesOf } from '../../breakers/capability.js';
 import type { CountedResult } from '../../breakers/counted.js';
 import type { Instance } from '../../instance.js';
 import type { Task, TaskMessage } from '../contract.js';
@@ -137,7 +137,7 @@ async function judge(instance: Instance, ...[attempt, holder, end]: Parameters<O
   )
     return;
   if (result === 'released' || limits === false) return;
-  if (error !== undefined && isRepeat(history, rulesOf(breakers.rules, limits).windowMs, ignore)) return;
+  if (error !== undefined && isRepeat(history, breakerRulesWith(breakers.rules, limits).windowMs, ignore)) return;
   count(breakers, of, limits, error, id);
 }
 

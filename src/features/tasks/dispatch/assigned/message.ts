@@ -25,7 +25,7 @@ export function decodeTasks({ body }: Pick<IncomingMessage, 'body'>): ClaimedTas
   if (!Array.isArray(tasks) || !tasks.every(isTask))
     throw InvalidInput(
       'The message with assigned tasks',
-      'it is no list of tasks; only processes of Muster may send it',
+      'it is not a list of tasks; only processes of Muster may send it',
     );
   return tasks;
 }
