@@ -45,7 +45,7 @@ import { DEFAULT_POLICY, following } from './retention/rules.js';
 import type { RetentionPolicy, RetentionStore } from './retention/store.js';
 import type { ScheduleStore } from './schedules/store.js';
 import type { SessionStore } from './sessions/store.js';
-import { RedisTaskStore } from './tasks/redis/store.js';
+import { redisTaskStore } from './tasks/redis/store.js';
 import type { TaskStore } from './tasks/store.js';
 import type { TenantData } from './tenants/data/store.js';
 import type { TenantStore } from './tenants/store.js';
@@ -210,7 +210,7 @@ function storesOn(connections: StoreConnections): Stores {
   const options = following(retention, { idleMs: threadIdleMs });
   return {
     retention,
-    tasks: new RedisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
+    tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
     tenantData: [
       atFirstUse(() => {
         const { RedisTenantData } =

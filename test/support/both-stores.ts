@@ -16,9 +16,9 @@ import { emptyModel, type Index, type TaskModel } from '../../src/features/tasks
 import type { RunPart } from '../../src/features/tasks/memory/submit-run.js';
 import * as views from '../../src/features/tasks/memory/views.js';
 import { chunkRun, runHead } from '../../src/features/tasks/redis/arguments.js';
+import { BATCH } from '../../src/features/tasks/redis/lifecycle.js';
 import { readyTasks } from '../../src/features/tasks/redis/replies.js';
 import { scripts } from '../../src/features/tasks/redis/scripts.js';
-import { BATCH } from '../../src/features/tasks/redis/store.js';
 import type { NewRun, StoreNotice, SubmitContext } from '../../src/features/tasks/store-types.js';
 import { eventually } from './eventually.js';
 import { inTurns } from './in-turns.js';
@@ -222,7 +222,7 @@ async function carryOut(
   }
 }
 
-/** One part of a run, as RedisTaskStore.submitRun sends it for a run of more than 500 tasks. */
+/** One part of a run, as the Redis store sends it for a run of more than 500 tasks. */
 async function submitPart(
   redis: Redis,
   keys: Keys,

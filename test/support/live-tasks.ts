@@ -8,7 +8,8 @@ import type { Keys } from '../../src/features/catalog.js';
 import { RedisLimitStore } from '../../src/features/limits/redis-store.js';
 import { RedisLockStore } from '../../src/features/locks/redis-store.js';
 import { RedisScheduleStore } from '../../src/features/schedules/redis-store.js';
-import { RedisTaskStore } from '../../src/features/tasks/redis/store.js';
+import { redisTaskStore } from '../../src/features/tasks/redis/store.js';
+import type { TaskStore } from '../../src/features/tasks/store.js';
 import { deleteKeys } from './delete-keys.js';
 import { sharedRedisUrl } from './shared-servers.js';
 import { testKeys } from './test-keys.js';
@@ -17,16 +18,16 @@ export interface LiveTasks {
   readonly redis: Redis;
   readonly keys: Keys;
   readonly clock: ManualClock;
-  readonly store: RedisTaskStore;
+  readonly store: TaskStore;
   readonly schedules: RedisScheduleStore;
   readonly limits: RedisLimitStore;
   readonly locks: RedisLockStore;
   /** Simulates another process on the same tasks, with its own connections. */
-  another(): Promise<RedisTaskStore>;
+  another(): Promise<TaskStore>;
   /** Closed with the world. */
   connect(name: string): Promise<Redis>;
   /** A process that sends its commands over this connection. */
-  over(redis: Redis): Promise<RedisTaskStore>;
+  over(redis: Redis): Promise<TaskStore>;
   /** Registers this instance, so that its running tasks are counted and listed. */
   register(instance: string): Promise<void>;
   /** All keys except for the registry's, and those left for managers to consume. */
@@ -44,9 +45,9 @@ export async function liveTasks(options: { readonly retentionMs?: number } = {})
     connections.push(redis);
     return redis;
   };
-  const over = async (redis: Redis): Promise<RedisTaskStore> =>
-    new RedisTaskStore(redis, await connect('notices'), keys, { ...options, now: () => clock.now() });
-  const another = async (): Promise<RedisTaskStore> => over(await connect('tasks'));
+  const over = async (redis: Redis): Promise<TaskStore> =>
+    redisTaskStore(redis, await connect('notices'), keys, { ...options, now: () => clock.now() });
+  const another = async (): Promise<TaskStore> => over(await connect('tasks'));
   const redis = await connect('look');
   const storedKeys = async (): Promise<string[]> =>
     (await redis.keys(`${keys.prefix}:*`))

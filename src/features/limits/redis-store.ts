@@ -5,7 +5,7 @@ import { readHash, type Values } from '../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
-import type { TaskStoreOptions } from '../tasks/redis/repairs.js';
+import type { TaskStoreOptions } from '../tasks/redis/connection.js';
 import { readyTasks } from '../tasks/redis/replies.js';
 import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import { LIMIT } from './keys.js';

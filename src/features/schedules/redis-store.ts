@@ -8,7 +8,7 @@ import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import type { Keys } from '../catalog.js';
 import { acceptedTask } from '../tasks/redis/arguments.js';
-import type { TaskStoreOptions } from '../tasks/redis/repairs.js';
+import type { TaskStoreOptions } from '../tasks/redis/connection.js';
 import { fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
 import { DEBOUNCE, LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
 import type { NewTask, SubmitContext } from '../tasks/store-types.js';

@@ -1,7 +1,7 @@
 // Runs the OutputStore contract tests on Redis, as an agent whose Redis user was created before output existed.
 import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
 import { RedisOutputStore } from '../../../src/features/output/redis-store.js';
-import { RedisTaskStore } from '../../../src/features/tasks/redis/store.js';
+import { redisTaskStore } from '../../../src/features/tasks/redis/store.js';
 import { liveTasks } from '../../support/live-tasks.js';
 import { testOutputStore } from './store.suite.js';
 
@@ -13,7 +13,7 @@ testOutputStore(async () => {
   await redis.call('ACL', 'SETUSER', name, 'reset', 'on', '>secret', ...earlier);
   const [own, subscriber] = [1, 2].map(() => redis.duplicate({ username: name, password: 'secret' }));
   return {
-    tasks: new RedisTaskStore(redis, redis, keys, { retentionMs: 1 }),
+    tasks: redisTaskStore(redis, redis, keys, { retentionMs: 1 }),
     output: new RedisOutputStore(own!, subscriber!, keys, { retentionMs: 1 }),
     stored: async () => (await storedKeys()).filter((key) => key.includes(':once:#') && key !== keys.outputPosition),
     async close() {

@@ -1,7 +1,8 @@
 // Runs the AgentStore contract tests on Redis, plus Redis-specific tests.
 import fc from 'fast-check';
 import { RedisAgentStore } from '../../../src/features/registry/redis-store.js';
-import { RedisTaskStore } from '../../../src/features/tasks/redis/store.js';
+import { redisTaskStore } from '../../../src/features/tasks/redis/store.js';
+import type { TaskStore } from '../../../src/features/tasks/store.js';
 import { eventually } from '../../support/eventually.js';
 import { liveWorld } from './redis-world.js';
 import { testAgentStore } from './store.suite.js';
@@ -137,11 +138,11 @@ describe('the agent store on a real Redis', () => {
       dependencies: [],
       requiresApproval: false,
     } as const;
-    let tasks: RedisTaskStore;
+    let tasks: TaskStore;
     const loadOf = async () =>
       Object.fromEntries((await world.store.all()).map(({ agent_id, in_flight }) => [agent_id, in_flight]));
     beforeEach(async () => {
-      tasks = new RedisTaskStore(world.redis, await world.open(), world.keys);
+      tasks = redisTaskStore(world.redis, await world.open(), world.keys);
       await tasks.submit({ ...task, leastConnections: true }, context, 'digest');
       for (const agent of ['ann', 'bob']) await world.store.join(aCard(agent), `${agent}-aaaaaa`, 'full', 15_000);
     });

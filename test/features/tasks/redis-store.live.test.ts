@@ -4,7 +4,7 @@
 import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
 import { RedisDeadLetterStore } from '../../../src/features/dead-letters/redis-store.js';
 import { TASK } from '../../../src/features/tasks/keys.js';
-import type { RedisTaskStore } from '../../../src/features/tasks/redis/store.js';
+import type { TaskStore } from '../../../src/features/tasks/store.js';
 import type { ReadyTask } from '../../../src/features/tasks/store-types.js';
 import { eventually } from '../../support/eventually.js';
 import { type LiveTasks, liveTasks } from '../../support/live-tasks.js';
@@ -267,12 +267,13 @@ describe('the task store on a real Redis', () => {
     });
 
     it('is not sealed if Redis rejected a chunk, and is reported as accepted when resubmitted', async () => {
-      const other = await live.another();
-      const store = other as unknown as { redis: { evalsha(...args: unknown[]): Promise<unknown> } };
-      const evalsha = store.redis.evalsha.bind(store.redis);
+      const redis = await live.connect('refused');
+      const other = await live.over(redis);
+      const connection: { evalsha(...args: unknown[]): Promise<unknown> } = redis;
+      const evalsha = connection.evalsha.bind(redis);
       let calls = 0;
       // Simulates Redis having memory for a small chunk but not a large one.
-      store.redis.evalsha = (...args) => {
+      connection.evalsha = (...args) => {
         calls += 1;
         return calls === 2 ? Promise.reject(new Error('OOM command not allowed')) : evalsha(...args);
       };
@@ -286,15 +287,15 @@ describe('the task store on a real Redis', () => {
 
     it('is deleted completely when its submitter is gone', async () => {
       const before = await live.storedKeys();
-      const gone = new Stage({ ...stage.world, store: await live.another() });
+      const connection = await live.connect('gone');
+      const gone = new Stage({ ...stage.world, store: await live.over(connection) });
       const cut = gone.submitTasks('r', aRunOf('r', keys(10_000), { deadlineAt: 1 })).catch((error) => error);
       await eventually(
         () => live.store.findRun('r'),
         (run) => run !== undefined,
         { everyMs: 1 },
       );
-      const store = gone.store as unknown as { redis: { disconnect(): void } };
-      store.redis.disconnect();
+      connection.disconnect();
       expect(await cut).toMatchObject({ code: 'STORE_UNAVAILABLE' });
       expect(await live.store.findRun('r')).toMatchObject({ status: 'open' });
       // Past its deadline but not yet accepted, so nothing may end it.
@@ -333,8 +334,8 @@ describe('the task store on a real Redis', () => {
   });
 
   it('reports the store as unavailable for every call', async () => {
-    const other = await live.another();
-    const connection = (other as unknown as { redis: { disconnect(): void } }).redis;
+    const connection = await live.connect('closed');
+    const other = await live.over(connection);
     connection.disconnect();
     const calls: Promise<unknown>[] = [
       other.submit(aRunOf('r', ['a'])[0]!, aContext(), 'd'),
@@ -359,7 +360,7 @@ describe('the task store on a real Redis', () => {
   describe('with runs of thousands of tasks', () => {
     /** Measures each script by the server's command count, which does not depend on machine speed or load. */
     const longest = { calls: 0, script: '' };
-    async function measured(): Promise<RedisTaskStore> {
+    async function measured(): Promise<TaskStore> {
       const redis = await live.connect('measured');
       const evalsha = async (...args: [string, number, ...(string | number | Buffer)[]]): Promise<unknown> => {
         // In one transaction: Redis may serve other clients between the parts of a long pipeline.

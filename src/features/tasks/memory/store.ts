@@ -1,5 +1,5 @@
 // The in-memory TaskStore, built on the model in machine.ts. The stores of one MemoryTaskWorld behave like processes
-// that share one Redis. test/features/tasks/store.suite.ts runs the same tests on it and on RedisTaskStore.
+// that share one Redis. test/features/tasks/store.suite.ts runs the same tests on it and on the Redis store.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { StoreUnavailable } from '../../../base/errors/errors.js';

@@ -1,11 +1,9 @@
 // Reads the Redis index of tasks awaiting approval, which the task scripts maintain.
-import type { Redis } from 'ioredis';
-import type { Argument, Reply, Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import type { Keys } from '../../catalog.js';
 import { aboutApprovals } from '../rules/approvals.js';
 import type { TaskStore } from '../store.js';
 import type { WaitingForApproval } from '../store-types.js';
+import type { TaskConnection } from './connection.js';
 import { indexedTenant, taskPages } from './pages.js';
 import { taskReader, taskScript } from './scripts.js';
 
@@ -16,23 +14,17 @@ const PAGE = 200;
 /** The maximum number of entries scanned per page. Some may belong to tasks that resumed without an approval. */
 const MAX_SEEN = 1000;
 
-interface Deps {
-  readonly redis: Redis;
-  readonly keys: Keys;
-  readonly execute: (script: Script, args: readonly Argument[]) => Promise<Reply>;
-}
-
 export function readApprovals(
-  deps: Deps,
+  connection: TaskConnection,
   limit: number,
   from = '',
   tenant?: string,
 ): ReturnType<TaskStore['approvals']> {
-  const pages = tenant === undefined ? allEntries(deps, from) : tenantEntries(deps, from, tenant);
-  return withStoreErrors(() => readEntries(deps, pages, limit), 'approvals');
+  const pages = tenant === undefined ? allEntries(connection, from) : tenantEntries(connection, from, tenant);
+  return withStoreErrors(() => readEntries(connection, pages, limit), 'approvals');
 }
 
-async function* allEntries({ redis, keys }: Deps, from: string): AsyncGenerator<readonly string[]> {
+async function* allEntries({ redis, keys }: TaskConnection, from: string): AsyncGenerator<readonly string[]> {
   for (let last = from; ; ) {
     const entries = await redis.zrange(keys.approvals, last === '' ? '-' : `(${last}`, '+', 'BYLEX', 'LIMIT', 0, PAGE);
     if (entries.length > 0) yield entries;
@@ -42,8 +34,12 @@ async function* allEntries({ redis, keys }: Deps, from: string): AsyncGenerator<
 }
 
 /** Reads the tenant's tasks or all approvals, whichever are fewer. */
-async function* tenantEntries(deps: Deps, from: string, tenant: string): AsyncGenerator<readonly string[]> {
-  const { redis, keys, execute } = deps;
+async function* tenantEntries(
+  connection: TaskConnection,
+  from: string,
+  tenant: string,
+): AsyncGenerator<readonly string[]> {
+  const { redis, keys, execute } = connection;
   const entriesOf = async (ids: readonly string[]) => (await execute(entriesOfTasks, [tenant, ...ids])) as string[];
   const isIndexed = (await indexedTenant(redis, keys, tenant)) !== undefined;
   if (isIndexed && (await redis.zcard(keys.tenantRuns(tenant))) < (await redis.zcard(keys.approvals))) {
@@ -53,14 +49,14 @@ async function* tenantEntries(deps: Deps, from: string, tenant: string): AsyncGe
     for (entries.sort(); entries.length > 0; ) yield entries.splice(0, PAGE);
     return;
   }
-  for await (const entries of allEntries(deps, from)) {
+  for await (const entries of allEntries(connection, from)) {
     const own = new Set(await entriesOf(entries.map((entry) => entry.split(' ')[1]!)));
     if (own.size > 0) yield entries.filter((entry) => own.has(entry));
   }
 }
 
 async function readEntries(
-  { execute }: Deps,
+  { execute }: TaskConnection,
   pages: AsyncIterable<readonly string[]>,
   limit: number,
 ): ReturnType<TaskStore['approvals']> {

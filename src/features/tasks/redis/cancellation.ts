@@ -10,7 +10,7 @@ import type {
   Sweep,
 } from '../cancellation/store.js';
 import type { StoredState } from '../rules/states.js';
-import { TaskRepairs } from './repairs.js';
+import type { TaskConnection } from './connection.js';
 import { CANCEL_GATE, taskScript } from './scripts.js';
 
 const scripts = {
@@ -29,47 +29,49 @@ function markOf(text: string): CancelMark {
   return { top: top!, at: Number(at), size: Number(size), by: by.join(' ') };
 }
 
-export class TaskCancellation extends TaskRepairs implements CancellationStore {
-  async markCancelled({ id, isRun, by }: MarkRequest): Promise<MarkAnswer> {
-    const reply = await this.execute(scripts.mark, [id, isRun ? 1 : 0, by]);
-    const [outcome, root, mark] = reply as [MarkAnswer['outcome'], string, string];
-    return outcome === 'marked' ? { outcome, root, mark: markOf(mark) } : { outcome };
+export function taskCancellation({ redis, keys, execute }: TaskConnection): CancellationStore {
+  function sweeps(...args: Argument[]): Promise<Reply> {
+    return execute(scripts.sweeps, args);
   }
 
-  async copyMarks(root: string, marks: readonly CancelMark[]): Promise<void> {
-    for (let from = 0; from < marks.length; from += BATCH)
-      await this.#sweeps('copy', root, ...marks.slice(from, from + BATCH).map(markText));
-  }
+  return {
+    async markCancelled({ id, isRun, by }: MarkRequest): Promise<MarkAnswer> {
+      const reply = await execute(scripts.mark, [id, isRun ? 1 : 0, by]);
+      const [outcome, root, mark] = reply as [MarkAnswer['outcome'], string, string];
+      return outcome === 'marked' ? { outcome, root, mark: markOf(mark) } : { outcome };
+    },
 
-  async marks(root: string): Promise<readonly CancelMark[]> {
-    const stored = await withStoreErrors(() => this.redis.hgetall(this.keys.cancelled(root)), 'marks');
-    return Object.values(stored).map(markOf);
-  }
+    async copyMarks(root: string, marks: readonly CancelMark[]): Promise<void> {
+      for (let from = 0; from < marks.length; from += BATCH)
+        await sweeps('copy', root, ...marks.slice(from, from + BATCH).map(markText));
+    },
 
-  async covered(root: string, ids: readonly string[]): Promise<readonly CoveredTask[]> {
-    const found: CoveredTask[] = [];
-    for (let from = 0; from < ids.length; from += BATCH) {
-      const reply = await this.execute(scripts.covered, [root, ...ids.slice(from, from + BATCH)]);
-      for (const [id, mark, state, own, hops] of reply as [string, string, StoredState, string, number][])
-        found.push({ id, mark: markOf(mark), state, root: own, hops });
-    }
-    return found;
-  }
+    async marks(root: string): Promise<readonly CancelMark[]> {
+      const stored = await withStoreErrors(() => redis.hgetall(keys.cancelled(root)), 'marks');
+      return Object.values(stored).map(markOf);
+    },
 
-  async postponeSweep(root: string): Promise<void> {
-    await this.#sweeps('postpone', root);
-  }
+    async covered(root: string, ids: readonly string[]): Promise<readonly CoveredTask[]> {
+      const found: CoveredTask[] = [];
+      for (let from = 0; from < ids.length; from += BATCH) {
+        const reply = await execute(scripts.covered, [root, ...ids.slice(from, from + BATCH)]);
+        for (const [id, mark, state, own, hops] of reply as [string, string, StoredState, string, number][])
+          found.push({ id, mark: markOf(mark), state, root: own, hops });
+      }
+      return found;
+    },
 
-  async dueSweeps(limit: number): Promise<readonly Sweep[]> {
-    const [until, roots] = (await this.#sweeps('due', limit)) as [number, string[]];
-    return roots.map((root) => ({ root, until }));
-  }
+    async postponeSweep(root: string): Promise<void> {
+      await sweeps('postpone', root);
+    },
 
-  async finishSweep({ root, until }: Sweep, keepsMarks: boolean): Promise<void> {
-    await this.#sweeps('finish', root, until, keepsMarks ? 1 : 0);
-  }
+    async dueSweeps(limit: number): Promise<readonly Sweep[]> {
+      const [until, roots] = (await sweeps('due', limit)) as [number, string[]];
+      return roots.map((root) => ({ root, until }));
+    },
 
-  #sweeps(...args: Argument[]): Promise<Reply> {
-    return this.execute(scripts.sweeps, args);
-  }
+    async finishSweep({ root, until }: Sweep, keepsMarks: boolean): Promise<void> {
+      await sweeps('finish', root, until, keepsMarks ? 1 : 0);
+    },
+  };
 }

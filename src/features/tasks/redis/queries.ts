@@ -1,6 +1,5 @@
 // The read-only methods of the Redis TaskStore.
 
-import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
@@ -8,7 +7,6 @@ import { readHash } from '../../../base/redis/fields.js';
 import { scanHash } from '../../../base/redis/scan-members.js';
 import { runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import type { Keys } from '../../catalog.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { RUN, TASK } from '../keys.js';
@@ -43,6 +41,8 @@ import {
   type TreePage,
   type TreeQuery,
 } from '../store-types.js';
+import { readApprovals } from './approvals.js';
+import type { TaskConnection } from './connection.js';
 import { indexedTenant, runPages, taskPages } from './pages.js';
 import { type Outline, replies, TaskReader } from './reading.js';
 import { taskScript } from './scripts.js';
@@ -70,148 +70,22 @@ const MIN_PAGE = 20;
 /** The maximum number of effect keys that answerKeys() reads. */
 const MAX_EFFECT_KEYS = 5000;
 
-export class TaskQueries {
-  protected readonly redis: Redis;
-  protected readonly keys: Keys;
-  readonly #tasks: TaskReader;
-  readonly runningAttempt: TaskStore['runningAttempt'] = batched(PAGE, (ids) =>
-    query('runningAttempt', () => this.#tasks.runningAttempts(ids)),
-  );
+export function taskQueries(connection: TaskConnection) {
+  const { redis, keys, storeTime } = connection;
+  const reader = new TaskReader(redis, keys);
 
-  constructor(redis: Redis, keys: Keys) {
-    this.redis = redis;
-    this.keys = keys;
-    this.#tasks = new TaskReader(redis, keys);
+  function find(id: string): Promise<Task | undefined> {
+    return query('find', async () => (await reader.load([id]))[0]);
   }
 
-  find(id: string): Promise<Task | undefined> {
-    return query('find', async () => (await this.#tasks.load([id]))[0]);
-  }
-
-  question(id: string, approval: string): Promise<string | undefined> {
-    return query('question', async () => {
-      const asked = await this.redis.hget(this.keys.once(id), QUESTION + approval);
-      return asked === null ? undefined : JSON.parse(asked);
-    });
-  }
-
-  answerKeys(id: string): Promise<readonly string[]> {
-    // HRANDFIELD returns every field of a smaller hash. Unlike HSCAN and HKEYS, the Redis users of agents may run it.
-    return query('answerKeys', async () =>
-      answerKeysIn((await this.redis.hrandfield(this.keys.once(id), MAX_EFFECT_KEYS)) as string[]),
-    );
-  }
-
-  effects(id: string): Promise<ReadonlyMap<string, string>> {
-    return scanHash(this.redis, this.keys.once(id));
-  }
-
-  body(id: string): Promise<string | undefined> {
-    return query('body', async () => (await this.redis.get(this.keys.body(id))) ?? undefined);
-  }
-
-  history(id: string): Promise<readonly PastAttempt[]> {
-    return query('history', async () => (await this.redis.lrange(this.keys.history(id), 0, '-1')).map(toPastAttempt));
-  }
-
-  handoffs(id: string): Promise<readonly StoredHandoff[]> {
-    return query('handoffs', async () => {
-      const read = async (): Promise<StoredHandoff[]> => {
-        const stored = await this.redis.hgetall(this.keys.handoffs(id));
-        const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
-        return numbers
-          .sort((a, b) => Number(a) - Number(b))
-          .map((number) => {
-            const answer = stored[`${number}:answer`];
-            return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
-          });
-      };
-      const found = await read();
-      if (found.every(({ answer }) => answer !== undefined)) return found;
-      // The same conditions as in answer-handoff.lua.
-      const { state, token, asks } = readHash(TASK, await this.redis.hgetall(this.keys.task(id)));
-      const open = state === 'suspended' ? await this.redis.smembers(this.keys.open(id)) : [];
-      const isAwaited = (number: number): boolean =>
-        open.includes(`#handoff:${number}`) || (state === 'running' && asks === `${number} ${token}`);
-      // Read again, because an answer that arrived in the meantime also ends the wait.
-      return (await read()).map((one, i) =>
-        one.answer !== undefined || i >= found.length || isAwaited(i + 1) ? one : { ...one, isExpired: true },
-      );
-    });
-  }
-
-  unpublishedDeadLetters(among?: readonly string[]): Promise<readonly string[]> {
-    return query('unpublishedDeadLetters', async () => {
-      const key = this.keys.burying;
-      if (among === undefined) return this.redis.zrange(key, 0, '-1');
-      const left: string[] = [];
-      for (let from = 0; from < among.length; from += PAGE) {
-        const some = among.slice(from, from + PAGE);
-        const scores = await this.redis.zmscore(key, ...some);
-        left.push(...some.filter((_, i) => scores[i] !== null));
-      }
-      return left;
-    });
-  }
-
-  held(holder: string): Promise<readonly string[]> {
-    return query('held', () => this.redis.smembers(this.keys.held(holder)));
-  }
-
-  token(...[id, holder, wanted = 'running', begun]: Parameters<TaskStore['token']>): ReturnType<TaskStore['token']> {
-    return query('token', async () => {
-      const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with].map((field) => field.stored);
-      const [state, by, token, beganWith] = await this.redis.hmget(this.keys.task(id), ...names);
-      // Written by claim.lua as token, attempt and copy. A different token means an earlier attempt.
-      const [of, attempt = ''] = (beganWith ?? '').split(' ');
-      if (begun !== undefined && of === token && attempt !== '' && Number(attempt) !== begun) return undefined;
-      return state === wanted && by === holder ? Number(token) : undefined;
-    });
-  }
-
-  findRun(id: string): Promise<Run | undefined> {
-    return query('findRun', async () => {
-      const run = readHash(RUN, await this.redis.hgetall(this.keys.run(id)));
-      if (run.state !== undefined) return toRun(id, run);
-      const task = await this.find(id);
-      return task === undefined ? undefined : runOfOne(task);
-    });
-  }
-
-  runs(filter: RunFilter, from?: RunCursor): Promise<RunPage> {
-    return query('runs', async () => {
-      const runs: ListedRun[] = [];
-      let seen = 0;
-      const { since, until, roots, labels } = filter;
-      const tenant = await indexedTenant(this.redis, this.keys, filter.tenant);
-      const bounds = { since, until, tenant, ...(roots && { labels }) };
-      for await (const places of runPages(this.redis, this.keys, from, bounds)) {
-        const left = places.filter(({ run }) => run !== from?.run);
-        const candidates = roots === true ? await this.#roots(left) : left;
-        for (const some of pages(candidates)) {
-          for (const { place, ...listed } of await this.#readRuns(some)) {
-            if (filter.alone === false && listed.capability !== undefined) continue;
-            if (!isWantedRun(listed, filter)) continue;
-            runs.push(listed);
-            if (runs.length === filter.limit) return { runs, next: place };
-          }
-        }
-        seen += candidates.length + (places.length - candidates.length) * PREFILTER_COST;
-        const last = places.at(-1);
-        if (seen >= PAGE_SCAN_LIMIT && last !== undefined && tenant === filter.tenant) return { runs, next: last };
-      }
-      return { runs };
-    });
-  }
-
-  async #roots(places: readonly RunCursor[]): Promise<readonly RunCursor[]> {
+  async function onlyRoots(places: readonly RunCursor[]): Promise<readonly RunCursor[]> {
     const ids = places.map(({ run }) => run);
-    const roots = new Set((await runScript(this.redis, filterRoots, [this.keys.prefix, '', 0, ...ids])) as string[]);
+    const roots = new Set((await runScript(redis, filterRoots, [keys.prefix, '', 0, ...ids])) as string[]);
     return places.filter(({ run }) => roots.has(run));
   }
 
-  async #readRuns(places: readonly RunCursor[]): Promise<(ListedRun & { readonly place: RunCursor })[]> {
-    const pipeline = this.redis.pipeline();
+  async function readRuns(places: readonly RunCursor[]): Promise<(ListedRun & { readonly place: RunCursor })[]> {
+    const pipeline = redis.pipeline();
     const names = [
       TASK.state,
       TASK.capability,
@@ -222,10 +96,10 @@ export class TaskQueries {
       TASK.budgeted,
       TASK.tenant,
     ].map((field) => field.stored);
-    for (const { run } of places) pipeline.hgetall(this.keys.run(run)).hmget(this.keys.task(run), ...names);
+    for (const { run } of places) pipeline.hgetall(keys.run(run)).hmget(keys.task(run), ...names);
     const stored = await replies(pipeline);
     const runs = places.map((_, i) => readHash(RUN, stored[2 * i] as Hash));
-    const tenants = await this.#tenantsOf(
+    const tenants = await tenantsOf(
       runs.flatMap(({ state, same_tenant = 0 }, i) => (state === undefined ? [] : [[places[i]!.run, same_tenant]])),
     );
     return places.flatMap((place, i) => {
@@ -252,10 +126,10 @@ export class TaskQueries {
   }
 
   /** The tenant of each run whose tasks share one. */
-  async #tenantsOf(runs: readonly (readonly [run: string, known: number])[]): Promise<Map<string, string>> {
+  async function tenantsOf(runs: readonly (readonly [run: string, known: number])[]): Promise<Map<string, string>> {
     const tenants = new Map<string, string>();
     for (let left = runs; left.length > 0; ) {
-      const reply = await runScript(this.redis, runTenants, [this.keys.prefix, '', 0, ...left.flat()]);
+      const reply = await runScript(redis, runTenants, [keys.prefix, '', 0, ...left.flat()]);
       left = left.flatMap(([run], i) => {
         const [tenant, known] = (reply as [string, number][])[i]!;
         if (known > 0) return [[run, known] as const];
@@ -266,30 +140,20 @@ export class TaskQueries {
     return tenants;
   }
 
-  runTasks(run: string): Promise<readonly string[]> {
+  function runTasks(run: string): Promise<readonly string[]> {
     return query('runTasks', async () => {
-      const members = await this.redis.lrange(this.keys.members(run), 0, -1);
+      const members = await redis.lrange(keys.members(run), 0, -1);
       if (members.length > 0) return members.map((key) => joinTaskId(run, key));
-      return (await this.redis.exists(this.keys.task(run))) === 1 ? [run] : [];
+      return (await redis.exists(keys.task(run))) === 1 ? [run] : [];
     });
   }
 
-  list(filter: TaskFilter): Promise<readonly Task[]> {
-    return query('list', () =>
-      this.#search(filter, async (found) => this.#tasks.load(found.map(({ task }) => task.id))),
-    );
-  }
-
-  outlines(filter: TaskFilter): Promise<readonly Task[]> {
-    return query('outlines', () => this.#search(filter, async (found) => found.map(({ task }) => task)));
-  }
-
   /** Reads tasks without their bodies, and passes those that match to `take`. */
-  async #search(filter: TaskFilter, take: (found: readonly Outline[]) => Promise<Task[]>): Promise<Task[]> {
+  async function search(filter: TaskFilter, take: (found: readonly Outline[]) => Promise<Task[]>): Promise<Task[]> {
     const found: Task[] = [];
     let seen = 0;
-    for await (const ids of this.#candidates(filter)) {
-      const wanted = (await this.#tasks.outline(ids)).filter(({ task }) => isWanted(task, filter));
+    for await (const ids of candidateIds(filter)) {
+      const wanted = (await reader.outline(ids)).filter(({ task }) => isWanted(task, filter));
       found.push(...(await take(wanted.slice(0, filter.limit - found.length))));
       seen += ids.length;
       if (found.length >= filter.limit || seen >= SCAN_LIMIT) break;
@@ -297,98 +161,38 @@ export class TaskQueries {
     return found;
   }
 
-  page(filter: PageFilter, from?: TaskCursor): Promise<TaskPage> {
-    return query('page', async () => {
-      const wanted: Task[] = [];
-      const { text: _, ...rest } = filter;
-      let [seen, held] = [0, 0];
-      const whole = async (): Promise<readonly Task[]> => {
-        // Some tasks may have changed their state since the first read.
-        return (await this.#tasks.load(wanted.map(({ id }) => id))).filter((task) => isWantedTask(task, rest));
-      };
-      const until = async (next?: TaskCursor): Promise<TaskPage> => {
-        const tasks = filter.outline === true ? wanted : await whole();
-        return next === undefined ? { tasks } : { tasks, next };
-      };
-      const { run, since, until: latest, root, labels } = filter;
-      const tenant = await indexedTenant(this.redis, this.keys, filter.tenant);
-      const which = { run, since, until: latest, root, labels, tenant, from };
-      for await (const places of taskPages(this.redis, this.keys, which)) {
-        const before = wanted.length;
-        const placeOf = new Map(places.map(({ id, ...place }) => [id, place]));
-        const found = await this.#prefilter([...placeOf.keys()], filter);
-        for (const some of pages(found, Math.min(PAGE, Math.max(MIN_PAGE, filter.limit)))) {
-          const outlines = await this.#tasks.outline(some);
-          for (const { task, bytes } of outlines) {
-            if (!isWantedTask(task, rest)) continue;
-            const { offset, ...at } = placeOf.get(task.id)!;
-            if (filter.outline !== true) held += bytes;
-            if (held > PAGE_BYTES && wanted.length > 0) return until({ ...at, offset });
-            wanted.push(task);
-            if (wanted.length === filter.limit) return until({ ...at, offset: offset + 1 });
-          }
-        }
-        seen += found.length - (wanted.length - before) + (places.length - found.length) * PREFILTER_COST;
-        const { id: _, offset, ...at } = places.at(-1)!;
-        if (seen >= PAGE_SCAN_LIMIT && (tenant === filter.tenant || filter.hidesCursor))
-          return until({ ...at, offset: offset + 1 });
-      }
-      return until();
-    });
-  }
-
-  treeTasks(root: string, page: TreeQuery): Promise<TreePage> {
-    return query('treeTasks', () => readTree(this.redis, this.keys, root, page));
-  }
-
-  findTreeTasks(ids: readonly string[]): ReturnType<TaskStore['findTreeTasks']> {
-    return query('findTreeTasks', () => findTreeTasks(this.redis, this.keys, ids));
-  }
-
-  runsInTree(root: string, runs: readonly string[]): Promise<readonly string[]> {
-    return query('runsInTree', () => runsInTree(this.redis, this.keys, root, runs));
-  }
-
   /** Drops the tasks that cannot match, at a fraction of the cost of reading them. */
-  async #prefilter(ids: readonly string[], filter: PageFilter): Promise<readonly string[]> {
+  async function prefilter(ids: readonly string[], filter: PageFilter): Promise<readonly string[]> {
     const { states, capability, parent, roots, tenant, exceptTenant, text } = filter;
     const isNarrowed = (states ?? capability ?? parent ?? roots ?? tenant ?? exceptTenant) !== undefined;
-    const some = isNarrowed ? await this.#inState(ids, filter) : ids;
-    return text === undefined || some.length === 0 ? some : this.#withText(some, text);
+    const some = isNarrowed ? await inState(ids, filter) : ids;
+    return text === undefined || some.length === 0 ? some : withText(some, text);
   }
 
-  async #inState(
+  async function inState(
     ids: readonly string[],
     { states, capability, parent, roots, tenant = '', exceptTenant = '' }: PageFilter,
   ): Promise<readonly string[]> {
     const wanted = states?.map((state) => (state === 'dispatched' ? 'ready' : state)).join(',');
     const sought = [wanted === undefined ? '' : `,${wanted},`, capability ?? '', parent ?? (roots ? '#none' : '')];
-    const found = await runScript(this.redis, filterTasks, [
-      this.keys.prefix,
-      '',
-      0,
-      ...sought,
-      tenant,
-      exceptTenant,
-      ...ids,
-    ]);
+    const found = await runScript(redis, filterTasks, [keys.prefix, '', 0, ...sought, tenant, exceptTenant, ...ids]);
     return (found as number[]).map((position) => ids[position - 1]!);
   }
 
   /** Keeps the tasks with a searched string that contains `text`. */
-  async #withText(ids: readonly string[], text: string): Promise<readonly string[]> {
+  async function withText(ids: readonly string[], text: string): Promise<readonly string[]> {
     const fields = [TASK.capability, TASK.state, TASK.error, TASK.step, TASK.labels, TASK.tool_errors].map(
       (field) => field.stored,
     );
-    const pipeline = this.redis.pipeline();
-    for (const id of ids) pipeline.hmget(this.keys.task(id), ...fields);
+    const pipeline = redis.pipeline();
+    for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
     const stored = (await replies(pipeline)) as (string | null)[][];
     // The outcome of a completed task has no error, and may be large.
     const failed = ids.filter((_, i) => stored[i]![1] === 'dead' || stored[i]![1] === 'cancelled');
-    const outcomes = failed.length === 0 ? [] : await this.redis.mget(failed.map((id) => this.keys.outcome(id)));
+    const outcomes = failed.length === 0 ? [] : await redis.mget(failed.map((id) => keys.outcome(id)));
     const errorOf = new Map(failed.map((id, i) => [id, messageIn(outcomes[i], 'outcome')]));
     const patterns = ids.filter((_, i) => stored[i]![0] === RUN_PATTERN);
-    const bodies = patterns.length === 0 ? [] : await this.redis.mget(patterns.map((id) => this.keys.body(id)));
+    const bodies = patterns.length === 0 ? [] : await redis.mget(patterns.map((id) => keys.body(id)));
     const inputOf = new Map(patterns.map((id, i) => [id, JSON.parse(bodies[i] ?? '{}').parameters]));
     return ids.filter((id, i) => {
       const [capability, , error, step, labels, toolErrors] = stored[i]!;
@@ -404,28 +208,28 @@ export class TaskQueries {
   }
 
   /** Pages of ids, from the smallest index that contains all matching tasks. */
-  async *#candidates(filter: TaskFilter): AsyncGenerator<readonly string[]> {
+  async function* candidateIds(filter: TaskFilter): AsyncGenerator<readonly string[]> {
     const states = filter.states ?? [];
     const only = (...names: string[]) => states.length > 0 && states.every((state) => names.includes(state));
     if (filter.run !== undefined) {
-      yield* pages(await this.runTasks(filter.run));
+      yield* pages(await runTasks(filter.run));
     } else if (only('ready', 'dispatched')) {
-      for (const priority of CLASSES) yield* this.#pagesOf(this.keys.ready(priority));
+      for (const priority of CLASSES) yield* pagesOf(keys.ready(priority));
     } else if (only('running')) {
-      for (const instance of await this.redis.zrange(this.keys.instances, 0, '-1')) {
-        yield* pages(await this.redis.smembers(this.keys.held(instance)));
+      for (const instance of await redis.zrange(keys.instances, 0, '-1')) {
+        yield* pages(await redis.smembers(keys.held(instance)));
       }
     } else if (only('scheduled', 'retrying')) {
-      yield* this.#pagesOf(this.keys.timers);
+      yield* pagesOf(keys.timers);
     } else if (only('suspended')) {
-      yield* this.#pagesOf(this.keys.suspended);
+      yield* pagesOf(keys.suspended);
     } else if (only('limited')) {
-      yield* this.#limited();
+      yield* limitedIds();
     } else {
       let cost = 0;
-      for await (const places of taskPages(this.redis, this.keys, {})) {
+      for await (const places of taskPages(redis, keys, {})) {
         yield* pages(
-          await this.#prefilter(
+          await prefilter(
             places.map(({ id }) => id),
             filter,
           ),
@@ -436,151 +240,333 @@ export class TaskQueries {
     }
   }
 
-  async *#limited(): AsyncGenerator<readonly string[]> {
-    for (const limit of (await this.redis.smembers(this.keys.limits)).sort()) {
+  async function* limitedIds(): AsyncGenerator<readonly string[]> {
+    for (const limit of (await redis.smembers(keys.limits)).sort()) {
       // A class alone stands for its main line.
-      for (const route of ['0', '1', '2', '3', ...(await this.redis.smembers(this.keys.sideLines(limit)))].sort()) {
+      for (const route of ['0', '1', '2', '3', ...(await redis.smembers(keys.sideLines(limit)))].sort()) {
         const [priority, line] = [Number(route[0]) as PriorityClass, limit + route.slice(1)];
-        for (const tenant of await this.redis.zrange(this.keys.turns(priority, line), 0, '-1'))
-          yield* this.#pagesOf(this.keys.waiting(priority, line, tenant));
+        for (const tenant of await redis.zrange(keys.turns(priority, line), 0, '-1'))
+          yield* pagesOf(keys.waiting(priority, line, tenant));
       }
-      yield* this.#behindHeads(limit);
+      yield* behindHeads(limit);
     }
-    yield* this.#pagesOf(this.keys.lockTasks);
-    yield* this.#behindHeads(LOCKS_PLACE);
+    yield* pagesOf(keys.lockTasks);
+    yield* behindHeads(LOCKS_PLACE);
   }
 
   /** The other tasks of the lanes whose head waits at this place. */
-  async *#behindHeads(place: string): AsyncGenerator<readonly string[]> {
-    for (const lane of (await this.redis.smembers(this.keys.lanes(place))).sort())
-      yield* this.#pagesOf(this.keys.lane(lane), 1);
+  async function* behindHeads(place: string): AsyncGenerator<readonly string[]> {
+    for (const lane of (await redis.smembers(keys.lanes(place))).sort()) yield* pagesOf(keys.lane(lane), 1);
   }
 
-  async *#pagesOf(index: string, first = 0): AsyncGenerator<readonly string[]> {
+  async function* pagesOf(index: string, first = 0): AsyncGenerator<readonly string[]> {
     for (let from = first; ; from += PAGE) {
-      const ids = await this.redis.zrange(index, from, String(from + PAGE - 1));
+      const ids = await redis.zrange(index, from, String(from + PAGE - 1));
       if (ids.length > 0) yield ids;
       if (ids.length < PAGE) return;
     }
   }
 
-  readyTasks(limit: number): ReturnType<TaskStore['readyTasks']> {
-    return query('readyTasks', async () => {
-      const found: { id: string; capability: string; priority: PriorityClass; dispatched: boolean; readyAt: number }[] =
-        [];
-      for (const priority of CLASSES) {
-        if (found.length >= limit) break;
-        const until = String(limit - found.length - 1);
-        const entries = await this.redis.zrange(this.keys.ready(priority), 0, until, 'WITHSCORES');
-        const ids = entries.filter((_, i) => i % 2 === 0);
-        const pipeline = this.redis.pipeline();
-        for (const id of ids) pipeline.hmget(this.keys.task(id), TASK.capability.stored, TASK.ready_at.stored);
-        const records = (await replies(pipeline)) as (string | null)[][];
-        ids.forEach((id, i) => {
-          const [capability, readyAt] = records[i]!;
-          // The task ended and was deleted between the two reads.
-          if (typeof capability !== 'string') return;
-          found.push({
-            id,
-            capability,
-            priority,
-            dispatched: isConfirmed(Number(entries[2 * i + 1])),
-            readyAt: Number(readyAt),
-          });
-        });
-      }
-      return found;
-    });
-  }
+  return {
+    find,
+    runTasks,
+    runningAttempt: batched(PAGE, (ids: readonly string[]) =>
+      query('runningAttempt', () => reader.runningAttempts(ids)),
+    ),
 
-  dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>> {
-    return query('dependencies', async () => {
-      const { run } = splitTaskId(id);
-      const keys = (await this.redis.lrange(this.keys.after(id), 0, -1)).map((entry) => entry.slice(2));
-      // No prototype, so that a dependency may be named 'constructor'.
-      const found: Record<string, TaskOutcome> = Object.create(null);
-      for (const page of pages(keys)) {
-        const outcomes = await this.redis.mget(...page.map((key) => this.keys.outcome(joinTaskId(run, key))));
-        outcomes.forEach((text, i) => {
-          if (text !== null) found[page[i]!] = JSON.parse(text);
-        });
-      }
-      return found;
-    });
-  }
+    question(id: string, approval: string): Promise<string | undefined> {
+      return query('question', async () => {
+        const asked = await redis.hget(keys.once(id), QUESTION + approval);
+        return asked === null ? undefined : JSON.parse(asked);
+      });
+    },
 
-  counts(): ReturnType<TaskStore['counts']> {
-    return query('counts', async () => {
-      const instances = await this.redis.zrange(this.keys.instances, 0, '-1');
-      const pipeline = this.redis.pipeline().zcard(this.keys.timers);
-      for (const priority of CLASSES) pipeline.zcard(this.keys.ready(priority));
-      for (const instance of instances) pipeline.scard(this.keys.held(instance));
-      const [timers, p0, p1, p2, p3, ...held] = (await replies(pipeline)) as number[];
-      return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: held.reduce((sum, count) => sum + count, 0) };
-    });
-  }
+    answerKeys(id: string): Promise<readonly string[]> {
+      // HRANDFIELD returns every field of a smaller hash. Unlike HSCAN and HKEYS, the Redis users of agents may run it.
+      return query('answerKeys', async () =>
+        answerKeysIn((await redis.hrandfield(keys.once(id), MAX_EFFECT_KEYS)) as string[]),
+      );
+    },
 
-  underway(): ReturnType<TaskStore['underway']> {
-    return query('underway', async () => {
-      const types = new Map<string, string>();
-      // Scan in pages, so that 100,000 runs do not block Redis.
-      let cursor = '0';
-      do {
-        const [next, entries] = await this.redis.hscan(this.keys.underway, cursor, 'COUNT', 1000);
-        cursor = next;
-        const runs = entries.filter((_, i) => i % 2 === 0);
-        if (runs.length === 0) continue;
-        // Processes of the previous version do not remove ended runs from this hash.
-        const [over, known] = await Promise.all(
-          [this.keys.retention, this.keys.runs].map((index) => this.redis.zmscore(index, runs)),
+    effects(id: string): Promise<ReadonlyMap<string, string>> {
+      return scanHash(redis, keys.once(id));
+    },
+
+    body(id: string): Promise<string | undefined> {
+      return query('body', async () => (await redis.get(keys.body(id))) ?? undefined);
+    },
+
+    history(id: string): Promise<readonly PastAttempt[]> {
+      return query('history', async () => (await redis.lrange(keys.history(id), 0, '-1')).map(toPastAttempt));
+    },
+
+    handoffs(id: string): Promise<readonly StoredHandoff[]> {
+      return query('handoffs', async () => {
+        const read = async (): Promise<StoredHandoff[]> => {
+          const stored = await redis.hgetall(keys.handoffs(id));
+          const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
+          return numbers
+            .sort((a, b) => Number(a) - Number(b))
+            .map((number) => {
+              const answer = stored[`${number}:answer`];
+              return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
+            });
+        };
+        const found = await read();
+        if (found.every(({ answer }) => answer !== undefined)) return found;
+        // The same conditions as in answer-handoff.lua.
+        const { state, token, asks } = readHash(TASK, await redis.hgetall(keys.task(id)));
+        const open = state === 'suspended' ? await redis.smembers(keys.open(id)) : [];
+        const isAwaited = (number: number): boolean =>
+          open.includes(`#handoff:${number}`) || (state === 'running' && asks === `${number} ${token}`);
+        // Read again, because an answer that arrived in the meantime also ends the wait.
+        return (await read()).map((one, i) =>
+          one.answer !== undefined || i >= found.length || isAwaited(i + 1) ? one : { ...one, isExpired: true },
         );
-        for (const [i, run] of runs.entries())
-          if (over![i] === null && known![i] !== null) types.set(run, entries[2 * i + 1]!);
-      } while (cursor !== '0');
-      const counts = new Map<string, number>();
-      for (const type of types.values()) counts.set(type, (counts.get(type) ?? 0) + 1);
-      return counts;
-    });
-  }
+      });
+    },
 
-  overdue(graceMs: number, limit: number): Promise<readonly Overdue[]> {
-    return query('overdue', async () => {
-      const now = await this.storeTime();
-      const found: Overdue[] = [];
-      for (let from = 0; found.length < limit; from += PAGE) {
-        const { deadlines } = this.keys;
-        const entries = await this.redis.zrangebyscore(deadlines, '-inf', now, 'WITHSCORES', 'LIMIT', from, PAGE);
-        const ids = entries.filter((_, i) => i % 2 === 0);
-        const pipeline = this.redis.pipeline();
-        for (const id of ids) {
-          pipeline
-            .hgetall(this.keys.task(id))
-            .get(this.keys.body(id))
-            .hget(this.keys.run(splitTaskId(id).run), RUN.state.stored);
+    approvals(...args: Parameters<TaskStore['approvals']>): ReturnType<TaskStore['approvals']> {
+      return readApprovals(connection, ...args);
+    },
+
+    unpublishedDeadLetters(among?: readonly string[]): Promise<readonly string[]> {
+      return query('unpublishedDeadLetters', async () => {
+        const key = keys.burying;
+        if (among === undefined) return redis.zrange(key, 0, '-1');
+        const left: string[] = [];
+        for (let from = 0; from < among.length; from += PAGE) {
+          const some = among.slice(from, from + PAGE);
+          const scores = await redis.zmscore(key, ...some);
+          left.push(...some.filter((_, i) => scores[i] !== null));
         }
-        const stored = await replies(pipeline);
-        ids.forEach((id, i) => {
-          const [hash, body, run] = stored.slice(i * 3, i * 3 + 3) as [Hash, string | null, string | null];
-          const task = readHash(TASK, hash);
-          const overdue = toOverdue(id, task, body, Number(entries[2 * i + 1]), now, graceMs);
-          // The tasks of a run that is still being submitted are not yet accepted and cannot be ended.
-          if (overdue !== undefined && (run !== 'open' || isAlone(id, task))) found.push(overdue);
-        });
-        if (ids.length < PAGE) break;
-      }
-      return found.slice(0, limit);
-    });
-  }
+        return left;
+      });
+    },
 
-  /** Identifies the Redis process. It changes with a restart or a failover. */
-  protected runId(): Promise<string> {
-    return query('info', async () => /^run_id:(\w+)/m.exec(await this.redis.info('server'))?.[1] ?? '');
-  }
+    held(holder: string): Promise<readonly string[]> {
+      return query('held', () => redis.smembers(keys.held(holder)));
+    },
 
-  protected async storeTime(): Promise<number> {
-    const [seconds, micros] = await this.redis.time();
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
-  }
+    token(...[id, holder, wanted = 'running', begun]: Parameters<TaskStore['token']>): ReturnType<TaskStore['token']> {
+      return query('token', async () => {
+        const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with].map((field) => field.stored);
+        const [state, by, token, beganWith] = await redis.hmget(keys.task(id), ...names);
+        // Written by claim.lua as token, attempt and copy. A different token means an earlier attempt.
+        const [of, attempt = ''] = (beganWith ?? '').split(' ');
+        if (begun !== undefined && of === token && attempt !== '' && Number(attempt) !== begun) return undefined;
+        return state === wanted && by === holder ? Number(token) : undefined;
+      });
+    },
+
+    findRun(id: string): Promise<Run | undefined> {
+      return query('findRun', async () => {
+        const run = readHash(RUN, await redis.hgetall(keys.run(id)));
+        if (run.state !== undefined) return toRun(id, run);
+        const task = await find(id);
+        return task === undefined ? undefined : runOfOne(task);
+      });
+    },
+
+    runs(filter: RunFilter, from?: RunCursor): Promise<RunPage> {
+      return query('runs', async () => {
+        const runs: ListedRun[] = [];
+        let seen = 0;
+        const { since, until, roots, labels } = filter;
+        const tenant = await indexedTenant(redis, keys, filter.tenant);
+        const bounds = { since, until, tenant, ...(roots && { labels }) };
+        for await (const places of runPages(redis, keys, from, bounds)) {
+          const left = places.filter(({ run }) => run !== from?.run);
+          const candidates = roots === true ? await onlyRoots(left) : left;
+          for (const some of pages(candidates)) {
+            for (const { place, ...listed } of await readRuns(some)) {
+              if (filter.alone === false && listed.capability !== undefined) continue;
+              if (!isWantedRun(listed, filter)) continue;
+              runs.push(listed);
+              if (runs.length === filter.limit) return { runs, next: place };
+            }
+          }
+          seen += candidates.length + (places.length - candidates.length) * PREFILTER_COST;
+          const last = places.at(-1);
+          if (seen >= PAGE_SCAN_LIMIT && last !== undefined && tenant === filter.tenant) return { runs, next: last };
+        }
+        return { runs };
+      });
+    },
+
+    list(filter: TaskFilter): Promise<readonly Task[]> {
+      return query('list', () => search(filter, async (found) => reader.load(found.map(({ task }) => task.id))));
+    },
+
+    outlines(filter: TaskFilter): Promise<readonly Task[]> {
+      return query('outlines', () => search(filter, async (found) => found.map(({ task }) => task)));
+    },
+
+    page(filter: PageFilter, from?: TaskCursor): Promise<TaskPage> {
+      return query('page', async () => {
+        const wanted: Task[] = [];
+        const { text: _, ...rest } = filter;
+        let [seen, held] = [0, 0];
+        const whole = async (): Promise<readonly Task[]> => {
+          // Some tasks may have changed their state since the first read.
+          return (await reader.load(wanted.map(({ id }) => id))).filter((task) => isWantedTask(task, rest));
+        };
+        const until = async (next?: TaskCursor): Promise<TaskPage> => {
+          const tasks = filter.outline === true ? wanted : await whole();
+          return next === undefined ? { tasks } : { tasks, next };
+        };
+        const { run, since, until: latest, root, labels } = filter;
+        const tenant = await indexedTenant(redis, keys, filter.tenant);
+        const which = { run, since, until: latest, root, labels, tenant, from };
+        for await (const places of taskPages(redis, keys, which)) {
+          const before = wanted.length;
+          const placeOf = new Map(places.map(({ id, ...place }) => [id, place]));
+          const found = await prefilter([...placeOf.keys()], filter);
+          for (const some of pages(found, Math.min(PAGE, Math.max(MIN_PAGE, filter.limit)))) {
+            const outlines = await reader.outline(some);
+            for (const { task, bytes } of outlines) {
+              if (!isWantedTask(task, rest)) continue;
+              const { offset, ...at } = placeOf.get(task.id)!;
+              if (filter.outline !== true) held += bytes;
+              if (held > PAGE_BYTES && wanted.length > 0) return until({ ...at, offset });
+              wanted.push(task);
+              if (wanted.length === filter.limit) return until({ ...at, offset: offset + 1 });
+            }
+          }
+          seen += found.length - (wanted.length - before) + (places.length - found.length) * PREFILTER_COST;
+          const { id: _, offset, ...at } = places.at(-1)!;
+          if (seen >= PAGE_SCAN_LIMIT && (tenant === filter.tenant || filter.hidesCursor))
+            return until({ ...at, offset: offset + 1 });
+        }
+        return until();
+      });
+    },
+
+    treeTasks(root: string, page: TreeQuery): Promise<TreePage> {
+      return query('treeTasks', () => readTree(redis, keys, root, page));
+    },
+
+    findTreeTasks(ids: readonly string[]): ReturnType<TaskStore['findTreeTasks']> {
+      return query('findTreeTasks', () => findTreeTasks(redis, keys, ids));
+    },
+
+    runsInTree(root: string, runs: readonly string[]): Promise<readonly string[]> {
+      return query('runsInTree', () => runsInTree(redis, keys, root, runs));
+    },
+
+    readyTasks(limit: number): ReturnType<TaskStore['readyTasks']> {
+      return query('readyTasks', async () => {
+        const found: {
+          id: string;
+          capability: string;
+          priority: PriorityClass;
+          dispatched: boolean;
+          readyAt: number;
+        }[] = [];
+        for (const priority of CLASSES) {
+          if (found.length >= limit) break;
+          const until = String(limit - found.length - 1);
+          const entries = await redis.zrange(keys.ready(priority), 0, until, 'WITHSCORES');
+          const ids = entries.filter((_, i) => i % 2 === 0);
+          const pipeline = redis.pipeline();
+          for (const id of ids) pipeline.hmget(keys.task(id), TASK.capability.stored, TASK.ready_at.stored);
+          const records = (await replies(pipeline)) as (string | null)[][];
+          ids.forEach((id, i) => {
+            const [capability, readyAt] = records[i]!;
+            // The task ended and was deleted between the two reads.
+            if (typeof capability !== 'string') return;
+            found.push({
+              id,
+              capability,
+              priority,
+              dispatched: isConfirmed(Number(entries[2 * i + 1])),
+              readyAt: Number(readyAt),
+            });
+          });
+        }
+        return found;
+      });
+    },
+
+    dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>> {
+      return query('dependencies', async () => {
+        const { run } = splitTaskId(id);
+        const names = (await redis.lrange(keys.after(id), 0, -1)).map((entry) => entry.slice(2));
+        // No prototype, so that a dependency may be named 'constructor'.
+        const found: Record<string, TaskOutcome> = Object.create(null);
+        for (const page of pages(names)) {
+          const outcomes = await redis.mget(...page.map((key) => keys.outcome(joinTaskId(run, key))));
+          outcomes.forEach((text, i) => {
+            if (text !== null) found[page[i]!] = JSON.parse(text);
+          });
+        }
+        return found;
+      });
+    },
+
+    counts(): ReturnType<TaskStore['counts']> {
+      return query('counts', async () => {
+        const instances = await redis.zrange(keys.instances, 0, '-1');
+        const pipeline = redis.pipeline().zcard(keys.timers);
+        for (const priority of CLASSES) pipeline.zcard(keys.ready(priority));
+        for (const instance of instances) pipeline.scard(keys.held(instance));
+        const [timers, p0, p1, p2, p3, ...held] = (await replies(pipeline)) as number[];
+        return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: held.reduce((sum, count) => sum + count, 0) };
+      });
+    },
+
+    underway(): ReturnType<TaskStore['underway']> {
+      return query('underway', async () => {
+        const types = new Map<string, string>();
+        // Scan in pages, so that 100,000 runs do not block Redis.
+        let cursor = '0';
+        do {
+          const [next, entries] = await redis.hscan(keys.underway, cursor, 'COUNT', 1000);
+          cursor = next;
+          const runs = entries.filter((_, i) => i % 2 === 0);
+          if (runs.length === 0) continue;
+          // Processes of the previous version do not remove ended runs from this hash.
+          const [over, known] = await Promise.all(
+            [keys.retention, keys.runs].map((index) => redis.zmscore(index, runs)),
+          );
+          for (const [i, run] of runs.entries())
+            if (over![i] === null && known![i] !== null) types.set(run, entries[2 * i + 1]!);
+        } while (cursor !== '0');
+        const counts = new Map<string, number>();
+        for (const type of types.values()) counts.set(type, (counts.get(type) ?? 0) + 1);
+        return counts;
+      });
+    },
+
+    overdue(graceMs: number, limit: number): Promise<readonly Overdue[]> {
+      return query('overdue', async () => {
+        const now = await storeTime();
+        const found: Overdue[] = [];
+        for (let from = 0; found.length < limit; from += PAGE) {
+          const { deadlines } = keys;
+          const entries = await redis.zrangebyscore(deadlines, '-inf', now, 'WITHSCORES', 'LIMIT', from, PAGE);
+          const ids = entries.filter((_, i) => i % 2 === 0);
+          const pipeline = redis.pipeline();
+          for (const id of ids) {
+            pipeline
+              .hgetall(keys.task(id))
+              .get(keys.body(id))
+              .hget(keys.run(splitTaskId(id).run), RUN.state.stored);
+          }
+          const stored = await replies(pipeline);
+          ids.forEach((id, i) => {
+            const [hash, body, run] = stored.slice(i * 3, i * 3 + 3) as [Hash, string | null, string | null];
+            const task = readHash(TASK, hash);
+            const overdue = toOverdue(id, task, body, Number(entries[2 * i + 1]), now, graceMs);
+            // The tasks of a run that is still being submitted are not yet accepted and cannot be ended.
+            if (overdue !== undefined && (run !== 'open' || isAlone(id, task))) found.push(overdue);
+          });
+          if (ids.length < PAGE) break;
+        }
+        return found.slice(0, limit);
+      });
+    },
+  };
 }
 
 /** Runs a query, converting connection errors to STORE_UNAVAILABLE. */

@@ -1,13 +1,11 @@
 // Completes the indexes of the task store. Entries are missing if an earlier version stored the task, or a Redis user
 // without access to the index. They are left over if an earlier version deleted the task.
-import type { Redis } from 'ioredis';
 import { splitTaskId } from '../../../base/names.js';
 import { writeAll } from '../../../base/redis/commands.js';
-import type { Argument, Reply, Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import type { Keys } from '../../catalog.js';
 import { EPOCH, TASK } from '../keys.js';
 import type { TaskStore } from '../store.js';
+import type { TaskConnection } from './connection.js';
 import { taskPages } from './pages.js';
 import { replies } from './reading.js';
 import { indexNames } from './run-indexes.js';
@@ -19,27 +17,21 @@ const scripts = {
 };
 const BATCH = 250;
 
-interface Deps {
-  readonly redis: Redis;
-  readonly keys: Keys;
-  readonly execute: (script: Script, args: readonly Argument[]) => Promise<Reply>;
-}
-
 /** Resolves to the number of entries added. */
 export async function completeIndexes(
-  deps: Deps,
+  connection: TaskConnection,
   ...[signal, onBudgets]: Parameters<TaskStore['completeIndexes']>
 ): Promise<number> {
-  const { redis, keys, execute } = deps;
+  const { redis, keys, execute } = connection;
   let added = 0;
   for await (const places of taskPages(redis, keys, {})) {
     if (signal.aborted) return added;
     const ids = places.map(({ id }) => id);
     const [approvals, unindexed, roots] = (await execute(scripts.find, ids)) as [number, string[], string[]];
     await onBudgets?.([...new Set(roots)]);
-    added += approvals + (await reindex(deps, unindexed));
+    added += approvals + (await reindex(connection, unindexed));
   }
-  await setTenantsIndexed(deps, true);
+  await setTenantsIndexed(connection, true);
   let cursor = '0';
   do {
     const [next, entries] = await withStoreErrors(() => redis.hscan(keys.indexed, cursor, 'COUNT', BATCH));
@@ -50,13 +42,13 @@ export async function completeIndexes(
   return added;
 }
 
-export async function setTenantsIndexed({ redis, keys }: Deps, isIndexed: boolean): Promise<void> {
+export async function setTenantsIndexed({ redis, keys }: TaskConnection, isIndexed: boolean): Promise<void> {
   const field = EPOCH.has_tenant_indexes.stored;
   await writeAll(redis, keys.prefix, [isIndexed ? ['HSET', keys.epoch, field, '1'] : ['HDEL', keys.epoch, field]]);
 }
 
 /** Adds tasks to the indexes of their root, labels and tenant. Resolves to the number of tasks that were missing. */
-export async function reindex({ redis, keys, execute }: Deps, ids: readonly string[]): Promise<number> {
+export async function reindex({ redis, keys, execute }: TaskConnection, ids: readonly string[]): Promise<number> {
   let added = 0;
   for (let from = 0; from < ids.length; from += BATCH) {
     const some = ids.slice(from, from + BATCH);

@@ -1,8 +1,6 @@
-// The repair methods of the Redis TaskStore, and script execution.
-import type { Redis } from 'ioredis';
-import { type Argument, type Reply, runScript, type Script } from '../../../base/redis/script.js';
+// The repair methods of the Redis TaskStore.
+import type { Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import type { Keys } from '../../catalog.js';
 import type { TaskState } from '../contract.js';
 import { EPOCH } from '../keys.js';
 import type {
@@ -15,8 +13,7 @@ import type {
 } from '../recovery/repair-store.js';
 import type { TaskStore } from '../store.js';
 import type { TaskCount } from '../store-types.js';
-import { readApprovals } from './approvals.js';
-import { TaskQueries } from './queries.js';
+import type { TaskConnection } from './connection.js';
 import { completeIndexes, reindex, setTenantsIndexed } from './reindex.js';
 import { readyTasks } from './replies.js';
 import { taskScript } from './scripts.js';
@@ -32,97 +29,71 @@ const scripts = {
 /** The number of tasks counted per call, which takes Redis far less than 50 ms. */
 const COUNT_BATCH_SIZE = 1000;
 
-export interface TaskStoreOptions {
-  /** How long finished runs are retained, in ms. Default: 24 h. */
-  readonly retentionMs?: number;
-  /** Charges are stored in PostgreSQL, so a budget can be deleted with its tree. */
-  readonly hasPostgres?: boolean;
-  /** For tests: the time in ms that scripts use instead of the Redis clock. */
-  readonly now?: () => number;
-}
+export function taskRepairs(connection: TaskConnection) {
+  const { redis, keys, execute } = connection;
 
-export class TaskRepairs extends TaskQueries implements TaskRepair {
-  readonly #options: TaskStoreOptions;
-  readonly #now: (() => number) | undefined;
-
-  constructor(redis: Redis, keys: Keys, options: TaskStoreOptions) {
-    super(redis, keys);
-    this.#options = options;
-    this.#now = options.now;
+  /** Identifies the Redis process. It changes with a restart or a failover. */
+  function runId(): Promise<string> {
+    return withStoreErrors(async () => /^run_id:(\w+)/m.exec(await redis.info('server'))?.[1] ?? '', 'info');
   }
 
-  protected execute(script: Script, args: readonly Argument[]): Promise<Reply> {
-    const now = this.#now === undefined ? '' : String(this.#now());
-    return runScript(this.redis, script, [this.keys.prefix, now, this.#options.retentionMs ?? 86_400_000, ...args]);
-  }
+  return {
+    completeIndexes(...args: Parameters<TaskStore['completeIndexes']>): Promise<number> {
+      return completeIndexes(connection, ...args);
+    },
 
-  protected override async storeTime(): Promise<number> {
-    return this.#now === undefined ? super.storeTime() : this.#now();
-  }
+    suspendTenantIndexes(): Promise<void> {
+      return setTenantsIndexed(connection, false);
+    },
 
-  approvals(...args: Parameters<TaskStore['approvals']>): ReturnType<TaskStore['approvals']> {
-    return readApprovals(this.#deps, ...args);
-  }
-
-  completeIndexes(...args: Parameters<TaskStore['completeIndexes']>): Promise<number> {
-    return completeIndexes(this.#deps, ...args);
-  }
-
-  suspendTenantIndexes(): Promise<void> {
-    return setTenantsIndexed(this.#deps, false);
-  }
-
-  get #deps() {
-    return { redis: this.redis, keys: this.keys, execute: this.execute.bind(this) };
-  }
-
-  async countTasks(run: string): Promise<readonly TaskCount[]> {
-    const counts = new Map<string, { capability: string; status: TaskState; tasks: number }>();
-    for (let first = 0; ; first += COUNT_BATCH_SIZE) {
-      const reply = await this.execute(scripts.countTasks, [run, first, first + COUNT_BATCH_SIZE - 1]);
-      const [seen, ...some] = reply as [number, ...[capability: string, status: TaskState, tasks: number][]];
-      for (const [capability, status, tasks] of some) {
-        const known = counts.get(`${capability} ${status}`);
-        if (known === undefined) counts.set(`${capability} ${status}`, { capability, status, tasks });
-        else known.tasks += tasks;
+    async countTasks(run: string): Promise<readonly TaskCount[]> {
+      const counts = new Map<string, { capability: string; status: TaskState; tasks: number }>();
+      for (let first = 0; ; first += COUNT_BATCH_SIZE) {
+        const reply = await execute(scripts.countTasks, [run, first, first + COUNT_BATCH_SIZE - 1]);
+        const [seen, ...some] = reply as [number, ...[capability: string, status: TaskState, tasks: number][]];
+        for (const [capability, status, tasks] of some) {
+          const known = counts.get(`${capability} ${status}`);
+          if (known === undefined) counts.set(`${capability} ${status}`, { capability, status, tasks });
+          else known.tasks += tasks;
+        }
+        if (seen < COUNT_BATCH_SIZE) return [...counts.values()];
       }
-      if (seen < COUNT_BATCH_SIZE) return [...counts.values()];
-    }
-  }
+    },
 
-  async repair({ id, holder, agent, unique, slot, line, dependency, ...is }: RepairRequest): Promise<RepairAnswer> {
-    const args = [id, holder ?? '', agent ?? '', dependency ?? '', is.redispatch === true ? 1 : 0, unique ?? ''];
-    args.push(slot ?? '', line ?? '', is.letter === true ? 1 : 0);
-    const [done, ready] = (await this.execute(scripts.repair, args)) as [string[], Reply];
-    if (is.indexes === true && (await reindex(this.#deps, [id])) > 0) done.push('indexes');
-    return { done, ready: readyTasks(ready) };
-  }
+    async repair({ id, holder, agent, unique, slot, line, dependency, ...is }: RepairRequest): Promise<RepairAnswer> {
+      const args = [id, holder ?? '', agent ?? '', dependency ?? '', is.redispatch === true ? 1 : 0, unique ?? ''];
+      args.push(slot ?? '', line ?? '', is.letter === true ? 1 : 0);
+      const [done, ready] = (await execute(scripts.repair, args)) as [string[], Reply];
+      if (is.indexes === true && (await reindex(connection, [id])) > 0) done.push('indexes');
+      return { done, ready: readyTasks(ready) };
+    },
 
-  async recount({ run, seen, counted }: RecountRequest): Promise<RecountAnswer> {
-    const args = [seen, counted].flatMap(({ total, done, failed }) => [total, done, failed]);
-    return (await this.execute(scripts.recount, [run, ...args])) as RecountAnswer;
-  }
+    async recount({ run, seen, counted }: RecountRequest): Promise<RecountAnswer> {
+      const args = [seen, counted].flatMap(({ total, done, failed }) => [total, done, failed]);
+      return (await execute(scripts.recount, [run, ...args])) as RecountAnswer;
+    },
 
-  async detectDataLoss(
-    ...[manager, last, next]: Parameters<TaskRepair['detectDataLoss']>
-  ): ReturnType<TaskRepair['detectDataLoss']> {
-    const args = [manager, await this.runId(), last ?? '', next];
-    const [epoch, cause, until] = (await this.execute(scripts.detectDataLoss, args)) as [number, string, string];
-    return {
-      epoch,
-      ...(cause === '' ? {} : { cause: cause as NonNullable<DataLossCheck['cause']> }),
-      ...(until === '' ? {} : { reconcile: Number(until) }),
-    };
-  }
+    async detectDataLoss(
+      ...[manager, last, next]: Parameters<TaskRepair['detectDataLoss']>
+    ): ReturnType<TaskRepair['detectDataLoss']> {
+      const args = [manager, await runId(), last ?? '', next];
+      const [epoch, cause, until] = (await execute(scripts.detectDataLoss, args)) as [number, string, string];
+      return {
+        epoch,
+        ...(cause === '' ? {} : { cause: cause as NonNullable<DataLossCheck['cause']> }),
+        ...(until === '' ? {} : { reconcile: Number(until) }),
+      };
+    },
 
-  async lastDataLoss(): Promise<number> {
-    return Number(await withStoreErrors(() => this.redis.hget(this.keys.epoch, EPOCH.noticed_at.stored), 'epoch'));
-  }
+    async lastDataLoss(): Promise<number> {
+      return Number(await withStoreErrors(() => redis.hget(keys.epoch, EPOCH.noticed_at.stored), 'epoch'));
+    },
 
-  async reconcile(
-    ...[until, recheckMs, limit]: Parameters<TaskRepair['reconcile']>
-  ): ReturnType<TaskRepair['reconcile']> {
-    const [count, more] = (await this.execute(scripts.reconcile, [until, recheckMs, limit])) as [number, number];
-    return { count, more: more === 1 };
-  }
+    async reconcile(
+      ...[until, recheckMs, limit]: Parameters<TaskRepair['reconcile']>
+    ): ReturnType<TaskRepair['reconcile']> {
+      const [count, more] = (await execute(scripts.reconcile, [until, recheckMs, limit])) as [number, number];
+      return { count, more: more === 1 };
+    },
+  };
 }
