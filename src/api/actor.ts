@@ -8,7 +8,7 @@ import type { Principal } from '../features/access/contract.js';
 import { authorOf, isOnly } from '../features/access/rules.js';
 import { currentActor } from '../features/journal/actor.js';
 import { readChain } from '../features/requests/chain.js';
-import type { Origin } from '../features/tasks/commands.js';
+import type { Origin } from '../features/tasks/origin.js';
 
 /**
  * The caller's name in the journal. A `local` caller needs no credentials, because only this machine can connect. It

@@ -154,7 +154,7 @@ export class Sandbox {
     const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
     let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY });
     if (oversize(task, limits) !== undefined) task = await withInputOffloaded({ values, limits }, task, ROOT);
-    await taskCommands.resubmit(task, { traceparent: TRACEPARENT, root: ROOT, hops: 1 });
+    await taskCommands.submissions.resubmit(task, { traceparent: TRACEPARENT, root: ROOT, hops: 1 });
   }
 }
 

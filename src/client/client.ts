@@ -51,10 +51,10 @@ import {
   TaskHandle,
   toSpec,
 } from '../features/tasks/client.js';
-import type { Origin } from '../features/tasks/commands.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../features/tasks/contract.js';
 import { UntrustedRefused } from '../features/tasks/errors.js';
 import { findOrSurvivor, orSurvivor } from '../features/tasks/merged.js';
+import type { Origin } from '../features/tasks/origin.js';
 import { originOfParent } from '../features/tasks/parent.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import type { RunOutcome } from '../features/tasks/store-types.js';
@@ -410,7 +410,7 @@ export class Client {
     const checked = validateRunSpec(spec);
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
-    const { taskCommands: manager, ports, config } = this.#instance;
+    const { taskCommands, ports, config } = this.#instance;
     const origin =
       checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);
     const parent = checked.traceparent ?? origin?.traceparent;
@@ -424,7 +424,7 @@ export class Client {
     };
     return submitSpan(about, ports.random, async (traceparent) => {
       const untrusted = origin?.untrusted ?? this.marks.mark;
-      const { run, tasks } = await manager.submitRun(checked, { ...origin, traceparent, untrusted });
+      const { run, tasks } = await taskCommands.submissions.submitRun(checked, { ...origin, traceparent, untrusted });
       this.marks.recordStarted(tasks);
       submittedRun(run);
       for (const [i, task] of tasks.entries()) this.#instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);
@@ -573,11 +573,12 @@ export class Client {
       question: true,
       risk: true,
     });
-    const { taskCommands: manager, ports } = this.#instance;
+    const { taskCommands, ports } = this.#instance;
     const id = String(task);
     const byAgent = this.#participant.isAgent && { isByAgent: true };
     const answer = { by: this.identity, ...options, ...byAgent };
-    const approve = (): Promise<boolean> => orSurvivor(ports.tasks, id, (found) => manager.approve(found, answer));
+    const approve = (): Promise<boolean> =>
+      orSurvivor(ports.tasks, id, (found) => taskCommands.approvals.approve(found, answer));
     if (!isTracing()) return approve();
     const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
     if (stored === undefined) return approve();
@@ -594,7 +595,9 @@ export class Client {
     requireTrusted(this.marks.mark, 'refuse');
     checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
     const { taskCommands, ports } = this.#instance;
-    return orSurvivor(ports.tasks, String(task), (id) => taskCommands.refuse(id, { by: this.identity, ...options }));
+    return orSurvivor(ports.tasks, String(task), (id) =>
+      taskCommands.approvals.refuse(id, { by: this.identity, ...options }),
+    );
   }
 
   /** Lists up to `limit` (default 100) tasks that await approval, longest waiting first. */

@@ -146,7 +146,7 @@ export class Instance {
       instance: id,
       retentionMs: async () => (await ports.retention.policy()).tasksMs,
       dispatch: (ready) => this.dispatcher.dispatch(ready),
-      resubmit: (task) => this.taskCommands.storeAgain(task),
+      resubmit: (task) => this.taskCommands.submissions.storeAgain(task),
     });
     this.arrivalOrder = new ArrivalOrder(ports);
     this.dispatcher = new Dispatcher({

@@ -138,9 +138,12 @@ class Gateway implements Service {
       const traceparent = spec.traceparent ?? (typeof header === 'string' ? header : newTraceparent(random, true));
       // The message id serves as the idempotency key, so that a message that is published twice makes one run.
       const key = spec.idempotency_key ?? (spec.id === undefined ? message.messageId : undefined);
-      const accepted = await taskCommands.submitRun(key === undefined ? spec : { ...spec, idempotency_key: key }, {
-        traceparent,
-      });
+      const accepted = await taskCommands.submissions.submitRun(
+        key === undefined ? spec : { ...spec, idempotency_key: key },
+        {
+          traceparent,
+        },
+      );
       this.#replyAccepted(delivery, accepted);
     } catch (error) {
       if (isStoreFull(error) && !isOrdered) return this.#defer(delivery);

@@ -10,8 +10,8 @@ import type { Cancel } from '../base/time/clock.js';
 import { isoTime } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
 import type { Handoff } from '../features/handoffs/contract.js';
-import type { Origin } from '../features/tasks/commands.js';
 import { LeaseLost } from '../features/tasks/errors.js';
+import type { Origin } from '../features/tasks/origin.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
 import type { Work } from '../features/tasks/untrusted/work.js';
 

@@ -8,7 +8,7 @@ import type { Client } from '../client/client.js';
 import type { Owners, Role } from '../features/access/contract.js';
 import { type Change, journaled } from '../features/journaled.js';
 import type { StoreReader, Stores } from '../features/stores.js';
-import type { Origin } from '../features/tasks/commands.js';
+import type { Origin } from '../features/tasks/origin.js';
 import type { Scoping } from './scoping.js';
 
 /** The declaration of an operation. `In`: its input together with the parameters of its path. */

@@ -1,8 +1,8 @@
 // The mark of one attempt's task, which its handler may acquire by reading untrusted work.
 import { markHandled } from '../../base/async/mark-handled.js';
 import type { Instance } from '../../features/instance.js';
-import type { Origin } from '../../features/tasks/commands.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
+import type { Origin } from '../../features/tasks/origin.js';
 import { passedOn, type Untrusted } from '../../features/tasks/untrusted/contract.js';
 import { type GuardedAttempt, interruptUntrusted } from '../../features/tasks/untrusted/gate.js';
 import type { Work } from '../../features/tasks/untrusted/work.js';

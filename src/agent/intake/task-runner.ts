@@ -285,7 +285,9 @@ export class TaskRunner {
       const { tasksMs } = await untilStored(options, () => ports.retention.policy());
       // It was cancelled or replaced so long ago that Redis has deleted it.
       if (durationMs >= tasksMs) return true;
-      await untilStored(options, () => taskCommands.storeAgain({ id, body: JSON.stringify(message), ...origin }));
+      await untilStored(options, () =>
+        taskCommands.submissions.storeAgain({ id, body: JSON.stringify(message), ...origin }),
+      );
       return true;
     } catch (error) {
       reportFailure(emitter, 'store again', error);

@@ -161,7 +161,7 @@ function isPast(message: IncomingMessage, now: number): boolean {
 async function storeAgain(deps: LetterDeps, id: string, task: TaskMessage, letter: DeadLetter): Promise<ReplayResult> {
   const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
   const record = prepareForeign(id, task, traceparent, deps);
-  const outcome = await deps.taskCommands.resubmit(record, { traceparent, ...placeOf(id, task) });
+  const outcome = await deps.taskCommands.submissions.resubmit(record, { traceparent, ...placeOf(id, task) });
   switch (outcome) {
     case 'accepted':
       return { outcome: 'done', task: id };
@@ -192,10 +192,13 @@ async function resend(
       const traceparent = spec.traceparent ?? letter.traceparent ?? newTraceparent(random, true);
       // The dead letter's id is the idempotency key, so a second replay returns the same run.
       const key = spec.idempotency_key ?? (spec.id === undefined ? letter.id : undefined);
-      const accepted = await taskCommands.submitRun(key === undefined ? spec : { ...spec, idempotency_key: key }, {
-        traceparent,
-        isAccepted: true,
-      });
+      const accepted = await taskCommands.submissions.submitRun(
+        key === undefined ? spec : { ...spec, idempotency_key: key },
+        {
+          traceparent,
+          isAccepted: true,
+        },
+      );
       return { outcome: 'done', task: accepted.run };
     }
     case 'result':

@@ -14,7 +14,6 @@ import type { Amounts, OnBudgetSpent } from '../budgets/contract.js';
 import type { Instance } from '../instance.js';
 import type { NamedLimit } from '../limits/uses.js';
 import { submitSpan, submittedRun } from '../spans.js';
-import type { Origin } from './commands.js';
 import {
   type FailureRule,
   type Labels,
@@ -27,6 +26,7 @@ import {
 } from './contract.js';
 import { IdempotencyConflict } from './errors.js';
 import { survivorsOf } from './merged.js';
+import type { Origin } from './origin.js';
 import { originOfParent } from './parent.js';
 
 /** A submitted task. `Out` is the type of its result. */
@@ -325,7 +325,7 @@ export async function submitTask(
     const untrusted = origin?.untrusted ?? how.untrusted;
     const from = { ...origin, traceparent, untrusted, ...(how.isAccepted && { isAccepted: true }) };
     if (run === undefined) {
-      const { id, deduplicated } = await taskCommands.submit(spec, from, how.idempotencyKey, how.id);
+      const { id, deduplicated } = await taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);
       submittedRun(splitTaskId(id).run);
       // Retention and purges then keep these results as long as the task.
       const needed = deduplicated ? undefined : spec.results_of?.map(({ task }) => task);
@@ -342,12 +342,12 @@ export async function submitTask(
       idempotencyKey === undefined || task.key !== undefined
         ? undefined
         : `once-${digestOf([idempotencyKey]).slice(0, 24).toLowerCase()}`;
-    const added = await taskCommands
+    const added = await taskCommands.submissions
       .submitRun({ tasks: [{ ...task, ...(once && { key: once }), after: edges }], labels }, from, run)
       .catch(async (error) => {
         if (once === undefined || errorRecord(error).code !== 'DUPLICATE_TASK') throw error;
         const first = joinTaskId(run, once);
-        if (!(await taskCommands.isInRun(first, task))) throw IdempotencyConflict(idempotencyKey!);
+        if (!(await taskCommands.submissions.isInRun(first, task))) throw IdempotencyConflict(idempotencyKey!);
         return { tasks: [first] };
       });
     offerWatch?.submitted(spec.capability, added.tasks[0]!);

@@ -1,4 +1,4 @@
-// What scoped credentials may submit. TaskCommands passes every task through confine().
+// What scoped credentials may submit. Submissions passes every task through confine().
 import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';

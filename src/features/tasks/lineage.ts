@@ -3,8 +3,8 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { show, splitTaskId } from '../../base/names.js';
-import type { Origin } from './commands.js';
 import { type Labels, MAX_ANCESTORS, type TaskMessage } from './contract.js';
+import type { Origin } from './origin.js';
 import { passedOn } from './untrusted/contract.js';
 
 /** The message fields that a task inherits. They do not distinguish two submissions. */

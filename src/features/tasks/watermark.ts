@@ -3,7 +3,7 @@
 import { partitionOf } from '../../base/partitions.js';
 import { type MemoryUse, reaches, WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Origin } from './commands.js';
+import type { Origin } from './origin.js';
 
 /** How long a reading below the watermark is trusted. */
 const READING_MS = 1000;

@@ -6,9 +6,10 @@ import { exceeds, stringify } from '../../base/json/encode.js';
 import type { Instance } from '../instance.js';
 import type { StoreReader } from '../stores.js';
 import { submitTask } from '../tasks/client.js';
-import type { Origin, Submitted } from '../tasks/commands.js';
 import type { SingleTaskSpec } from '../tasks/contract.js';
+import type { Origin } from '../tasks/origin.js';
 import { runIdOfKey } from '../tasks/prepare.js';
+import type { Submitted } from '../tasks/submissions.js';
 import { WorkTooLarge } from './errors.js';
 
 const callerOf = (trigger: string): string => `trigger ${trigger}`;

@@ -92,7 +92,7 @@ async function approve(
     const by = RULE + capability;
     const note = approvalReason(one);
     const answer = { by, note, key: key || APPROVAL, risk, details: { threshold } };
-    const isGiven = await taskCommands.approve(id, answer).catch((error) => {
+    const isGiven = await taskCommands.approvals.approve(id, answer).catch((error) => {
       // The approval requires data, which only a person can supply.
       if (errorRecord(error).code === 'INVALID_INPUT') return false;
       throw error;

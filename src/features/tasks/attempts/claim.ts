@@ -387,7 +387,7 @@ export async function storeTask(
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
     const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
-    const adopted = await taskCommands.adopt(
+    const adopted = await taskCommands.submissions.adopt(
       isOwn ? withoutDebounce(record) : record,
       { traceparent, root, hops, isAccepted: isOwn },
       stated,

@@ -163,7 +163,11 @@ export class Reports {
     const holder = holderOf(report.agent_id);
     const record = this.#recordOf(report);
     const known = await tasks.find(report.task_id);
-    if (known !== undefined && record !== undefined && !(await taskCommands.isStored(record, statedIn(report))))
+    if (
+      known !== undefined &&
+      record !== undefined &&
+      !(await taskCommands.submissions.isStored(record, statedIn(report)))
+    )
       throw IdempotencyConflict(report.task_id);
     const task = known ?? (await this.#adopt(report, record)) ?? (await this.#adopted(report));
     if (task === undefined) {
@@ -230,7 +234,7 @@ export class Reports {
     // Drop what would delay the task: the agent has already started, and the task would otherwise run again later.
     const { notBefore: _, orderKey: __, ...begun } = withoutDebounce(record);
     const origin = { traceparent: message.traceparent, ...placeOf(id, message), isAccepted: true };
-    const { outcome } = await taskCommands.adopt(begun, origin, statedIn(report));
+    const { outcome } = await taskCommands.submissions.adopt(begun, origin, statedIn(report));
     if (outcome === 'conflict') throw IdempotencyConflict(id);
     return outcome === 'stored' ? tasks.find(id) : undefined;
   }

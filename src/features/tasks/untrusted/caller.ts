@@ -1,6 +1,6 @@
 // What the mark means for the calls of a client. There is one rule for all data that passes between tasks: a record
 // stores the mark of its writer in the field `untrusted`, and a reader is marked before it gets the record.
-import type { Origin } from '../commands.js';
+import type { Origin } from '../origin.js';
 import type { TaskStore } from '../store.js';
 import { markOfResult, type Untrusted } from './contract.js';
 import { currentWork, runAs, type Work } from './work.js';
