@@ -1,5 +1,5 @@
 // What the engine must know about tools and streams. Uses that cannot be made durable fail the task, instead of going unnoticed.
-import type { Rules } from '../agent/durable/execution.js';
+import type { LibraryRules } from '../agent/durable/library-rules.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { errorMessage } from '../base/errors/record.js';
 import { HandedBack } from '../features/handoffs/errors.js';
@@ -11,7 +11,7 @@ import type { Steps } from './steps.js';
 const TOOL_STEP = /^tool .*\/\d+$/;
 const APPROVAL_STEP = /\bapprove .*\/\d+$/;
 
-export const toolStepRules = (steps: Steps, { calls, demands, failedStreams }: Session): Rules => ({
+export const toolStepRules = (steps: Steps, { calls, demands, failedStreams }: Session): LibraryRules => ({
   // Compensation replays the workflow to find each `undo`, and a replay does not run a finished tool.
   nested: ({ name, undo }, within) =>
     undo !== undefined && TOOL_STEP.test(within)

@@ -2,7 +2,8 @@
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { OwnSubtaskOptions } from '../agent/durable/context-steps.js';
-import type { Execution, Rules } from '../agent/durable/execution.js';
+import type { Execution } from '../agent/durable/execution.js';
+import type { LibraryRules } from '../agent/durable/library-rules.js';
 import { runWithRetries } from '../agent/durable/run-code.js';
 import { type AiRole, beginExposed, pastStep } from '../agent/durable/step.js';
 import { decodeValue } from '../agent/durable/values.js';
@@ -76,7 +77,7 @@ export interface Steps {
   /** Keeps the task from being suspended until the promise is settled. */
   holding<T>(promise: Promise<T>): Promise<T>;
   /** A request has no rules. */
-  enforce(rules: Rules): void;
+  enforce(rules: LibraryRules): void;
   /** Fails the attempt, even if the caller catches the error. */
   abort(error: unknown): Promise<never>;
 }
@@ -94,7 +95,7 @@ export function stepsOf(target: Flow | Context): Steps {
   const attempt = context as Attempt;
   // Undefined until the history of a plain handler is open, and in the replay that finds the `undo` functions.
   let execution = attempt.steps.workflow?.execution;
-  let rules: Rules | undefined;
+  let rules: LibraryRules | undefined;
   const progress = (): Progress => (isFlow(target) ? (target as RunningFlow).progress : execution!.progress);
   const ended = (name: string) =>
     namesOf(name).reduce<StepEntry | undefined>((found, each) => found ?? progress().steps.get(each), undefined);
@@ -136,7 +137,7 @@ export function stepsOf(target: Flow | Context): Steps {
     reportToolError: (tool: string, error: unknown) => attempt.reportToolError(tool, error),
     retract: () => attempt.retractChunks(),
     holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
-    enforce(given: Rules) {
+    enforce(given: LibraryRules) {
       rules = given;
       if (execution !== undefined) execution.rules = rules;
     },

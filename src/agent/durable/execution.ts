@@ -4,13 +4,10 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Handoff } from '../../features/handoffs/contract.js';
-import type { ObservedTask } from '../../features/tasks/store-types.js';
 import type { StepKind } from '../../features/workflows/contract.js';
 import { FailureIsFinal, WorkflowChanged } from '../../features/workflows/errors.js';
 import {
   byPlace,
-  isInternal,
   type NodeEntry,
   type Numbered,
   type Progress,
@@ -20,25 +17,22 @@ import {
 import { resumeTarget, versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import { Activity } from './activity.js';
-import { dropCancelledWaits } from './cancelled-subtasks.js';
 import { CodeChanges, type CodeChangesDeps } from './code-changes.js';
 import { CodeRunner } from './code-runner.js';
-import { isSameRequest, lateMessage, type OpenWait } from './completions.js';
+import { isSameRequest, lateMessage } from './completions.js';
 import { shortKey } from './context-steps.js';
 import { Deliveries } from './deliveries.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import type { Fit } from './fit.js';
-import { prepareFork } from './forked.js';
 import { HandOver } from './hand-over.js';
-import { History, lose } from './history.js';
-import { recordHolder } from './holder.js';
+import { type History, lose } from './history.js';
 import type { EarlyEnd, Host } from './host.js';
+import type { LibraryRules } from './library-rules.js';
 import { LogicalTime } from './logical-time.js';
-import { reinstateLostFailure, tagOfFailure } from './lost-failure.js';
-import { creditLostProgress } from './lost-progress.js';
+import { tagOfFailure } from './lost-failure.js';
 import { NestedSteps } from './nested-steps.js';
 import { Observer } from './observer.js';
-import { discardOutdated } from './outdated.js';
+import type { Opened } from './open-history.js';
 import { Overtaking } from './overtaking.js';
 import { Probation } from './probation.js';
 import { Registrar } from './registrar.js';
@@ -58,10 +52,11 @@ import {
 } from './step.js';
 import { traceWaits } from './step-spans.js';
 import { type OutsideWait, Suspender } from './suspender.js';
-import { TaskView } from './task-view.js';
+import type { TaskView } from './task-view.js';
 import { type Trial, trialOf } from './trial.js';
 import { ErrorClasses } from './values.js';
 import { WaitRunner } from './wait-runner.js';
+import { WorkflowReporter } from './workflow-reporter.js';
 
 /** What sets a workflow apart from a plain handler that waits. */
 export interface WorkflowTraits {
@@ -77,22 +72,6 @@ export interface WorkflowTraits {
   readonly enclosingStep: () => string | undefined;
 }
 
-/** The rules of a library that is built on steps. An error of nested() or completion() fails the attempt. */
-export interface Rules {
-  /** The code of the step `within` begins `step`. */
-  nested(step: Step, within: string): Error | undefined;
-  /** What handOff() throws if the step `within` repeats its handoff after the task has come back through `last`. */
-  handedBack(within: string, last: Handoff): Error | undefined;
-  /** The calling code begins a step, or reaches it in a replay. */
-  onBegun(): void;
-  /** The code has returned. */
-  completion(): Error | undefined;
-  /** The steps whose results have caused this error, and which a retry therefore repeats. */
-  unusable(error: unknown): readonly string[];
-  /** Whether the steps around a wait lend the slot. Other steps keep it, since their code may be working meanwhile. */
-  blocks(wait: string, around: readonly string[]): boolean;
-}
-
 /** What an HTTP agent reports about the steps of code that has thrown. */
 export interface ReportedFailures {
   /** The steps that the code has begun, or at least those that failed or are open. */
@@ -103,35 +82,6 @@ export interface ReportedFailures {
   readonly retried: readonly string[];
 }
 
-/** A history that an attempt has taken over. */
-export interface Opened {
-  readonly history: History;
-  readonly view: TaskView;
-  /** When the attempt began to read, by the monotonic clock. */
-  readonly beganAt: number;
-  /** Entries from this time on are the attempt's own. Unix ms, by the clock of the task store. */
-  readonly ownSince: number;
-}
-
-/** `isFirst`: false if an earlier turn of this attempt has opened the history. */
-export async function openHistory(host: Host, isWorkflow: boolean, isFirst = true): Promise<Opened> {
-  const beganAt = host.client.instance.ports.clock.monotonic();
-  const view = new TaskView(host);
-  const task: ObservedTask = await view.observe();
-  const history = await History.open(host, task, isWorkflow);
-  if (history.progress.untrusted !== undefined) await host.readUntrusted(history.progress.untrusted);
-  const opened = { history, view, beganAt, ownSince: host.grantedAt ?? task.now };
-  if (!isFirst) return opened;
-  if (isWorkflow) await prepareFork(host, view, history);
-  if (isWorkflow) await recordHolder(host, history);
-  if (isWorkflow && task.hasLostAgents) await creditLostProgress(host, view, history);
-  await reinstateLostFailure(host, view, history);
-  await dropCancelledWaits(host, view, history);
-  await discardOutdated(host, history);
-  await host.files?.prepare(history.progress);
-  return opened;
-}
-
 /** Returns a new promise each time, since a shared promise would keep all of its subscribers in memory. */
 const never = (): Promise<never> => new Promise(() => undefined);
 const NO_CLASSES = new ErrorClasses();
@@ -139,7 +89,7 @@ const NO_CLASSES = new ErrorClasses();
 export class Execution implements Engine {
   /** Rejects when the attempt ends, or the engine cannot continue. The steps of a workflow then never return. */
   readonly interrupted: Promise<never>;
-  rules: Rules | undefined;
+  rules: LibraryRules | undefined;
   readonly probation: Probation;
   readonly #host: Host;
   readonly #history: History;
@@ -170,17 +120,15 @@ export class Execution implements Engine {
   #lastDelivered: Numbered<StepEntry> | undefined;
   readonly #overtaking: Overtaking;
   readonly #replay: ReplayTracker | undefined;
+  readonly #reporter: WorkflowReporter | undefined;
   readonly #trial: Trial | undefined;
   readonly #changes: CodeChanges | undefined;
   /** Steps that are being registered, created or started. */
   readonly #starting = new Set<Promise<void>>();
   readonly #outside = new Set<OutsideWait>();
-  readonly #holds = new Set<{ readonly covers: ((step: Step) => boolean) | undefined }>();
   readonly #offs: Cancel[] = [];
   /** Steps that begin when the pause ends. */
   #paused: { readonly wait: OutsideWait; readonly steps: Step[] } | undefined;
-  #beganAt: number | undefined;
-  #hasProgressed = false;
   /** The code has returned or thrown, or was interrupted. */
   #isOver = false;
   #interruption: { readonly error: unknown } | undefined;
@@ -194,9 +142,9 @@ export class Execution implements Engine {
     this.#view = view;
     this.#ownSince = ownSince;
     this.#workflow = workflow;
-    this.#beganAt = beganAt;
     this.#trial = trialOf(host);
     this.#replay = workflow && new ReplayTracker(history, host.capability);
+    this.#reporter = workflow && new WorkflowReporter(host, history);
     this.interrupted = new Promise((_, reject) => {
       this.#reject = reject;
     });
@@ -287,10 +235,11 @@ export class Execution implements Engine {
       host,
       isWorkflow: workflow !== undefined,
       now: () => view.now(),
+      beganAt,
       waits: this.#sequencer.waits,
       outside: this.#outside,
       closings: observer.closings,
-      isWorking: (isCrowded) => this.#starting.size + this.#code.running.size > 0 || this.#isHeld(isCrowded),
+      isWorking: () => this.#starting.size + this.#code.running.size > 0,
       isBlocked: () => this.#isBlocked(),
       isBusy: () => this.#isBusy(),
       handsOver: () => this.#handOver.isDue,
@@ -353,19 +302,9 @@ export class Execution implements Engine {
     await this.#history.append([{ kind: 'final', steps: [], handsOff: true }]);
   }
 
-  /**
-   * The task is not suspended until the returned function is called. For work that the engine cannot see. With
-   * `covers`, the task is still suspended for any other wait, or if the agent cannot lend its slot to the tasks it
-   * waits for.
-   */
+  /** See Suspender.hold. */
   hold(covers?: (step: Step) => boolean): Cancel {
-    const hold = { covers };
-    this.#holds.add(hold);
-    this.#suspender.update();
-    return () => {
-      this.#holds.delete(hold);
-      this.#suspender.update();
-    };
+    return this.#suspender.hold(covers);
   }
 
   get progress(): Progress {
@@ -526,14 +465,8 @@ export class Execution implements Engine {
     if (this.#host.signal.aborted) return;
     if (this.#paused?.steps.some(isWork))
       return this.#suspend({ kind: 'suspended', for: [this.#paused.wait.target!], keepsLocks: true });
-    const history = this.#history;
-    await history.append([], { status: 'completed', ended: { as: 'completed', at: this.now() } });
-    if (this.#workflow === undefined || (await this.#reopenInbox())) return;
-    const { id: workflow, type: workflow_type, startedAt, updatedAt } = history.workflow;
-    const { unreadCount } = history.progress;
-    if (unreadCount > 0) this.#host.log.warn(`The workflow completed without reading ${unreadCount} of its messages`);
-    const ended = { status: 'completed', phase: 'completed', duration_ms: updatedAt - startedAt } as const;
-    this.#host.client.instance.emitter.emit('workflow.ended', { workflow, workflow_type, ...ended });
+    await this.#history.append([], { status: 'completed', ended: { as: 'completed', at: this.now() } });
+    if (this.#reporter !== undefined && !(await this.#reopenInbox())) this.#reporter.onCompleted();
   }
 
   /**
@@ -688,7 +621,7 @@ export class Execution implements Engine {
 
   #resume(step: WaitStep, entry: Numbered<WaitEntry>): void {
     if (this.#trial !== undefined && this.#isAnswered(step, true)) return;
-    this.#measureReplay();
+    this.#suspender.onReplayed(this.progress.length);
     this.#overtaking.onBegan(step.name);
     this.#waits.resume(step, entry);
   }
@@ -714,7 +647,7 @@ export class Execution implements Engine {
   #start(step: Step): void {
     if (this.#trial !== undefined && this.#isAnswered(step, false)) return;
     this.#replay?.onStarted(step.name);
-    this.#measureReplay();
+    this.#suspender.onReplayed(this.progress.length);
     this.#overtaking.onBegan(step.name, runningSince(step));
     if (isWork(step)) this.#time.onWorkBegan(runningSince(step) ?? this.now());
     const start = (): Promise<void> => {
@@ -815,17 +748,7 @@ export class Execution implements Engine {
     this.#deliveries.offer(step);
     this.#nested.onRecorded(step);
     this.#trial?.onRecorded(step);
-    const { name, kind, error, ms = 0 } = step;
-    if (error !== undefined || this.#workflow === undefined) return;
-    if (!this.#hasProgressed && this.progress.isAdvance(step)) {
-      // Otherwise a month-long workflow would be dead after a few failures or lost agents, however far apart.
-      if (this.#host.attempt > 1) this.#host.resetFailureCount();
-      this.#hasProgressed = true;
-    }
-    if (isInternal(name)) return;
-    const { id: workflow, type: workflow_type } = this.#history.workflow;
-    const completed = { workflow, workflow_type, step: name, kind, duration_ms: ms };
-    this.#host.client.instance.emitter.emit('workflow.step.completed', completed);
+    this.#reporter?.onRecorded(step);
   }
 
   #onDelivered(step: Numbered<StepEntry>): void {
@@ -837,14 +760,6 @@ export class Execution implements Engine {
     this.#time.onDelivered(step);
     this.#overtaking.onDelivered(step);
     if (canOutrun(step.kind)) this.#code.onOutrun();
-  }
-
-  #measureReplay(): void {
-    if (this.#beganAt === undefined) return;
-    // At most 1 ms per entry, so that a slow store or a busy machine is not mistaken for a long history.
-    const ms = this.#host.client.instance.ports.clock.monotonic() - this.#beganAt;
-    this.#suspender.replayMs = Math.min(ms, this.#history.progress.length);
-    this.#beganAt = undefined;
   }
 
   #fields(): NonNullable<Change['set']> {
@@ -892,21 +807,10 @@ export class Execution implements Engine {
     this.#suspender.update();
   }
 
-  #isHeld(isCrowded: boolean): boolean {
-    const { waits } = this.#sequencer;
-    for (const { covers } of this.#holds) {
-      if (covers === undefined) return true;
-      const isCovered = ({ step }: OpenWait): boolean => covers(step) && !(isCrowded && step.kind === 'task');
-      if (this.#outside.size === 0 && [...waits.values()].every(isCovered)) return true;
-    }
-    return false;
-  }
-
   #isBlocked(): boolean {
     const { waits } = this.#sequencer;
     const { rules } = this;
     if (rules === undefined || this.#starting.size > 0) return false;
-    for (const { covers } of this.#holds) if (covers === undefined) return false;
     const waiting = new Set<string>();
     for (const wait of waits.keys()) {
       const around = this.#nested.around(wait);

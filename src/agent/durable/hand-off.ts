@@ -6,8 +6,9 @@ import { type Handoff, handoffTerms, readHandoffId } from '../../features/handof
 import { handoffKeyOf } from '../../features/tasks/rules/reserved-keys.js';
 import type { Marked } from '../../features/tasks/untrusted/caller.js';
 import { shortKey } from './context-steps.js';
-import type { Execution, Rules } from './execution.js';
+import type { Execution } from './execution.js';
 import type { Host } from './host.js';
+import type { LibraryRules } from './library-rules.js';
 import { checkExpiry, type Named } from './waits.js';
 
 /** The options of context.handOff(). */
@@ -62,7 +63,7 @@ export async function requestHandOff(
   { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
   now: number,
   countCall: (receiver: string) => number,
-  rules?: Rules,
+  rules?: LibraryRules,
 ): Promise<Declined | Pending> {
   host.signal.throwIfAborted();
   checkExpiry('The time to wait for an answer', expiresMs);

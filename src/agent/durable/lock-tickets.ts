@@ -15,10 +15,10 @@ import type { OwnedReply, OwnedRequest, TicketEnd } from '../../features/locks/s
 import { LOCK_TARGET } from '../../features/tasks/rules/reserved-keys.js';
 import { unlockStepOf, type WaitEntry } from '../../features/workflows/history.js';
 import type { Completion } from './completions.js';
-import type { Opened } from './execution.js';
 import { failedWith } from './failures.js';
 import { lose } from './history.js';
 import type { Host } from './host.js';
+import type { Opened } from './open-history.js';
 import type { Engine, LockStep } from './step.js';
 
 /**

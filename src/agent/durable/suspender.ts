@@ -6,6 +6,7 @@ import type { Cancel } from '../../base/time/clock.js';
 import { APPROVAL, EVENT, INBOX, LOCK_TARGET } from '../../features/tasks/rules/reserved-keys.js';
 import type { OpenWait } from './completions.js';
 import type { EarlyEnd, Host } from './host.js';
+import type { Step } from './step.js';
 
 /** Waits that end within this time do not suspend the task: running the code again costs more. */
 const SOON_MS = 1000;
@@ -28,15 +29,14 @@ export interface SuspenderDeps {
   readonly host: Host;
   readonly isWorkflow: boolean;
   readonly now: () => number;
+  /** When the attempt began to read its history, by the monotonic clock. */
+  readonly beganAt: number;
   readonly waits: ReadonlyMap<string, OpenWait>;
   readonly outside: ReadonlySet<OutsideWait>;
   /** When votes close, by id. */
   readonly closings: ReadonlyMap<string, number>;
-  /**
-   * Whether the code of a step runs, or a wait is being registered. update() is called when that ends.
-   * `isCrowded`: too many handlers of the agent wait, so the slot cannot be lent.
-   */
-  readonly isWorking: (isCrowded: boolean) => boolean;
+  /** Whether the code of a step runs, or a wait is being registered. update() is called when that ends. */
+  readonly isWorking: () => boolean;
   /** Whether all code that runs in steps is blocked by a wait. A suspension would repeat that code, so only the slot is lent. */
   readonly isBlocked: () => boolean;
   /** Whether anything else is in progress that the attempt has to finish. */
@@ -47,11 +47,13 @@ export interface SuspenderDeps {
 }
 
 export class Suspender {
-  /** How long the code needed to get to its first new step. */
-  replayMs = 0;
   readonly #deps: SuspenderDeps;
+  readonly #holds = new Set<{ readonly covers: ((step: Step) => boolean) | undefined }>();
+  /** How long the code needed to get to its first new step. */
+  #replayMs: number | undefined;
   #cancelTimer: Cancel | undefined;
   #loan: { readonly end: () => void; readonly returned: Promise<void> } | undefined;
+  /** Too many handlers of the agent wait, so the slot cannot be lent. */
   #isCrowded = false;
   #isStopped = false;
 
@@ -65,11 +67,33 @@ export class Suspender {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     if (this.#isStopped) return;
-    const isIdle = (waits.size + outside.size > 0 || handsOver()) && !isWorking(this.#isCrowded);
+    const isIdle = (waits.size + outside.size > 0 || handsOver()) && !isWorking() && !this.#isHeld();
     // The tasks that it waits for may need this slot, even while a step runs.
-    if (isIdle || this.#waitsForWork() || this.#deps.isBlocked()) this.#lend();
+    if (isIdle || this.#waitsForWork() || this.#isBlocked()) this.#lend();
     else void this.reclaim();
     if (isIdle) this.#suspendIn(this.#lingerMs());
+  }
+
+  /**
+   * The task is not suspended until the returned function is called. For work that the engine cannot see. With
+   * `covers`, the task is still suspended for any other wait, or if the agent cannot lend its slot to the tasks it
+   * waits for.
+   */
+  hold(covers?: (step: Step) => boolean): Cancel {
+    const hold = { covers };
+    this.#holds.add(hold);
+    this.update();
+    return () => {
+      this.#holds.delete(hold);
+      this.update();
+    };
+  }
+
+  /** Call when a step starts or a wait resumes. `entries`: the length of the history. */
+  onReplayed(entries: number): void {
+    const { host, beganAt } = this.#deps;
+    // At most 1 ms per entry, so that a slow store or a busy machine is not mistaken for a long history.
+    this.#replayMs ??= Math.min(host.client.instance.ports.clock.monotonic() - beganAt, entries);
   }
 
   /** Resolves when the attempt has a slot again. undefined: it has one, or still waits for other tasks. */
@@ -85,6 +109,21 @@ export class Suspender {
     this.#isStopped = true;
     this.#cancelTimer?.();
     this.#loan?.end();
+  }
+
+  #isHeld(): boolean {
+    const { waits, outside } = this.#deps;
+    for (const { covers } of this.#holds) {
+      if (covers === undefined) return true;
+      const isCovered = ({ step }: OpenWait): boolean => covers(step) && !(this.#isCrowded && step.kind === 'task');
+      if (outside.size === 0 && [...waits.values()].every(isCovered)) return true;
+    }
+    return false;
+  }
+
+  #isBlocked(): boolean {
+    for (const { covers } of this.#holds) if (covers === undefined) return false;
+    return this.#deps.isBlocked();
   }
 
   #waitsForWork(): boolean {
@@ -117,7 +156,7 @@ export class Suspender {
     const soon = now() + SOON_MS;
     const isShort = ({ step, entry }: OpenWait): boolean => step.kind === 'sleep' && entry.until! <= soon;
     if (this.#waitsForWork() || [...waits.values()].some(isShort))
-      return isWorkflow ? Math.min(MAX_SOON_MS, Math.max(SOON_MS, this.replayMs * REPLAYS)) : SOON_MS;
+      return isWorkflow ? Math.min(MAX_SOON_MS, Math.max(SOON_MS, (this.#replayMs ?? 0) * REPLAYS)) : SOON_MS;
     // Another branch may be awaiting something that is not a step. But the wait must not use up the attempt's time.
     return isWorkflow && host.timeoutMs === undefined ? SOON_MS : IMMEDIATELY_MS;
   }

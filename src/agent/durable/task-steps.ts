@@ -3,9 +3,10 @@
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { recordEnd } from '../../features/workflows/outside.js';
 import { ContextSteps } from './context-steps.js';
-import { Execution, openHistory } from './execution.js';
+import { Execution } from './execution.js';
 import { HandOffs } from './hand-off.js';
 import type { Host } from './host.js';
+import { openHistory } from './open-history.js';
 
 export interface OpenSteps {
   readonly execution: Execution;
