@@ -3,6 +3,7 @@ import type { Clock } from '../../base/time/clock.js';
 import type { ChunkEntry, StreamEntry } from '../../features/output/contract.js';
 import { isMarker } from '../../features/output/markers.js';
 import { isUiChunk } from '../../features/output/web/ui-chunk.js';
+import { CallLines } from './call-lines.js';
 import { type Output, paintErr, printable, printableJson, write } from './output.js';
 import { Untangler } from './untangler.js';
 
@@ -13,6 +14,7 @@ export class StreamPrinter {
   /** Whether an earlier command printed the beginning. */
   readonly #isResumed: boolean;
   readonly #untangler: Untangler;
+  readonly #calls: CallLines;
   #task: string;
   #isInLine = false;
 
@@ -22,6 +24,10 @@ export class StreamPrinter {
     this.#isResumed = isResumed;
     const lines = { isInLine: () => this.#isInLine, endLine: () => this.#endLine(), print: this.#chunk.bind(this) };
     this.#untangler = new Untangler(lines, clock, task);
+    this.#calls = new CallLines(clock, (source, line) => {
+      this.#begin(source);
+      this.note(line);
+    });
   }
 
   get hasPrinted(): boolean {
@@ -38,41 +44,48 @@ export class StreamPrinter {
   /** Prints what is held back, and ends the line. */
   finish(): void {
     this.#untangler.flush();
+    this.#calls.flush();
     this.#endLine();
   }
 
   #reset(segments: readonly string[]): void {
     this.#untangler.discard(segments);
+    this.#calls.discard(segments);
     if (segments.filter((segment) => this.#printed.delete(segment)).length > 0 || this.#isResumed)
-      this.#note('[output above was discarded, because the code that emitted it failed or runs again]');
+      this.note('[output above was discarded, because the code that emitted it failed or runs again]');
   }
 
   #endLine(): void {
     if (this.#isInLine) this.#write('\n');
   }
 
-  #chunk({ data, task, segment }: ChunkEntry): void {
+  #chunk(entry: ChunkEntry): void {
+    const { data } = entry;
     if (isMarker(data)) return;
     const ui = isUiChunk(data) ? data : undefined;
     if (ui?.type === 'text-end') this.#endLine();
     const text = ui?.type === 'text-delta' ? ui.delta : data;
-    const isToolCall = ui?.type === 'tool-input-available';
+    if (ui !== undefined && this.#calls.add(entry, ui)) return;
     // The other chunks of a model call are shown only with --json.
-    if (typeof text !== 'string' && !isToolCall && /^(text|reasoning|tool)-|-step$|^finish$/.test(ui?.type ?? ''))
-      return;
-    if (task !== this.#task) this.#note(`[${task}]`);
-    this.#task = task;
-    this.#printed.add(segment);
-    if (isToolCall) this.#note(`[tool ${ui.toolName}]`);
+    if (typeof text !== 'string' && /^(text|reasoning)-|-step$|^finish$/.test(ui?.type ?? '')) return;
+    this.#calls.flush();
+    this.#begin(entry);
     // A line break may be split between two chunks.
-    else if (typeof text === 'string') this.#write(printable(text.replace(/\r$/, '')));
+    if (typeof text === 'string') this.#write(printable(text.replace(/\r$/, '')));
     else {
       this.#endLine();
       this.#write(`${printableJson(data)}\n`);
     }
   }
 
-  #note(text: string): void {
+  #begin({ task, segment }: Pick<ChunkEntry, 'task' | 'segment'>): void {
+    if (task !== this.#task) this.note(`[${task}]`);
+    this.#task = task;
+    this.#printed.add(segment);
+  }
+
+  /** Prints a line about the stream. */
+  note(text: string): void {
     this.#endLine();
     this.#output.note(paintErr.dim(printable(text)));
   }

@@ -13,7 +13,7 @@ import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
 import type { PendingAction } from '../sessions/pending.js';
 import { labelsText } from '../tasks/labels.js';
-import { withoutStepIds } from '../tasks/rules/error-line.js';
+import { errorLine } from '../tasks/rules/error-line.js';
 import { isRunByManagers } from '../tasks/rules/of-managers.js';
 import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
@@ -276,7 +276,7 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
   return {
     kind: 'failures',
     title: `${died}: ${group.code}`,
-    detail: shorten(withoutStepIds(group.message)),
+    detail: errorLine(group.message),
     ...(group.isOfTasks ? { note } : {}),
     since: group.firstAt,
     last_at: lastAt,

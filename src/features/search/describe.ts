@@ -2,9 +2,8 @@
 import type { BudgetStore } from '../budgets/store.js';
 import type { Run, Task } from '../tasks/contract.js';
 import { isOfRoot } from '../tasks/records.js';
-import { withoutStepIds } from '../tasks/rules/error-line.js';
+import { errorLine } from '../tasks/rules/error-line.js';
 import { patternNameOf, RUN_PATTERN } from '../tasks/rules/of-pattern.js';
-import { shorten } from '../tasks/rules/why-snapshot.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { ListedExecution } from './contract.js';
 import { summaryOf } from './summary.js';
@@ -65,5 +64,5 @@ async function endingOf(tasks: TaskStore, { id, status }: Run): Promise<Pick<Lis
   const [dead] = found;
   if (dead === undefined) return { state: next === undefined ? 'cancelled' : 'failed' };
   const message = dead.error?.message ?? dead.reason;
-  return { state: 'failed', ...(message !== undefined && { error: shorten(withoutStepIds(message)) }) };
+  return { state: 'failed', ...(message !== undefined && { error: errorLine(message) }) };
 }

@@ -202,12 +202,12 @@ it('suggests a fix as a command and as data', () => {
 });
 
 it('keeps the sentence on one line for any error message', () => {
-  const error = { code: 'X', message: `first\n\n${'long '.repeat(500)}` };
+  const error = { code: 'X', message: `first\n\n${'long '.repeat(5000)}` };
   const { sentence } = why(
     snapshot({ status: 'dead', reason: 'not_retryable', attempt: 1, finished_at: ago(1), error }),
   );
   expect(sentence).not.toContain('\n');
-  expect(sentence.length).toBeLessThan(300);
+  expect(sentence.length).toBeLessThan(4200);
 });
 
 it('allows for the slower heartbeat of a bus-only agent', () => {

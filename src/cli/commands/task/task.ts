@@ -3,18 +3,23 @@
 import { describeError } from '../../../base/errors/describe.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
+import type { Client } from '../../../client/client.js';
+import { approvalBelow } from '../../../features/approvals/below.js';
+import { questionsOf } from '../../../features/approvals/questions.js';
 import type { GivenApproval } from '../../../features/autonomy/risk/contract.js';
 import { approvalReason } from '../../../features/autonomy/risk/rules.js';
 import { ownCost } from '../../../features/costs/read.js';
 import { costText } from '../../../features/costs/report.js';
 import { logsOfFailure } from '../../../features/output/logs/read.js';
-import type { StoreReader } from '../../../features/stores.js';
-import type { PastAttempt, Task } from '../../../features/tasks/contract.js';
+import { type StoreReader, storeReader } from '../../../features/stores.js';
+import { isFinal, type PastAttempt, type Task } from '../../../features/tasks/contract.js';
 import { TaskNotFound } from '../../../features/tasks/errors.js';
 import { labelsText, readLabels } from '../../../features/tasks/labels.js';
 import { attemptColumn, countedAttempt } from '../../../features/tasks/rules/attempt-count.js';
+import { errorLine } from '../../../features/tasks/rules/error-line.js';
 import { countsByName, STATE_NAMES, stateName, statesNamed } from '../../../features/tasks/rules/state-names.js';
 import { formatDuration, renderWaterfall } from '../../../features/tasks/rules/waterfall.js';
+import { openApprovalText } from '../../../features/tasks/rules/why-approval.js';
 import { count, msSince, shorten, type Why } from '../../../features/tasks/rules/why-snapshot.js';
 import { tasksWithPaths, withPaths } from '../../../features/tasks/tree-view/paths.js';
 import { chainText } from '../../../features/tasks/untrusted/rules.js';
@@ -183,7 +188,7 @@ async function trace(output: Output, stores: StoreReader, id: string): Promise<n
 /** Such as '3.2 s on ann-x1y2z3, HANDLER_FAILED: no such branch'. */
 function attemptText({ agent, started_at: started, ended_at: ended, error }: PastAttempt): string {
   const ran = started === undefined ? '' : `${formatDuration(Date.parse(ended) - Date.parse(started))} `;
-  return `${ran}on ${agent}, ${shorten(describeError(error))}`;
+  return `${ran}on ${agent}, ${errorLine(describeError(error))}`;
 }
 
 /** Such as 'by a rule: its risk of 0.2 is below 0.3, the threshold of the rule for deploy; succeeded'. */
@@ -282,8 +287,9 @@ export async function taskApprove(output: Output, [word]: Args, options: Options
   };
   return withClient(async (client) => {
     const answer = await perform(approveTask, cliCaller(client), checked(approveTask, given, 'The approval'));
-    output.result(answer, () => (answer.approved ? `${answer.id} approved` : notAwaitingApproval(answer)));
-    return answer.approved ? EXITS.ok.code : EXITS.conflict.code;
+    if (!answer.approved) return reportUnanswered(output, client, answer);
+    output.result(answer, () => `${answer.id} approved`);
+    return EXITS.ok.code;
   });
 }
 
@@ -291,10 +297,10 @@ export async function taskRefuse(output: Output, [word]: Args, options: Options)
   const given = { ...approvalOf(word, options), reason: text(options, 'reason') };
   return withClient(async (client) => {
     const answer = await perform(refuseTask, cliCaller(client), checked(refuseTask, given, 'The refusal'));
-    output.result(answer, () =>
-      answer.refused ? `${answer.id} refused; it is ${stateName(answer.status)}` : notAwaitingApproval(answer),
-    );
-    return answer.refused ? EXITS.ok.code : EXITS.conflict.code;
+    if (!answer.refused) return reportUnanswered(output, client, answer);
+    const next = isFinal(answer.status) ? `has ended (${stateName(answer.status)})` : 'continues without the approval';
+    output.result(answer, () => `${answer.id} refused; the task ${next}`);
+    return EXITS.ok.code;
   });
 }
 
@@ -304,8 +310,21 @@ const approvalOf = (word: string | undefined, options: Options) => ({
   question: text(options, 'question'),
 });
 
-const notAwaitingApproval = ({ id, status }: Pick<Task, 'id' | 'status'>): string =>
-  `${id} is not awaiting approval; it is ${stateName(status)}`;
+/** Names the approval that the caller may have meant, and leaves it open. */
+async function reportUnanswered(output: Output, client: Client, answer: Pick<Task, 'id' | 'status'>): Promise<number> {
+  const { id, status } = answer;
+  const { tasks, now } = storeReader(client.instance);
+  const [task, nowMs] = await Promise.all([tasks.find(id), now()]);
+  const [own] = task === undefined ? [] : await questionsOf(tasks, task, nowMs);
+  const open = own === undefined ? task && (await approvalBelow(tasks, task, nowMs)) : { ...own, task: id };
+  output.result(answer, () =>
+    own === undefined
+      ? `${id} is not awaiting approval; it is ${stateName(status)}`
+      : `${id} has no open approval that matches; nothing was changed`,
+  );
+  if (open !== undefined) output.note(openApprovalText(open, { id }));
+  return EXITS.conflict.code;
+}
 
 export async function taskWhy(output: Output, [word]: Args): Promise<number> {
   const id = readTaskId(word ?? '');

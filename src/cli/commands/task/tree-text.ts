@@ -1,9 +1,10 @@
 // Draws a task tree for the terminal.
 import { describeError } from '../../../base/errors/describe.js';
 import { TASK_STATES } from '../../../features/tasks/contract.js';
+import { errorLine } from '../../../features/tasks/rules/error-line.js';
 import { countsByName, stateName } from '../../../features/tasks/rules/state-names.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
-import { count, shorten } from '../../../features/tasks/rules/why-snapshot.js';
+import { count } from '../../../features/tasks/rules/why-snapshot.js';
 import type { TaskTree, TreeNode, TreeTotals } from '../../../features/tasks/tree-view/contract.js';
 import { joinPath } from '../../../features/tasks/tree-view/names.js';
 import { readableName } from '../../../features/workflows/model-steps.js';
@@ -91,7 +92,7 @@ function failureLines(nodes: readonly TreeNode[]): string[] {
   if (shown.length === 0) return [];
   return [
     '',
-    ...shown.map(({ path, error }) => `${paint.red(path)}: ${shorten(describeError(error))}`),
+    ...shown.map(({ path, error }) => `${paint.red(path)}: ${errorLine(describeError(error))}`),
     paint.dim(`For details: muster task why ${shown[0]!.id}`),
   ];
 }

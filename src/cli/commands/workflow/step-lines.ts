@@ -1,5 +1,6 @@
 // The table of steps in `muster workflow show` and `muster workflow steps`.
-import { abbreviateDigests, count, durationSince } from '../../../features/tasks/rules/why-snapshot.js';
+import { errorLine } from '../../../features/tasks/rules/error-line.js';
+import { count, durationSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { blobText } from '../../../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
 import { decisionText } from '../../../features/workflows/decision-text.js';
@@ -78,7 +79,7 @@ function resultOf({
   fork_of,
 }: WorkflowStep): string | undefined {
   if (fork_of !== undefined) return 'the entries above are copies';
-  if (error !== undefined) return `failed: ${abbreviateDigests(error.message)}`;
+  if (error !== undefined) return `failed: ${errorLine(error.message, MAX_RESULT - 'failed: '.length)}`;
   if (decision !== undefined) return decisionText(decision);
   if (output_blob !== undefined) return blobText(output_blob);
   if (kind === 'repeat') return 'runs again in the next attempt';

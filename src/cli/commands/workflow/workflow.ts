@@ -5,6 +5,7 @@ import type { Client } from '../../../client/client.js';
 import { stateName } from '../../../features/tasks/rules/state-names.js';
 import { durationSince } from '../../../features/tasks/rules/why-snapshot.js';
 import { readPaths } from '../../../features/tasks/tree-view/paths.js';
+import { blobText } from '../../../features/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../features/workflows/contract.js';
 import { FORK_LABEL } from '../../../features/workflows/fork-label.js';
 import { currentStep, readableName } from '../../../features/workflows/model-steps.js';
@@ -137,7 +138,7 @@ export async function workflowList(output: Output, _: Args, options: Options): P
 export async function workflowShow(output: Output, [word]: Args): Promise<number> {
   const { workflow_id: id } = checked(showWorkflow, { workflow_id: word }, 'The workflow');
   return withStores(async (stores) => {
-    // The text omits the result, which may be large or lost. Lists do not load it.
+    // The text does not load a result from the blob store, where it may be large or lost. Lists do not load it.
     const [listed] = output.json ? [] : (await listWorkflows.run(stores, { id, limit: 1 })).items;
     const state = listed ?? (await showWorkflow.run(stores, { workflow_id: id }));
     // A step takes up to three history entries.
@@ -147,8 +148,12 @@ export async function workflowShow(output: Output, [word]: Args): Promise<number
     const steps = redactPayload(items.slice(-MAX_SHOWN)) as WorkflowStep[];
     const path = (await readPaths(stores.tasks, [id])).get(id);
     const forks = await stores.tasks.runs({ labels: { [FORK_LABEL]: id }, roots: true, limit: 1 });
+    const task = state.status === 'completed' && !output.json ? await stores.tasks.find(id) : undefined;
+    const result = task?.result_blob
+      ? `${blobText(task.result_blob)}; --json prints it`
+      : JSON.stringify(redactPayload(task?.result));
     output.redactedResult(state, (shown) => [
-      ...factsOf(shown, path, forks.runs.length > 0, nowMs),
+      ...factsOf(shown, { path, result, hasForks: forks.runs.length > 0 }, nowMs),
       '',
       ...stepLines({ workflow: shown, steps, isLastPage: true }),
     ]);
@@ -236,7 +241,13 @@ function originText({ workflow_id: id, number, step }: NonNullable<WorkflowState
   return `${id}, ${number === 0 ? 'at the beginning' : `after ${point}`} (muster workflow show ${id})`;
 }
 
-function factsOf(found: WorkflowState, path: string | undefined, hasForks: boolean, nowMs: number): string[] {
+interface Extras {
+  readonly path: string | undefined;
+  readonly result: string | undefined;
+  readonly hasForks: boolean;
+}
+
+function factsOf(found: WorkflowState, { path, result, hasForks }: Extras, nowMs: number): string[] {
   const { workflow_id: id, type, status, state, agents, started_at, completed_at, error } = found;
   const isOver = status === 'completed' || status === 'failed';
   return pairs([
@@ -250,6 +261,7 @@ function factsOf(found: WorkflowState, path: string | undefined, hasForks: boole
     ['ended', completed_at && `${durationSince(completed_at, nowMs)} ago`],
     ['agents', agents.length === 0 ? undefined : agents.join(', ')],
     ['state', Object.keys(state).length === 0 ? undefined : JSON.stringify(state)],
+    ['output', result],
     ['error', error?.message],
     ['tasks', `muster task tree ${id}`],
     ['forks', hasForks ? `muster search label:${FORK_LABEL}=${id}` : undefined],

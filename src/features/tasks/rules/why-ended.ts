@@ -4,6 +4,7 @@ import { describeError } from '../../../base/errors/describe.js';
 import { cancelledText } from '../cancellation/rules.js';
 import { TASK_REASONS, type TaskReason } from '../contract.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from './attempt-count.js';
+import { quotedFailure, withoutStepIds } from './error-line.js';
 import { retiredText } from './of-workflow.js';
 import { stateName } from './state-names.js';
 import { formatDuration } from './waterfall.js';
@@ -12,11 +13,11 @@ import {
   count,
   durationSince,
   type Explained,
+  errorText,
   list,
   msSince,
   type Relative,
   type StoredTaskSnapshot,
-  shorten,
 } from './why-snapshot.js';
 
 export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
@@ -80,7 +81,7 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   dependency_failed: (snapshot) => failedWith(snapshot, 'it depends on'),
   dependency_cancelled: (snapshot) => failedWith(snapshot, 'it depends on'),
   dependency_skipped: (snapshot) => failedWith(snapshot, 'it was skipped because of'),
-  refused: ({ task }) => (task.error === undefined ? 'its approval was refused' : shorten(task.error.message)),
+  refused: (snapshot) => errorText(snapshot, snapshot.task.error?.message ?? 'its approval was refused'),
   tree_cancelled: (snapshot) =>
     `${snapshot.mark === undefined ? 'an ancestor was cancelled with its descendants' : cancelledText(snapshot.mark)}${whileWaiting(snapshot)}`,
   cancelled_by_request: (snapshot) =>
@@ -100,19 +101,25 @@ function tooLate(snapshot: StoredTaskSnapshot): string {
   return `: the next attempt would have started after the deadline${lastError(snapshot)}`;
 }
 
-function lastError({ task }: StoredTaskSnapshot): string {
+function lastError(snapshot: StoredTaskSnapshot): string {
+  const { task, origin } = snapshot;
   if (task.error === undefined) return '';
   const on = task.agent === undefined ? '' : ` on ${task.agent}`;
-  return `; last error${on}: ${shorten(describeError(task.error))}`;
+  const stored = describeError(task.error);
+  if (origin?.error === undefined) return `; last error${on}: ${errorText(snapshot, stored)}`;
+  // Each level of a nested failure truncates the stored message, so the end of the cause comes from its own task.
+  const whole = stored + origin.error.slice(quotedFailure(stored)?.quoted.length);
+  return `; the root cause is in task ${origin.id}; last error${on}: ${errorText(snapshot, withoutStepIds(whole))}`;
 }
 
-function failedWith({ dependencies, origin, task }: StoredTaskSnapshot, how: string): string {
+function failedWith(snapshot: StoredTaskSnapshot, how: string): string {
+  const { dependencies, origin, task } = snapshot;
   const fallen = dependencies.filter((one) => one.status === 'dead' || one.status === 'cancelled');
   const direct = fallen.length === 0 ? task.after.map((edge) => edge.task) : fallen.map(name);
   const begun =
     origin === undefined || fallen.some((one) => one.id === origin.id) ? '' : `; the root cause is ${name(origin)}`;
   const first = origin ?? fallen[0];
-  const error = first?.error === undefined ? '' : `: ${shorten(first.error)}`;
+  const error = first?.error === undefined ? '' : `: ${errorText(snapshot, first.error)}`;
   return `${how} ${list(direct)}${begun}${error}`;
 }
 

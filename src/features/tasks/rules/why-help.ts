@@ -5,6 +5,7 @@ import { fleetBreaker } from '../../breakers/rules.js';
 import type { WhyAction, WhyReason } from '../views/contract.js';
 import { RESUMED } from './of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from './reserved-keys.js';
+import { answerCommand } from './why-approval.js';
 import { budgetHint } from './why-budget.js';
 import { needsManager } from './why-limited.js';
 import type { StoredTaskSnapshot, WhySnapshot } from './why-snapshot.js';
@@ -18,7 +19,17 @@ export function helpFor(reason: WhyReason, snapshot: WhySnapshot): Help {
   const { task } = snapshot;
   if (task?.retired_by !== undefined) return { hint: `muster workflow show ${task.retired_by}` };
   if (snapshot.mark !== undefined) return reason === 'cancelling' && snapshot.managers === 0 ? startManager() : {};
-  return task === undefined ? {} : (HELP[reason]?.({ ...snapshot, task }) ?? {});
+  const help = task === undefined ? {} : (HELP[reason]?.({ ...snapshot, task }) ?? {});
+  return help.hint === undefined ? helpOpenApproval(snapshot) : help;
+}
+
+/** A descendant's approval has no action, which an interface would present as one on the explained task. */
+function helpOpenApproval({ id, openApproval }: WhySnapshot): Help {
+  if (openApproval === undefined) return {};
+  const { task, key, question } = openApproval;
+  const hint = answerCommand('approve', openApproval);
+  if (task !== id) return { hint };
+  return { hint, action: { do: 'approve', task, key, ...(question !== undefined && { question }) } };
 }
 
 const startManager = (): Help => ({ hint: 'muster manager', action: { do: 'start_manager' } });

@@ -1,6 +1,8 @@
 // The input and output of `muster task why`. features/tasks/views/why.ts collects the snapshot, and why.ts explains it.
 // All data is as of `nowMs`, on the store's clock.
 
+import { clip } from '../../../base/clip.js';
+import { redactText } from '../../../base/telemetry/redact.js';
 import type { BreakerState } from '../../breakers/store.js';
 import type { StoredBudget } from '../../budgets/store.js';
 import type { LimitPlace, LimitState } from '../../limits/store.js';
@@ -10,7 +12,9 @@ import type { Pause } from '../../registry/store.js';
 import type { CancelMark } from '../cancellation/store.js';
 import type { Task } from '../contract.js';
 import type { WhyAction, WhyReason } from '../views/contract.js';
+import { errorLine } from './error-line.js';
 import { formatDuration } from './waterfall.js';
+import type { OpenApproval } from './why-approval.js';
 
 /** `facts`: the numbers and names in the sentence, for programs. */
 export interface Why {
@@ -60,7 +64,7 @@ export interface WhySnapshot {
   readonly broker: 'ready' | 'blocked' | 'unreachable';
   /** The task's dependencies, completed ones last. */
   readonly dependencies: readonly Relative[];
-  /** The root cause, if the task ended because of a dependency. */
+  /** The root cause, if the task ended because of a dependency, or its error quotes that of another task. */
   readonly origin?: Relative;
   /** For a task that waits for its turn: the head of its order key, and the number of tasks ahead. */
   readonly order?: { readonly head: Relative; readonly ahead: number } | undefined;
@@ -72,6 +76,8 @@ export interface WhySnapshot {
   readonly mark?: CancelMark | undefined;
   /** The handler's question for the approver. */
   readonly question?: string | undefined;
+  /** An approval that the task's state does not show: its own, or else that of a descendant. */
+  readonly openApproval?: OpenApproval | undefined;
   /** The task whose approval raises the budget. If this task waits for the budget, `question` is the asker's. */
   readonly budgetAsker?: string | undefined;
   /** Set if the task waits for the budget of its tenant. */
@@ -115,7 +121,7 @@ export function list(items: readonly string[], max = 3): string {
 }
 
 /** Abbreviates the quoted ids of steps' tasks, which leave little room for the cause of an error. Commands stay whole. */
-export const abbreviateDigests = (text: string): string => text.replace(/'(key-[0-9a-f]{6})[0-9a-f]{34}'/g, "'$1…'");
+const abbreviateDigests = (text: string): string => text.replace(/'(key-[0-9a-f]{6})[0-9a-f]{34}'/g, "'$1…'");
 
 /** Reduces a string, such as a long error message, to one line of at most 160 characters. */
 export function shorten(text: string): string {
@@ -123,6 +129,16 @@ export function shorten(text: string): string {
   const line = whole.length > 160 ? abbreviateDigests(whole) : whole;
   return line.length > 160 ? `${line.slice(0, 159)}…` : line;
 }
+
+/** Holds the longest stored error, together with the longest that can quote it. */
+const MAX_DETAIL = 4000;
+
+/** A question or an error on one line, without secrets. */
+export const inFull = (text: string): string => clip(redactText(text).replace(/\s+/g, ' ').trim(), MAX_DETAIL);
+
+/** Interfaces that use the plain sentence show the whole error separately. */
+export const errorText = ({ plain }: Pick<WhySnapshot, 'plain'>, message: string): string =>
+  plain === true ? errorLine(inFull(message)) : inFull(message);
 
 /** Adds a full stop if there is none. */
 export function endSentence(text: string): string {

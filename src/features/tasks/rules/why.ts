@@ -12,6 +12,7 @@ import { stateName } from './state-names.js';
 import { isFinalState } from './states.js';
 import { CHANGED_CODE_ERRORS, RATE_LIMIT_WAIT } from './verdict.js';
 import { formatDuration } from './waterfall.js';
+import { openApprovalText } from './why-approval.js';
 import { budgetBelow, explainBudgetWait } from './why-budget.js';
 import { explainEnded } from './why-ended.js';
 import { eventCommand, helpFor, inboxCommand } from './why-help.js';
@@ -24,6 +25,8 @@ import {
   durationSince,
   type Explained,
   endSentence,
+  errorText,
+  inFull,
   list,
   msSince,
   START_MANAGER,
@@ -53,8 +56,16 @@ export function why(snapshot: WhySnapshot): Why {
 }
 
 function answer(snapshot: WhySnapshot): Explained {
-  const { task } = snapshot;
-  return task === undefined ? explainMissing(snapshot) : explain({ ...snapshot, task });
+  const { task, openApproval } = snapshot;
+  if (task === undefined) return explainMissing(snapshot);
+  const state = explain({ ...snapshot, task });
+  if (openApproval === undefined) return state;
+  const { task: asker, key } = openApproval;
+  return {
+    reason: state.reason,
+    sentence: `${endSentence(state.sentence)} ${openApprovalText(openApproval, snapshot)}`,
+    facts: { ...state.facts, open_approval: { task: asker, key } },
+  };
 }
 
 function explainMissing({ id, open }: WhySnapshot): Explained {
@@ -178,7 +189,7 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
       ? ''
       : `an approval ('${approvals[0]!.slice(APPROVAL.length + 1)}'${commandText(snapshot, `: approve it with 'muster task approve ${task.id}'`)})`;
   const what = [approve, ...(tasks.length === 0 ? [] : [list(named)])].filter((part) => part !== '').join(' and ');
-  const question = snapshot.question === undefined ? '' : `. Question: ${shorten(snapshot.question)}`;
+  const question = snapshot.question === undefined ? '' : `. Question: ${inFull(snapshot.question)}`;
   const hasSteps = dependencies.some(({ step }) => step !== undefined);
   const tree = hasSteps ? commandText(snapshot, ` ('muster task tree ${task.id}' shows its tasks)`) : '';
   return {
@@ -207,7 +218,7 @@ function nameOf(target: string, snapshot: StoredTaskSnapshot): string {
 function explainTimed(snapshot: StoredTaskSnapshot): Explained {
   const { task, nowMs, managers } = snapshot;
   const dueMs = task.due_at === undefined ? 0 : Date.parse(task.due_at) - nowMs;
-  const error = task.error === undefined ? '' : ` with ${shorten(describeError(task.error))}`;
+  const error = task.error === undefined ? '' : ` with ${errorText(snapshot, describeError(task.error))}`;
   const what =
     task.status === 'scheduled'
       ? 'Scheduled'
@@ -235,14 +246,14 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
   if (task.status === 'retrying' && task.error?.code === 'CIRCUIT_OPEN') {
     return {
       reason: 'breaker_open',
-      sentence: `Deferred: attempt ${attemptsBegun(task)} hit an open circuit breaker and does not count as failed; ${tries}. ${shorten(task.error.message)}`,
+      sentence: `Deferred: attempt ${attemptsBegun(task)} hit an open circuit breaker and does not count as failed; ${tries}. ${errorText(snapshot, task.error.message)}`,
       facts,
     };
   }
   if (task.status === 'retrying' && task.error?.code === RATE_LIMIT_WAIT) {
     return {
       reason: 'rate_limited',
-      sentence: `Deferred: attempt ${attemptsBegun(task)} hit the rate limit of a provider and does not count as failed; ${tries}. ${shorten(task.error.message)}`,
+      sentence: `Deferred: attempt ${attemptsBegun(task)} hit the rate limit of a provider and does not count as failed; ${tries}. ${errorText(snapshot, task.error.message)}`,
       facts: { ...facts, rate_limited: task.rate_limited },
     };
   }

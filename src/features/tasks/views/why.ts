@@ -1,5 +1,7 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
+import { approvalBelow } from '../../approvals/below.js';
+import { questionsOf } from '../../approvals/questions.js';
 import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
 import type { LockState } from '../../locks/store.js';
 import type { StoreReader } from '../../stores.js';
@@ -8,6 +10,7 @@ import { isFinal, type Task } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';
 import { rootOfTask } from '../records.js';
 import { countAhead } from '../rules/ahead.js';
+import { quotedFailure } from '../rules/error-line.js';
 import { isCompensation } from '../rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../rules/reserved-keys.js';
 import { why } from '../rules/why.js';
@@ -80,12 +83,15 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
       waiting ? aheadOf(stores, task) : NONE_AHEAD.ahead,
       waiting ? stores.broker() : ('ready' as const),
       dependenciesOf(stores, task),
-      task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : undefined,
+      task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : quotedOrigin(stores, task),
       task.status === 'limited' ? limitOf(stores, task) : undefined,
       task.status === 'limited' ? locksOf(stores, task) : [],
       task.status === 'blocked' && task.risk !== undefined ? stores.risks.rule(task.capability) : undefined,
       questionOf(stores, id, task),
     ]);
+  const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
+  const budget = await budgetQuestionOf(stores, task, dependencies);
+  const isExplained = mark !== undefined || budget.budgetAsker !== undefined;
   return {
     ...fleet,
     id,
@@ -101,11 +107,28 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
     limited,
     locks,
     threshold: rule?.threshold,
-    mark: task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task),
+    mark,
+    openApproval: isExplained ? undefined : await openApprovalOf(stores, task, fleet.nowMs),
     question,
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
-    ...(await budgetQuestionOf(stores, task, dependencies)),
+    ...budget,
   };
+}
+
+async function openApprovalOf({ tasks }: StoreReader, task: Task, now: number): Promise<WhySnapshot['openApproval']> {
+  if (task.attempt === 0 || isFinal(task.status)) return undefined;
+  const isSuspendedForOwn = task.waiting_for.some((target) => target.startsWith(APPROVAL));
+  const [own] = isSuspendedForOwn ? [] : await questionsOf(tasks, task, now);
+  return own === undefined ? approvalBelow(tasks, task, now) : { ...own, task: task.id };
+}
+
+/** The task in which a nested failure began, unless it has been replayed since. */
+async function quotedOrigin({ tasks }: StoreReader, { status, error }: Task): Promise<Relative | undefined> {
+  const failure = status === 'dead' ? quotedFailure(error?.message ?? '') : undefined;
+  const origin = failure && (await tasks.find(failure.task));
+  if (failure === undefined || origin?.error === undefined) return undefined;
+  const { message } = origin.error;
+  return message.startsWith(failure.quoted) || failure.quoted.startsWith(message) ? relative(origin) : undefined;
 }
 
 async function budgetQuestionOf(
