@@ -2,11 +2,11 @@
 
 import { z } from 'zod';
 import { taskId } from '../base/names.js';
-import { questionsOf } from '../features/approvals/questions.js';
 import { listArtifacts } from '../features/artifacts/client.js';
 import { stepDetails, type TaskDetails, taskDetails } from '../features/details/contract.js';
 import { readAskingConversation, readStepDetails } from '../features/details/step.js';
 import type { StoreReader } from '../features/stores.js';
+import { questionsOf } from '../features/tasks/approvals/questions.js';
 import { readBudget } from '../features/tasks/budget/client.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { MAX_SHOWN_BYTES } from '../features/values/rules.js';

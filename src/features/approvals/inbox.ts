@@ -6,11 +6,11 @@ import { chronologicalKey } from '../../base/paging.js';
 import { isoTime } from '../../base/time/clock.js';
 import { pendingActions } from '../sessions/pending.js';
 import type { StoreReader } from '../stores.js';
+import { handlerQuestions, startQuestion } from '../tasks/approvals/questions.js';
 import type { WaitingForApproval } from '../tasks/store-types.js';
 import { joinPath } from '../tasks/tree-view/names.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import type { Inbox, InboxItem } from './contract.js';
-import { handlerQuestions, startQuestion } from './questions.js';
 
 type Stores = Pick<StoreReader, 'tasks' | 'sessions' | 'overviews' | 'now'>;
 

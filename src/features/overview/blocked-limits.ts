@@ -1,9 +1,10 @@
 // Reports the limits that have waiting tasks and let none of them start. Pure functions.
+
+import { shellQuote } from '../../base/shell-quote.js';
 import { blockingLimits } from '../limits/backlog.js';
 import type { LimitBacklog } from '../limits/store.js';
 import { count } from '../tasks/rules/why-snapshot.js';
 import type { Need } from './contract.js';
-import { shellQuote } from './shell-quote.js';
 
 export function blockedLimitNeeds(backlog: LimitBacklog, nowMs: number): Need[] {
   return blockingLimits(backlog).map(({ name, pausedMs, tasks }): Need => {

@@ -1,9 +1,9 @@
 // Reports the locks for which a caller has waited a long time. Pure functions.
 import { agentOf } from '../../base/instances.js';
+import { shellQuote } from '../../base/shell-quote.js';
 import type { LockState } from '../locks/store.js';
 import { count, list } from '../tasks/rules/why-snapshot.js';
 import type { Need } from './contract.js';
-import { shellQuote } from './shell-quote.js';
 
 const LONG_WAIT_MS = 60_000;
 

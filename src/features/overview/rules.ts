@@ -1,5 +1,6 @@
 // Determines what needs attention, in which order, and which command fixes it. Pure functions.
 
+import { shellQuote } from '../../base/shell-quote.js';
 import { similarNames } from '../../base/validation/closest.js';
 import { tenantOf } from '../breakers/contract.js';
 import { capabilityOf } from '../breakers/rules.js';
@@ -27,7 +28,6 @@ import { NEED_KINDS } from './contract.js';
 import { lockWaitNeeds } from './lock-waits.js';
 import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
-import { shellQuote } from './shell-quote.js';
 import { spentTenantNeed } from './spent-tenants.js';
 import { type Stall, stallsOf } from './stalls.js';
 import { toolErrorNeeds } from './tool-errors.js';

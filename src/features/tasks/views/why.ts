@@ -1,10 +1,10 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
-import { approvalBelow } from '../../approvals/below.js';
-import { questionsOf } from '../../approvals/questions.js';
 import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
 import type { LockState } from '../../locks/store.js';
 import type { StoreReader } from '../../stores.js';
+import { approvalBelow } from '../approvals/below.js';
+import { questionsOf } from '../approvals/questions.js';
 import { markOver } from '../cancellation/members.js';
 import { isFinal, type Task } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';

@@ -1,10 +1,10 @@
 // Finds the open approvals of a task's descendants, for which the task itself appears only to be waiting.
-import type { Task } from '../tasks/contract.js';
-import { rootOfTask } from '../tasks/records.js';
-import { APPROVAL } from '../tasks/rules/reserved-keys.js';
-import type { OpenApproval } from '../tasks/rules/why-approval.js';
-import type { TaskStore } from '../tasks/store.js';
-import { readPaths } from '../tasks/tree-view/paths.js';
+import type { Task } from '../contract.js';
+import { rootOfTask } from '../records.js';
+import { APPROVAL } from '../rules/reserved-keys.js';
+import type { OpenApproval } from '../rules/why-approval.js';
+import type { TaskStore } from '../store.js';
+import { readPaths } from '../tree-view/paths.js';
 import { handlerQuestions } from './questions.js';
 
 const PAGE = 100;
