@@ -1,31 +1,23 @@
-// The tool calls of one turn. A program describes a call in several messages, and its ids need not be unique.
-//
-// Invariant: a call inherits no part of its description from another call.
+// The tool calls of one turn, which a program describes in several messages.
 import type * as acp from '@agentclientprotocol/sdk';
 import type { ToolCall } from './options.js';
 
-/** The message that describes a call: its announcement, a change of some fields, or a permission request. */
+/** An announcement replaces the description, an update changes some fields, and a permission request leaves it alone. */
 export type Source = 'tool_call' | 'tool_call_update' | 'request';
 
 export interface Call extends ToolCall {
-  /** Stays the same while the description changes. */
-  readonly state: CallState;
+  /** Stays the same while the description changes. `id` is the one in the stream. */
+  readonly state: { readonly id: string; hasEnded: boolean; shownInput?: string };
   readonly content: readonly acp.ToolCallContent[];
   readonly paths: readonly string[];
 }
 
-interface CallState {
-  /** In the stream. */
-  readonly id: string;
-  /** The program has made it known apart from asking. */
-  isAnnounced: boolean;
-  wasAllowed: boolean;
-  hasEnded: boolean;
-  shownInput?: string;
-}
+/** Programs send an empty object or list for what they do not know. */
+const unlessEmpty = <T>(value: T | null | undefined): T | undefined =>
+  value == null || (typeof value === 'object' && Object.keys(value).length === 0) ? undefined : value;
 
 export class Calls {
-  /** By session, since sub-agents have their own, and by the program's id. */
+  /** By session, since sub-agents have their own, and by the program's id, which it may use again. */
   readonly #calls = new Map<string, Call>();
   readonly #newId: () => string;
 
@@ -42,29 +34,17 @@ export class Calls {
     const key = JSON.stringify([session, update.toolCallId]);
     const known = this.#calls.get(key);
     if (known?.state.hasEnded && source === 'tool_call_update') return undefined;
-    // A second request under one id is for another call.
-    const isSame = known !== undefined && !known.state.hasEnded && !(source === 'request' && known.state.wasAllowed);
-    if (known !== undefined && !isSame && !known.state.hasEnded) this.#calls.set(known.state.id, known);
-    const state = isSame ? known.state : { id: this.#newId(), isAnnounced: false, wasAllowed: false, hasEnded: false };
-    const before = isSame && source !== 'tool_call' ? known : undefined;
-    state.isAnnounced ||= source !== 'request';
+    const open = known?.state.hasEnded ? undefined : known;
+    const before = source === 'tool_call' ? undefined : open;
     const call: Call = {
-      state,
+      state: open?.state ?? { id: this.#newId(), hasEnded: false },
       kind: update.kind ?? before?.kind,
       title: update.title ?? before?.title ?? '',
-      input: update.rawInput ?? before?.input,
-      content: update.content ?? before?.content ?? [],
-      paths: update.locations?.map(({ path }) => path) ?? before?.paths ?? [],
+      input: unlessEmpty(update.rawInput) ?? before?.input,
+      content: unlessEmpty(update.content) ?? before?.content ?? [],
+      paths: unlessEmpty(update.locations)?.map(({ path }) => path) ?? before?.paths ?? [],
     };
-    this.#calls.set(key, call);
+    if (source !== 'request' || open === undefined) this.#calls.set(key, call);
     return call;
-  }
-
-  /** Whether the call was allowed. Some programs ask under another id, so such a permission covers one call of its kind. */
-  usePermission({ state, kind }: Call): boolean {
-    if (state.wasAllowed) return true;
-    const spare = this.open.find((each) => each.state.wasAllowed && !each.state.isAnnounced && each.kind === kind);
-    if (spare !== undefined) spare.state.wasAllowed = false;
-    return spare !== undefined;
   }
 }

@@ -23,7 +23,7 @@ import {
   commitMessage,
   type Exchange,
   firstPrompt,
-  LOST_FILES,
+  withLosses,
   withRecap,
 } from './prompts.js';
 import { locate, publish } from './source.js';
@@ -94,7 +94,7 @@ class Work {
       const result = await this.#publish('publish', this.#input.push);
       const next = await this.#options.next?.(result, this.#flow);
       if (next == null) {
-        if (result.commit === result.base) throw unchanged(result.summary);
+        if (result.diffstat.files.length === 0) throw unchanged(result.summary);
         return result;
       }
       if (typeof next !== 'string' || next.trim() === '')
@@ -123,8 +123,8 @@ class Work {
     const reservation = await context.reserve(options.reserve);
     const meter = new Meter(context, reservation);
     return Checkout.open(context, source, this.#position, async (checkout) => {
-      const { hasSession, lostIgnored } = await checkout.restore(last?.ignored ?? []);
-      const told = lostIgnored ? `${prompt}\n\n${LOST_FILES}` : prompt;
+      const { hasSession, ...lost } = await checkout.restore(last?.ignored);
+      const told = withLosses(prompt, lost);
       const {
         ending,
         session,
@@ -141,9 +141,10 @@ class Work {
         answered,
         prompt: (isResumed) => (isResumed ? told : withRecap(this.#turns, told)),
       }).run();
-      const commit = await checkout.commit(commitMessage(this.#input.request, said), ending.kind === 'finished');
-      const lost = (await checkout.filledSubmodules()).map(quoted).join(', ');
-      const summary = lost === '' ? said : `Muster has committed nothing inside the submodule ${lost}.\n\n${said}`;
+      const commit = await checkout.commit(commitMessage(this.#input.request, said));
+      const submodules = (await checkout.filledSubmodules()).map(quoted).join(', ');
+      const summary =
+        submodules === '' ? said : `Muster has committed nothing inside the submodule ${submodules}.\n\n${said}`;
       const secret = await environment.findSecret((line) => checkout.adds(commit, line));
       if (secret !== undefined) throw leaked(secret);
       await checkout.saveCommit(commit);

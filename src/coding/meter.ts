@@ -13,7 +13,7 @@ const tokenReport = z.object({ usage: z.object({ totalTokens: amount }) });
 export class Meter {
   /** What was charged, by unit. */
   readonly used: Record<string, number> = {};
-  /** By currency: the cost of the session so far. */
+  /** By session and currency: the highest cost that was reported. Sub-agents have sessions of their own. */
   totals: Record<string, number> = {};
   isSpent = false;
   readonly #attempt: Attempt;
@@ -25,16 +25,14 @@ export class Meter {
   }
 
   /** Charges the increase immediately, so that a crash does not lose it and other tasks see it. */
-  async onCost(report: unknown): Promise<void> {
+  async onCost(session: string, report: unknown): Promise<void> {
     const cost = costReport.safeParse(report).data;
     if (cost === undefined) return;
     const unit = cost.currency.toLowerCase();
-    const before = this.totals[unit] ?? 0;
-    const total = exact(cost.amount);
-    this.totals[unit] = total;
-    // A lower total means that the program has begun to count from zero.
-    const increase = total < before ? total : exact(total - before);
-    if (increase === 0) return;
+    const key = `${session} ${unit}`;
+    const increase = exact(exact(cost.amount) - (this.totals[key] ?? 0));
+    if (increase <= 0) return;
+    this.totals[key] = exact(cost.amount);
     this.used[unit] = exact((this.used[unit] ?? 0) + increase);
     this.isSpent = await new Account(this.#attempt).charge({ [unit]: increase });
   }

@@ -46,12 +46,16 @@ export function questionOf(
   request: string,
   environment: Environment,
 ): string {
-  const hasInput = input !== undefined && JSON.stringify(input) !== '{}';
-  // With sorted fields, so that the same call in a later turn gives the same question.
-  const details = hasInput ? { input: JSON.parse(canonical(input)) } : { paths, content };
-  const call = { kind, title: Object.values(Object(input)).includes(title) ? undefined : title, ...details, request };
+  const details = {
+    title: Object.values(Object(input)).includes(title) ? undefined : title || undefined,
+    // With sorted fields, so that the same call in a later turn gives the same question.
+    input: input === undefined ? undefined : JSON.parse(canonical(input)),
+    content: content.length === 0 ? undefined : JSON.parse(canonical(content)),
+    paths: input !== undefined || paths.length === 0 ? undefined : paths,
+  };
+  const call = { kind, ...details, request };
   const question = `Let the coding agent make this call? ${JSON.stringify(environment.hide(call))}`;
-  if (!hasInput && title === '' && paths.length + content.length === 0) throw notAskable('that it does not describe');
+  if (Object.values(details).every((each) => each === undefined)) throw notAskable('that it does not describe');
   if (question.length > MAX_QUESTION) throw notAskable(`of the kind ${kind} with more than ${MAX_QUESTION} characters`);
   return question;
 }

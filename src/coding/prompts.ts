@@ -15,8 +15,17 @@ export interface Exchange {
 const RULES =
   'Make the change in the working directory. Do not commit or push: the files that you leave are committed for you. End with a short summary of what you changed.';
 export const CONTINUE = 'Your last turn was interrupted before it ended. Continue the work.';
-export const LOST_FILES =
-  'The files that git ignores, such as installed packages, have been deleted since your last turn.';
+
+export function withLosses(
+  prompt: string,
+  { lostGit, lostIgnored }: { lostGit: boolean; lostIgnored: boolean },
+): string {
+  const lost = [
+    ...(lostIgnored ? ['the files that git ignores, such as installed packages'] : []),
+    ...(lostGit ? ['your own commits, branches and stashes (the working directory is unchanged)'] : []),
+  ];
+  return lost.length === 0 ? prompt : `${prompt}\n\nSince your last turn, these have been deleted: ${lost.join('; ')}.`;
+}
 
 /** `lessons`: earlier outcomes, or ''. */
 export const firstPrompt = (request: string, lessons: string): string =>

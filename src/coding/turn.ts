@@ -75,6 +75,8 @@ export class Turn {
   #updates: Promise<unknown> = Promise.resolve();
   #requests: Promise<unknown> = Promise.resolve();
   #asks = 0;
+  /** Only counted, since programs do not reliably say which request belongs to which call. */
+  #unusedApprovals = 0;
   /** The question that was approved between the turns. */
   #granted: string | undefined;
 
@@ -189,10 +191,10 @@ export class Turn {
   }
 
   async #onUpdate({ sessionId, update }: acp.SessionNotification): Promise<void> {
-    const { context, options, environment, meter } = this.#setup;
+    const { options, environment, meter } = this.#setup;
     switch (update.sessionUpdate) {
       case 'usage_update':
-        return meter.onCost(update.cost);
+        return meter.onCost(sessionId, update.cost);
       case 'agent_message_chunk':
         return this.#transcript.text('text', update.content);
       case 'agent_thought_chunk':
@@ -204,12 +206,8 @@ export class Turn {
         // Not before the next call, since a program that only writes its answer has finished work that is paid for.
         if (meter.isSpent && update.sessionUpdate === 'tool_call') this.#interrupt({ kind: 'interrupted' });
         const call = await this.#transcript.tool(sessionId, update, update.sessionUpdate);
-        if (!call?.state.hasEnded || this.#transcript.calls.usePermission(call) || !shouldHaveAsked(options, call))
-          return;
-        if (update.status === 'completed') throw approvalSkipped(call, environment);
-        // The program may have rejected the call without running it.
-        if (this.#interruption === undefined)
-          context.log.warn(`The coding agent did not ask for ${quoted(environment.hide(call.title))}, which failed.`);
+        if (call === undefined || update.status !== 'completed' || !shouldHaveAsked(options, call)) return;
+        if (this.#unusedApprovals-- === 0) throw approvalSkipped(call, environment);
       }
     }
   }
@@ -222,11 +220,11 @@ export class Turn {
       const isGuarded =
         options.approve === undefined || typeof options.approve === 'function' || options.approve.length > 0;
       const allowed = allowing(request, isGuarded);
-      const { state } = call;
-      state.wasAllowed =
-        !needsPerson(options, call) ||
-        (await this.#isApproved(questionOf(call, this.#setup.subject, environment), state.id));
-      return state.wasAllowed ? allowed : CANCELLED;
+      if (!needsPerson(options, call)) return allowed;
+      if (!(await this.#isApproved(questionOf(call, this.#setup.subject, environment), call.state.id)))
+        return CANCELLED;
+      this.#unusedApprovals += 1;
+      return allowed;
     });
     this.#requests = answer.catch(this.#failed.reject);
     return answer.catch(() => CANCELLED);

@@ -1,5 +1,6 @@
 // The run-tests capability: checks out a commit into the task's workspace and runs its tests. This executes the
 // repository's code with the agent's permissions, so use it only for trusted repositories.
+import { resolve } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { checkout } from '../repositories/repository.js';
@@ -15,6 +16,7 @@ import {
 import { type Dependencies, installFor } from './dependencies.js';
 import type { Command } from './project/defaults.js';
 import { baseBranchField, type Project, projectOf } from './project/project.js';
+import { environmentField } from './project/settings.js';
 import { runIn, type Shell, shellIn } from './project/shell.js';
 import { testCounts, testCountsSchema } from './test-counts.js';
 
@@ -33,6 +35,7 @@ export const runTestsInput = z.object({
     .optional()
     .describe('The command to run instead of the project\'s tests; the first item must be "node" or "npm"'),
   build: z.boolean().optional().describe("Whether the project's build must succeed too"),
+  environment: environmentField.optional().describe('Passed to the build'),
   timeoutMs: z.int().min(1_000).max(3_600_000).optional().describe("Default: the project's limit, or 10 minutes"),
   outputDirectory: outputDirectoryField,
 });
@@ -89,7 +92,9 @@ export async function runTests(input: RunTestsInput, context: ReferenceContext):
   else if (packages.state === 'missing' && given === undefined) verdict = notRun(packages.note);
   else verdict = await run(command, { ...shell, timeoutMs: input.timeoutMs ?? shell.timeoutMs }, signal);
   if (build !== undefined && packages.state !== 'missing' && !haveFailed(verdict)) {
-    const built = await run(build, shell, signal);
+    const directory = resolve(shell.checkout, project.directory ?? '.');
+    const env = { ...shell.env, DEPLOY_ENVIRONMENT: input.environment ?? '', DEPLOY_DIRECTORY: directory };
+    const built = await run(build, { ...shell, env }, signal);
     if (haveFailed(built)) verdict = { ...built, reason: `The build ${quoted(build.text)} failed. ${built.reason}` };
   }
   const log = await deliver(input.outputDirectory, 'run-tests', 'output.txt', verdict.output);

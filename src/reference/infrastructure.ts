@@ -26,7 +26,7 @@ import { failureOf, runIn, type Shell, shellIn } from './project/shell.js';
 import { noSite, nothingToDeploy, siteDirectory, stampsOf } from './site-directory.js';
 import { checkSchema } from './site-health.js';
 import { assembleSite, hasDocs, newRelease } from './site-release.js';
-import { DEPLOY_COMMAND, externalField, publish, publishExternally } from './sites.js';
+import { DEPLOY_COMMAND, externalField, publish, publishExternally, servedRelease } from './sites.js';
 
 export const deploySiteInput = z.object({
   repo: repoField,
@@ -37,7 +37,7 @@ export const deploySiteInput = z.object({
     .max(100)
     .optional()
     .describe(
-      'A later deployment with the same name replaces this one; default: the path of the repository, and any `environment`',
+      'A later deployment with the same name replaces this one; default: `environment` unless another repository uses it, or the path of the repository',
     ),
   base: baseBranchField,
   environment: environmentField.optional().describe("Such as staging; passed to the project's commands"),
@@ -126,8 +126,16 @@ export async function deploySite(input: DeploySiteInput, context: ReferenceConte
   return { repo: source.path, commit, site, release: context.id, ...deployed, notes };
 }
 
-export const defaultSiteName = (repo: string, environment: string | undefined): string =>
-  environment === undefined ? repo : `${repo}:${environment}`;
+/** The names that a repository's site may have by default. deploy_service uses the plain name of the environment. */
+export const siteNamesOf = (repo: string, environment: string | undefined): string[] =>
+  environment === undefined ? [repo] : [`${repo}:${environment}`, environment];
+
+/** The name that already serves the repository, or else the plain one unless another repository has taken it. */
+function defaultSiteName(repo: string, environment: string | undefined): string {
+  const names = siteNamesOf(repo, environment);
+  const own = names.find((name) => servedRelease(name)?.repo === repo);
+  return own ?? names.findLast((name) => servedRelease(name) === undefined) ?? names[0]!;
+}
 
 /** Throws what `deploySite` would, if the files of the commit already show that there is nothing to deploy. */
 export function assertDeployable(project: Project, wanted: string | undefined): void {

@@ -272,7 +272,7 @@ function unknownCommit(source: SourceRepository, ref: string): ReferenceFailure 
 function gitFailed(args: readonly string[], result: CommandResult): ReferenceFailure {
   const reason = result.timedOut ? 'timed out after 120 s' : firstLine(result.stderr);
   return new ReferenceFailure('GIT_FAILED', {
-    why: `git ${args[0]} failed: ${reason}.`,
+    why: `git ${args[args[0] === '-c' ? 2 : 0]} failed: ${reason}.`,
     effect: 'The task was not finished.',
     next: 'Retry the task. If it fails again, run the git command manually in the repository.',
   });

@@ -305,13 +305,22 @@ describe('permission requests', () => {
   it.each([
     [1, undefined],
     [2, 'APPROVAL_SKIPPED'],
-  ])('cover one call if they have an id of their own (%i calls)', async (count, code) => {
+  ])('cover one call each, whatever their id (%i calls)', async (count, code) => {
     const ask = { ask: { toolCallId: 'other', kind: 'execute', title: 'rm data' } };
     const more = count === 1 ? [completed] : [removal, completed];
     const { id, error } = await start([removal, ask, completed, ...more, WRITE], { approve: ['execute'] });
     await aQuestion(client);
     await client.approve(id);
     expect((await error())?.code).toBe(code);
+  });
+
+  it('show the diff beside the arguments, and keep the arguments if the request has none', async () => {
+    const content = [{ type: 'diff', path: 'a.txt', newText: 'the new text' }];
+    await start([
+      announced({ kind: 'edit', title: 'write', rawInput: { path: 'a.txt' } }),
+      { ask: { toolCallId: '1', rawInput: {}, content } },
+    ]);
+    expect((await aQuestion(client)).text).toMatch(/"input":\{"path":"a\.txt"\}.*the new text/);
   });
 
   it('must be made for the kinds in `approve`', async () => {
@@ -344,6 +353,20 @@ describe('a budget', () => {
       () => spent(id),
       ({ usd }) => usd === 2,
     );
+  });
+
+  it('is charged for each session of the program', async () => {
+    const child = (amount: number) => ({
+      update: {
+        sessionUpdate: 'usage_update',
+        sessionId: 'child',
+        used: 1,
+        size: 2,
+        cost: { amount, currency: 'USD' },
+      },
+    });
+    const { result } = await start([{ cost: 5 }, child(0.25), { cost: 1 }, child(0.5), WRITE]);
+    expect((await result()).usage.usd).toBe(6.5);
   });
 
   it('does not discard a finished turn that has exceeded it', async () => {

@@ -10,8 +10,8 @@ const folder = process.argv[2];
 const script = JSON.parse(fs.readFileSync(join(folder, 'script.json'), 'utf8'));
 const note = (event) => fs.appendFileSync(join(folder, 'events.jsonl'), `${JSON.stringify(event)}\n`);
 const send = (message) => void process.stdout.write(`${JSON.stringify({ jsonrpc: '2.0', ...message })}\n`);
-const update = (sessionUpdate, fields) =>
-  send({ method: 'session/update', params: { sessionId: session.id, update: { sessionUpdate, ...fields } } });
+const update = (sessionUpdate, { sessionId = session.id, ...fields }) =>
+  send({ method: 'session/update', params: { sessionId, update: { sessionUpdate, ...fields } } });
 const write = (file, text) => {
   fs.mkdirSync(dirname(file), { recursive: true });
   fs.writeFileSync(file, text);

@@ -8,7 +8,7 @@ import { git } from '../../src/repositories/repository.js';
 import { type Action, aQuestion, aScript, filesOf } from '../coding/support.js';
 import { type World, world } from '../support/world.js';
 import { aGitServer } from './git-server.js';
-import { aDirectory, aRepository, never } from './support.js';
+import { aCommit, aDirectory, aRepository, never } from './support.js';
 
 jest.setTimeout(240_000);
 
@@ -99,6 +99,29 @@ it('takes back a live change only if its approver was told', async () => {
   const third = await asked('Third page');
   expect(third.text).toContain(loss);
   expect(await third.approve()).toMatchObject({ status: 'deployed', risk: 1 });
+});
+
+it('knows what deploy_service has deployed to its environment, and says so if it knows nothing', async () => {
+  await coder([PAGE]);
+  const project = 'build: test -n "$DEPLOY_ENVIRONMENT"\ndeploy: "true"\nhealth: "true"\n';
+  const repo = await aRepository({ ...SHOP, 'muster-project.yaml': project });
+  await git(repo, ['checkout', '--quiet', '-b', 'hotfix'], never);
+  await aCommit(repo, { 'hotfix.html': '' });
+  await git(repo, ['checkout', '--quiet', 'main'], never);
+  const where = { repo_url: server.serve(repo), environment: 'production' };
+  await w.client.result(await w.client.submit('deploy_service', { ...where, version: 'hotfix' }));
+  await request({ ...where, request: 'First' });
+  expect((await aQuestion(w.client, 'First')).text).toContain('take back its changes to hotfix.html');
+  await stopDeployments();
+  await request({ ...where, request: 'Second' });
+  expect((await aQuestion(w.client, 'Second')).text).toContain('does not know which commit is live');
+});
+
+it('reports a wrong configuration before the coder runs', async () => {
+  const seen = await coder([PAGE]);
+  const repo = await aRepository({ ...SHOP, 'muster-project.yaml': 'deploy: "true"\n' });
+  expect((await w.client.outcome(await request({ repo }))).error).toMatchObject({ code: 'PROJECT_INVALID' });
+  expect(seen('prompt')).toEqual([]);
 });
 
 it('pushes to a remote repository, and tells the next coder why a deployment was refused', async () => {

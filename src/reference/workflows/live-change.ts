@@ -3,19 +3,29 @@ import type { Flow } from '../../agent/workflow/flow.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
 import { changedFiles, mergeBase, openRepository, resolveCommit } from '../../repositories/repository.js';
 import { checkSiteContract } from '../capabilities.js';
+import { siteNamesOf } from '../infrastructure.js';
 import { fileList } from '../source-files.js';
 import type { Change } from './change.js';
 
-/** A sentence that names the live commit and what `head` lacks of it, or null. `when` makes the steps' names unique. */
+export interface Target {
+  readonly site: string | undefined;
+  readonly environment: string | undefined;
+  /** The project's own command deploys it, so it may be live although the agent does not know it. */
+  readonly isExternal: boolean;
+}
+
+/** A sentence about what `head` may lack of the live release, or null. `when` makes the names of the steps unique. */
 export async function lackedLiveChanges(
   flow: Flow,
   when: string,
-  site: string,
+  target: Target,
   change: Change,
 ): Promise<string | null> {
-  const { releases } = await flow.task(`find the live commit ${when}`, checkSiteContract, { site, allowMissing: true });
-  const live = releases.at(-1)?.commit;
-  if (live === undefined) return null;
+  const names = target.site === undefined ? siteNamesOf(change.repo, target.environment) : [target.site];
+  const asked = names.map((site) => [checkSiteContract, { site, allowMissing: true }] as const);
+  const served = (await flow.all(`find the live commit ${when}`, asked)).flatMap(({ releases }) => releases.slice(-1));
+  const live = served.find(({ repo }) => target.site !== undefined || repo === change.repo)?.commit;
+  if (live === undefined) return target.isExternal ? 'Muster does not know which commit is live.' : null;
   return flow.step(`compare with the live commit ${when}`, () => compare(change, live, flow.context.signal));
 }
 

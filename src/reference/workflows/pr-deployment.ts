@@ -18,9 +18,9 @@ import {
 } from '../capabilities.js';
 import { haveFailed, isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
-import { assertDeployable, type DeploySiteOutput, defaultSiteName, deploySiteInput } from '../infrastructure.js';
+import { assertDeployable, type DeploySiteOutput, deploySiteInput } from '../infrastructure.js';
 import { commandChanges } from '../project/changes.js';
-import { projectOf } from '../project/project.js';
+import { deploymentOf, projectOf } from '../project/project.js';
 import { type Change, changeOf, remoteFields } from './change.js';
 import { feedbackOf } from './feedback.js';
 import { lackedLiveChanges } from './live-change.js';
@@ -107,15 +107,17 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
         ...shared,
         base: branch,
         ...(input.tests && { command: input.tests }),
-        ...(input.checkBuild && { build: true }),
+        ...(input.checkBuild && { build: true, environment: input.environment }),
       },
     ],
   });
   const commands = flow.patched('read the commands')
     ? await flow.step('read the commands', () => readCommands({ repo, base, head }, input, flow))
-    : { changes: [], obstacle: null };
-  const name = input.site ?? defaultSiteName(repo, input.environment);
-  const lacked = (when: string) => (input.checkLive ? lackedLiveChanges(flow, when, name, { repo, base, head }) : null);
+    : { changes: [], obstacle: null, isExternal: false };
+  const name = input.site ?? input.environment ?? repo;
+  const target = { site: input.site, environment: input.environment, isExternal: commands.isExternal };
+  const lacked = (when: string) =>
+    input.checkLive ? lackedLiveChanges(flow, when, target, { repo, base, head }) : null;
   const isRefused = review.verdict === 'request_changes' || haveFailed(tests);
   const shownLoss = isRefused ? null : await lacked('before the approval');
   // Reviews recorded by earlier versions have no `unchecked`.
@@ -164,7 +166,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   }
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
-  const outcome = await flow.context.lock(siteLock(input.site ?? repo), async () => {
+  const outcome = await flow.context.lock(siteLock(name), async () => {
     const loss = await lacked('after the approval');
     if (loss !== null && loss !== shownLoss) return loss;
     const deployed = await flow.task(
@@ -219,11 +221,11 @@ async function readCommands({ repo, base, head }: Change, input: z.infer<typeof 
   const changes = await commandChanges(source, project, base, context.signal);
   try {
     if (input.requireSite !== false) assertDeployable(project, input.directory);
-    return { changes, obstacle: null };
+    return { changes, obstacle: null, isExternal: deploymentOf(project) !== undefined };
   } catch (error) {
     if (!(error instanceof ReferenceFailure)) throw error;
     // Returned, so that a review or tests that failed are reported first.
-    return { changes, obstacle: { code: error.code, explanation: error.explanation } };
+    return { changes, obstacle: { code: error.code, explanation: error.explanation }, isExternal: false };
   }
 }
 

@@ -7,8 +7,11 @@ import { workflow } from '../../agent/workflow/workflow.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { type CodingResult, hasOneRepository, repositoryFields } from '../../coding/contract.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
+import { openRepository } from '../../repositories/repository.js';
 import { implementContract } from '../coder.js';
 import { refField } from '../context.js';
+import { deploymentOf, projectOf } from '../project/project.js';
+import { changeOf } from './change.js';
 import { prDeploymentContract, prDeploymentInput, prDeploymentOutput } from './pr-deployment.js';
 
 /** Leaves room for the findings in the request of a later round. */
@@ -53,6 +56,7 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   const { request, repo, repo_url, base: head, rounds, push, ...deployment } = input;
   const where = repo === undefined ? { repo_url, push } : { repo, push: true };
   await flow.step('find a coder', () => findCoder(flow));
+  await checkProject(input, flow);
   let change = await flow.task('implement 1', implementContract, { request, ...where, ...(head && { head }) });
   // Every round reviews the whole change.
   const { base, branch } = change;
@@ -89,6 +93,16 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
     }
   }
 });
+
+/** A mistake in the configuration would otherwise show only after the coder has been paid. */
+async function checkProject(input: z.infer<typeof requestToDeploymentInput>, flow: Flow): Promise<void> {
+  const { repo, repo_url, base, environment } = input;
+  const start = await changeOf({ repo, repo_url, head: base, base: null }, '', flow);
+  await flow.step('check the project', async () => {
+    const source = await openRepository(start.repo, flow.context.signal);
+    deploymentOf(await projectOf({ source, commit: start.head }, { baseBranch: base, environment }, flow.context));
+  });
+}
 
 /** The task would otherwise wait for an agent that nobody has configured. */
 async function findCoder({ context }: Flow): Promise<void> {
