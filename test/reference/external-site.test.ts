@@ -98,8 +98,10 @@ it('polls the health URL of the environment until it responds with success', asy
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
     const environments = { staging: { health: `${url}staging` }, production: { health: `${url}production` } };
     const { repo } = await aProject(() => ({ environments, health_seconds: 3 }));
-    expect(await deploy({ repo, environment: 'staging' })).toMatchObject({ url, site: `${repo}:staging` });
+    expect(await deploy({ repo, environment: 'staging' })).toMatchObject({ url, site: 'staging' });
     expect(asked).toEqual(['/staging', '/staging']);
+    const { repo: other } = await aProject(() => ({ environments, health_seconds: 3 }));
+    expect(await deploy({ repo: other, environment: 'staging' })).toMatchObject({ site: `${other}:staging` });
     await expect(deploy({ repo, environment: 'production' })).rejects.toThrow(/status 503\. Nothing was rolled back/);
     await expect(deploy({ repo, environment: 'stagin' })).rejects.toThrow('has only staging, production');
   } finally {
