@@ -87,7 +87,7 @@ it('kills a program that times out, and leftover background processes', async ()
 it('kills its programs when the agent itself is killed', async () => {
   const directory = await aDirectory();
   const told = appears(directory, 'told');
-  const command = join(__dirname, '..', '..', 'src', 'reference', 'command.ts');
+  const command = join(__dirname, '..', '..', 'src', 'repositories', 'command.ts');
   const body = `require('node:fs').writeFileSync('told.tmp', String(process.pid));
     require('node:fs').renameSync('told.tmp', 'told'); setInterval(() => {}, 1000)`;
   const agent = spawn(process.execPath, [
