@@ -19,12 +19,12 @@ it('writes all parts concurrently, and a table of contents', async () => {
     const all = new Promise<void>((resolve) => {
       allBegun = resolve;
     });
-    // Each part waits until the others have begun, too.
+    // Each of the three parts waits until the others have begun, too.
     for (const offer of writer.offers) {
       const { invoke } = offer;
       jest.spyOn(offer, 'invoke').mockImplementation(async (input, context) => {
         begun += 1;
-        if (begun === writer.offers.length) allBegun();
+        if (begun === 3) allBegun();
         await all;
         return invoke(input, context);
       });
