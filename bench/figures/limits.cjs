@@ -1,4 +1,4 @@
-// What limits cost: beside the last release, and with a growing number of waiting tenants.
+// What limits cost: beside release 566a41e1, and with a growing number of waiting tenants.
 const { join } = require('node:path');
 const { median } = require('../measure.cjs');
 const { releaseRoot } = require('../release.cjs');

@@ -1,4 +1,4 @@
-// Trivial tasks and the tasks of workflows, beside both releases: what the features added since then cost a task that
+// Trivial tasks and the tasks of workflows, beside two releases: what the features added since then cost a task that
 // does not use them.
 const { join } = require('node:path');
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');

@@ -1,7 +1,7 @@
 // Which stored formats the connected processes read. Invariant: a format is written only while all of them read it.
 //   1: commit 1345a688.
 //   2: commit 566a41e1. Events and waits are entries of the workflow history.
-//   3: finished trees are archived in PostgreSQL.
+//   3: commit 86961799. Finished trees are archived in PostgreSQL.
 import type { Cancel } from '../../base/time/clock.js';
 
 export const ARCHIVE_FORMAT = 3;
