@@ -23,7 +23,7 @@ const SMOKE = ['smoke.live.test.ts'];
 /** `.ci/run` adds these: tests that need servers, a browser or other programs, and long runs with random input. */
 const INTEGRATION = [
   '.*.live.test.ts',
-  '(coding|dashboard|e2e|faults|local|protocol|python|reference|sim|upgrade)/',
+  '(coding|dashboard|e2e|faults|local|promises|protocol|python|reference|sim|upgrade)/',
   'mcp/conformance.test.ts',
   '(agent|langgraph)/equivalence',
 ];
