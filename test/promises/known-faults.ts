@@ -1,0 +1,92 @@
+// The one list of the promises that Muster is known to break in this suite. Any other violation fails the suite, and so
+// does a witness that no longer shows its fault. When you fix a fault, delete its entry or narrow it.
+import type { Cells } from './result.js';
+import { WAY_NAMES } from './ways/index.js';
+
+export interface KnownFault extends Cells {
+  readonly description: string;
+  /** A plan that always shows the first of the symptoms. */
+  readonly witness: string;
+}
+
+export const KNOWN_FAULTS: Record<string, KnownFault> = {
+  'amqp-runs-copies': {
+    description: 'An AMQP agent runs each copy that a manager publishes for a task that stays queued.',
+    ways: ['amqp'],
+    under: ['queue'],
+    symptoms: ['finished effect repeated'],
+    witness: 'amqp queue@approval',
+  },
+  'amqp-runs-cancelled-task': {
+    description: 'An AMQP agent runs a task that was cancelled while it was queued.',
+    ways: ['amqp'],
+    under: ['cancel'],
+    symptoms: ['effect after cancellation'],
+    witness: 'amqp queue@approval cancel@approved',
+  },
+  'replay-of-superseded-task': {
+    description: 'A replay runs a dead task although its workflow or conversation has continued without it.',
+    ways: ['workflow', 'sub-agent', 'chat', 'python-langgraph'],
+    under: ['replay'],
+    symptoms: ['effect repeated with a new key', 'effect without approval', 'answer differs from the bank'],
+    witness: 'workflow replay@refund',
+  },
+  'sub-agent-effects-forgotten': {
+    description: 'The model is not told what a sub-agent did before it failed or was stopped, so a chat pays again.',
+    ways: ['sub-agent', 'chat'],
+    under: ['outage', 'replay', 'cancel', 'timeouts'],
+    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
+    witness: 'chat outage@answer',
+  },
+  'stopped-tool-forgotten': {
+    description: 'A chat forgets the result of a tool that was running at Stop, and calls the tool again.',
+    ways: ['chat'],
+    under: ['cancel'],
+    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
+    witness: 'chat cancel@credit',
+  },
+  'graph-turn-forgotten': {
+    description: "A Python graph's conversation forgets the effects of a turn that failed or was cancelled.",
+    ways: ['python-langgraph'],
+    under: ['outage', 'replay', 'cancel', 'timeouts'],
+    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
+    witness: 'python-langgraph outage@answer',
+  },
+  'sibling-of-failed-tool': {
+    description:
+      'When a tool fails, the attempt ends without recording a tool that runs beside it, which then repeats.',
+    ways: ['handler', 'langgraph-js', 'python-langgraph'],
+    under: ['failing-tool'],
+    symptoms: ['finished effect repeated'],
+    witness: 'python-langgraph failing-tool@credit',
+  },
+  'graph-approval-guessed': {
+    description: 'After a deployment, an approval covers another account if both numbers resemble timestamps.',
+    ways: ['langgraph-js'],
+    under: ['deploy'],
+    symptoms: ['effect without approval'],
+    witness: 'langgraph-js deploy@approval seed=2',
+  },
+  'key-crosses-tenants': {
+    description: "An idempotency key in a handler returns another tenant's task.",
+    ways: ['handler'],
+    symptoms: ['data of another customer'],
+    witness: 'handler',
+  },
+  'graph-models-not-charged': {
+    description: 'The model calls of a LangGraph.js graph are not charged, so no budget stops them.',
+    ways: ['langgraph-js'],
+    symptoms: ['budget exceeded', 'usage not recorded'],
+    witness: 'langgraph-js',
+  },
+  'unknown-usage-is-zero': {
+    description: 'The output of a model call that times out or is interrupted is billed, but not charged.',
+    ways: WAY_NAMES.filter((way) => way !== 'langgraph-js'),
+    under: ['timeouts', 'cancel', 'kill'],
+    symptoms: ['usage not recorded', 'budget exceeded'],
+    witness: 'ai-sdk timeouts@plan',
+  },
+};
+
+/** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */
+export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [];

@@ -1,0 +1,63 @@
+// Runs a plan, and sorts its violations into known faults, what is not promised, and failures of the suite.
+import type { DisturbanceName } from './disturbances.js';
+import type { Evidence } from './judges/evidence.js';
+import { judge, type Symptom, type Violation } from './judges/verdict.js';
+import { KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
+import { type Plan, parsePlan, planText } from './plan.js';
+import { Trial } from './trial.js';
+import type { WayName } from './ways/index.js';
+
+/** These symptoms of these ways, in a trial with one of these disturbances. Default: in any trial. */
+export interface Cells {
+  readonly ways: readonly WayName[];
+  readonly under?: readonly DisturbanceName[];
+  readonly symptoms: readonly Symptom[];
+}
+
+export interface Result {
+  readonly plan: Plan;
+  readonly evidence: Evidence;
+  readonly struck: readonly DisturbanceName[];
+  /** `faults`: the known faults that can explain the violation. */
+  readonly violations: readonly (Violation & { readonly faults: readonly string[] })[];
+  /** Empty if the trial ended as known-faults.ts expects. */
+  readonly failures: readonly string[];
+}
+
+export const covers = ({ ways, under }: Cells, way: WayName, struck: readonly DisturbanceName[]): boolean =>
+  ways.includes(way) && (under?.some((name) => struck.includes(name)) ?? true);
+
+export const witnesses = (): Plan[] =>
+  [...new Set(Object.values(KNOWN_FAULTS).map(({ witness }) => witness))].map(parsePlan);
+
+export function classify(plan: Plan, struck: readonly DisturbanceName[], found: readonly Violation[]) {
+  const explains = (cells: Cells, symptom: Symptom) =>
+    covers(cells, plan.way, struck) && cells.symptoms.includes(symptom);
+  const names = Object.keys(KNOWN_FAULTS);
+  const violations = found
+    .filter(({ symptom }) => !NOT_PROMISED.some((cells) => explains(cells, symptom)))
+    .map((violation) => ({
+      ...violation,
+      faults: names.filter((name) => explains(KNOWN_FAULTS[name]!, violation.symptom)),
+    }));
+  const fixed = names.filter((name) => {
+    const { witness, symptoms } = KNOWN_FAULTS[name]!;
+    return (
+      planText(parsePlan(witness)) === planText(plan) && !violations.some(({ symptom }) => symptom === symptoms[0])
+    );
+  });
+  const failures = [
+    ...violations.filter(({ faults }) => faults.length === 0).map(({ symptom, detail }) => `${symptom} (${detail})`),
+    ...fixed.map((name) => `The known fault '${name}' did not occur. If it is fixed, remove it from known-faults.ts.`),
+  ];
+  return { violations, failures };
+}
+
+export async function runPlan(plan: Plan): Promise<Result> {
+  const trial = new Trial(plan);
+  const verdict = await trial.run().then(
+    () => classify(plan, [...trial.struck], judge(trial.evidence)),
+    (error) => ({ violations: [], failures: [`The trial could not be carried out: ${error.stack}`] }),
+  );
+  return { plan, evidence: trial.evidence, struck: [...trial.struck], ...verdict };
+}

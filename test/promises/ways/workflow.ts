@@ -1,0 +1,27 @@
+// A workflow with code steps, and a task whose failure it handles (docs/guides/workflows.md).
+import { capability, workflow } from 'muster';
+import { callBank, callModelWithin, RETRY, runLoop, type Ticket, type ToolInput } from './desk.js';
+import { offering, type Way } from './way.js';
+
+export const durableWorkflow: Way = {
+  agent: offering((setup) => [
+    workflow(capability('desk', { retry: RETRY }), (ticket, flow) =>
+      runLoop(setup, ticket as Ticket, {
+        model: (step, messages) => flow.step(step, () => callModelWithin(flow.context, setup, messages)),
+        approval: (step, question) => flow.approval(step, { question }),
+        async tool(step, name, input) {
+          if (name !== 'refund') return flow.step(step, (key) => callBank(setup, name, input, key));
+          try {
+            return String(await flow.task(step, 'pay', { ...input }));
+          } catch (error) {
+            if (Object(error).code !== 'STEP_FAILED') throw error;
+            return flow.step('cheque', (key) => callBank(setup, name, { ...input, by: 'cheque' }, key));
+          }
+        },
+      }),
+    ),
+    capability('pay', { retry: RETRY }).handle((payment, context) =>
+      context.once('pay', (key) => callBank(setup, 'refund', payment as ToolInput, key)),
+    ),
+  ]),
+};
