@@ -19,6 +19,7 @@ export type {
 export { patterns } from './agent/workflow/patterns.js';
 export { type Workflow, type WorkflowOptions, workflow } from './agent/workflow/workflow.js';
 export type { RetryPolicy } from './base/async/retry.js';
+export type { DefaultsLevel } from './base/defaults.js';
 export { MusterError } from './base/errors/muster-error.js';
 export {
   NonRetryableError,

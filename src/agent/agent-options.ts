@@ -1,5 +1,6 @@
 // The options of an agent, and the card with which it describes itself in the registry.
 
+import { type DefaultsLevel, levelField } from '../base/defaults.js';
 import type { NamesOf } from '../base/validation/options.js';
 import type { AgentCard } from '../features/registry/contract.js';
 import type { DrainMode } from './intake/pace.js';
@@ -12,6 +13,8 @@ export interface AgentOptions {
    * a capability starts to fail.
    */
   readonly version?: string;
+  /** The level of defaults for the tasks that this agent begins. Default: the setting MUSTER_DEFAULTS, or '0.2'. */
+  readonly defaults?: DefaultsLevel;
   /** How many tasks run concurrently. Default: the setting WORKER_CONCURRENCY. */
   readonly concurrency?: number;
   /**
@@ -50,6 +53,7 @@ export interface AgentOptions {
 export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
   name: true,
   version: true,
+  defaults: true,
   concurrency: true,
   waiting: true,
   reserveP0: true,
@@ -65,7 +69,7 @@ export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
 /** The agent's description in the registry. */
 export function cardOf(
   id: string,
-  { name, version, tags, metadata, baseUrl }: AgentOptions,
+  { name, version, tags, metadata, baseUrl, defaults }: AgentOptions,
   capabilities: AgentCard['capabilities'],
   capacity: number,
 ): AgentCard {
@@ -73,6 +77,7 @@ export function cardOf(
     agent_id: id,
     agent_name: name ?? id,
     version,
+    ...levelField(defaults),
     base_url: baseUrl,
     capabilities,
     capacity,

@@ -73,7 +73,8 @@ export class RunningAgent {
     this.#instance = instance;
     instance.agentId = id;
     this.#offers = new Map(offers.map((offer) => [offer.name, offer]));
-    this.#options = options;
+    const { defaults = instance.config.MUSTER_DEFAULTS } = options;
+    this.#options = { ...options, defaults };
     this.#closePorts = closePorts;
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
@@ -99,6 +100,7 @@ export class RunningAgent {
         random: ports.random,
         emitter,
         workspaceRoot: config.WORKSPACE_DIR,
+        defaults,
         values: instance.values,
         log,
         maxWaiting: options.waiting ?? MAX_WAITING,
@@ -128,6 +130,7 @@ export class RunningAgent {
       offers: this.#offers,
       maxConcurrent: options.requests ?? Math.max(16, this.#capacity),
       workspaceRoot: config.WORKSPACE_DIR,
+      defaults,
       log,
       client: this.client,
       isDraining: () => this.#draining.on,

@@ -1,5 +1,6 @@
 // agent(): defines an agent and starts it.
 
+import { defaultsLevel } from '../base/defaults.js';
 import { errorMessage } from '../base/errors/record.js';
 import { agentName } from '../base/names.js';
 import type { Config } from '../base/process/config.js';
@@ -33,6 +34,7 @@ export function agent(
   options: AgentOptions = {},
 ): AgentDefinition {
   checkOptions('agent', options, AGENT_OPTIONS);
+  validate(defaultsLevel.optional(), options.defaults, `The option 'defaults' of agent '${id}'`);
   const list: readonly Offer[] = [offers].flat(2);
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {

@@ -4,6 +4,7 @@
 import { markHandled } from '../base/async/mark-handled.js';
 import type { Bus, IncomingMessage } from '../base/bus/port.js';
 import { exchangeName } from '../base/bus/topology.js';
+import type { DefaultsLevel } from '../base/defaults.js';
 import { NotSupported, TimedOut } from '../base/errors/errors.js';
 import { errorRecord, withoutStack } from '../base/errors/record.js';
 import { encodeResult } from '../base/json/encode.js';
@@ -41,6 +42,7 @@ export interface ResponderDeps {
   /** How many requests are handled concurrently. */
   readonly maxConcurrent: number;
   readonly workspaceRoot: string;
+  readonly defaults: DefaultsLevel;
   readonly log: Log;
   readonly random: Random;
   readonly names: Names;
@@ -225,6 +227,10 @@ class RequestWork implements Work {
     return this.#context.untrusted;
   }
 
+  get defaults(): DefaultsLevel {
+    return this.#context.defaults;
+  }
+
   async onUntrusted(mark: Untrusted): Promise<void> {
     this.#context.untrusted ??= mark;
     this.#context.checkGuard();
@@ -265,6 +271,11 @@ class RequestContext implements Context {
     const { traceparent: given } = message.headers;
     this.#chain = chainIn(message.headers);
     this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
+  }
+
+  /** A request is not stored, so it has the level of its agent. */
+  get defaults(): DefaultsLevel {
+    return this.#deps.defaults;
   }
 
   /** The caller's trace context if it sent one. Otherwise a new trace for the handler's calls. */

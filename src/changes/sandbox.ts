@@ -4,6 +4,7 @@
 // workflows, whose steps a trial answers (agent/durable/trial.ts).
 import type { Trial } from '../agent/durable/trial.js';
 import { onAbort } from '../base/async/on-abort.js';
+import { BASE_LEVEL } from '../base/defaults.js';
 import { loadConfig } from '../base/process/config.js';
 import { Client } from '../client/client.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -147,10 +148,18 @@ export class Sandbox {
   }
 
   /** Under the id of the record, since the code may have put it into a prompt or the name of a step. */
-  async #submit({ id, type, input, labels, tenant, untrusted }: WorkflowRecord): Promise<void> {
+  async #submit({ id, type, input, labels, tenant, untrusted, defaults = BASE_LEVEL }: WorkflowRecord): Promise<void> {
     const { taskCommands, values, config } = this.client.instance;
     const lineage = { root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
-    const message = { capability: type, parameters: input, labels, tenant, untrusted, ...lineage } as TaskMessage;
+    const message = {
+      capability: type,
+      parameters: input,
+      labels,
+      tenant,
+      untrusted,
+      defaults,
+      ...lineage,
+    } as TaskMessage;
     const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
     let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY });
     if (oversize(task, limits) !== undefined) task = await withInputOffloaded({ values, limits }, task, ROOT);

@@ -4,6 +4,7 @@
 import type { Redis } from 'ioredis';
 import { absentBus } from '../base/bus/absent-bus.js';
 import { openBus } from '../base/bus/bus.js';
+import { type DefaultsLevel, defaultsLevel } from '../base/defaults.js';
 import { errorMessage } from '../base/errors/record.js';
 import { clientTls } from '../base/net/tls.js';
 import { openPostgres } from '../base/postgres/client.js';
@@ -13,6 +14,7 @@ import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../base/re
 import type { LogSink } from '../base/telemetry/log-sink.js';
 import { systemClock, systemNames, systemRandom } from '../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../base/validation/options.js';
+import { validate } from '../base/validation/validate.js';
 import { keysFor } from '../features/catalog.js';
 import type { Emitter } from '../features/emitter.js';
 import { RedisFeedStore } from '../features/events/redis-store.js';
@@ -36,6 +38,8 @@ export interface ConnectOptions {
   readonly settings?: Partial<Record<keyof Config, string | number>>;
   /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
   readonly memory?: boolean;
+  /** The level of defaults for the agents that start on this connection. Equivalent to MUSTER_DEFAULTS. */
+  readonly defaults?: DefaultsLevel;
   /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client'. */
   readonly name?: string;
   /**
@@ -83,15 +87,22 @@ export function watchOffers(instance: Instance): void {
 const logLevelOf = ({ MUSTER_LOG_LEVEL: level }: Config): LogLevel =>
   level === 'trace' ? 'debug' : (level as LogLevel);
 
-export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = { settings: true, memory: true, name: true, signals: true };
+export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = {
+  settings: true,
+  memory: true,
+  name: true,
+  signals: true,
+  defaults: true,
+};
 
-export function configOf({ settings: given = {}, signals }: ConnectOptions): Config {
+export function configOf({ settings: given = {}, signals, defaults }: ConnectOptions): Config {
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
   checkOptions<object>('connect: settings', own, { ...settings.shape, source: true, file: true, keepsAnswers: true });
   const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
   const set = Object.entries(all).filter(([, value]) => value !== undefined);
+  if (defaults !== undefined) set.push(['MUSTER_DEFAULTS', validate(defaultsLevel, defaults, "The option 'defaults'")]);
   return loadConfig({ ...process.env, ...Object.fromEntries(set.map(([name, value]) => [name, String(value)])) });
 }
 

@@ -29,7 +29,8 @@ export class AttemptSaver extends MusterSaver {
   readonly namespaces = new Set<string>();
 
   constructor(context: Attempt, asks: RecordedAsks) {
-    super(context.client, { token: context.token });
+    // The thread has the id of its task, which no other tenant shares.
+    super(context.client, { token: context.token, perTenant: false });
     this.#context = context;
     this.#asks = asks;
   }

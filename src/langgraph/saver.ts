@@ -16,7 +16,7 @@ import {
   TASKS,
   WRITES_IDX_MAP,
 } from '@langchain/langgraph-checkpoint';
-import { InvalidInput, PayloadTooLarge } from '../base/errors/errors.js';
+import { InvalidInput, NotSupported, PayloadTooLarge } from '../base/errors/errors.js';
 import { systemRandom } from '../base/time/clock.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
@@ -43,7 +43,7 @@ interface StoredText extends Marked {
 export interface SaverOptions {
   /** LangGraph's serializer. Default: that of LangGraph. */
   readonly serde?: SerializerProtocol;
-  /** In the task of a tenant, use that tenant's own threads. Default: all callers share the threads. */
+  /** In the task of a tenant, use that tenant's own threads. false: all share them. Default: true with defaults 0.3. */
   readonly perTenant?: boolean;
   /** Use this tenant's own threads. The tasks of other tenants are refused. */
   readonly tenant?: string;
@@ -57,7 +57,8 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #client: Client;
   readonly #token: Token;
   readonly #ownTenant: string | undefined;
-  readonly #isPerTenant: boolean;
+  /** undefined: the task's level of defaults decides. */
+  readonly #isPerTenant: boolean | undefined;
 
   /**
    * `token` is the fencing token of the task attempt, set by graphCapability(). Writes from earlier attempts are then
@@ -68,7 +69,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     this.#client = client;
     this.#token = options.token;
     this.#ownTenant = options.tenant === undefined ? undefined : validate(tenantName, options.tenant, 'The tenant');
-    this.#isPerTenant = options.perTenant === true || options.tenant !== undefined;
+    this.#isPerTenant = options.tenant !== undefined || options.perTenant;
   }
 
   get #store(): GraphStore {
@@ -76,7 +77,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   get #tenant(): string | undefined {
-    if (!this.#isPerTenant) return undefined;
+    if (!(this.#isPerTenant ?? this.#client.marks.defaults.threadsPerTenant)) return undefined;
     const [tenant, own] = [this.#client.marks.tenant, this.#ownTenant];
     if (tenant === undefined || own === undefined || tenant === own) return tenant ?? own;
     throw InvalidInput(`The saver of the tenant '${own}'`, `a task of the tenant '${tenant}' cannot use it`);
@@ -86,6 +87,21 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   #stored(thread: string): string {
     const tenant = this.#tenant;
     return tenant === undefined ? thread : tenantPrefix(tenant) + thread;
+  }
+
+  /**
+   * Rejects if the level of defaults alone hides a shared thread from a tenant. The thread does not record whose data it
+   * has, so continuing it could leak that data, and starting an empty one would lose it unnoticed.
+   */
+  async #checkNotHidden(name: string): Promise<void> {
+    const own = this.#stored(name);
+    if (this.#isPerTenant !== undefined || own === name) return;
+    const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
+    if (!(await exists(name)) || (await exists(own))) return;
+    throw NotSupported(
+      `The thread '${name}' is shared by all tenants, but this task's defaults give the tenant '${this.#tenant}' its own threads`,
+      'Copy the thread to its tenant (docs/reference/defaults.md), or give MusterSaver { perTenant: true } to start an empty thread, or { perTenant: false } to keep sharing',
+    );
   }
 
   #placeOf(config: RunnableConfig): ReturnType<typeof placeOf> {
@@ -103,6 +119,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, namespace, id } = this.#placeOf(config);
     const found = await this.#store.find(thread, namespace, id);
+    if (found === undefined) await this.#checkNotHidden(givenName(thread));
     return found === undefined ? undefined : this.#tuple(found);
   }
 
@@ -131,7 +148,10 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   async *#threads(config: RunnableConfig): AsyncGenerator<string> {
     const thread = config.configurable?.thread_id;
-    if (thread !== undefined) return yield this.#stored(checked('thread_id', thread));
+    if (thread !== undefined) {
+      await this.#checkNotHidden(checked('thread_id', thread));
+      return yield this.#stored(thread);
+    }
     const tenant = this.#tenant;
     if (tenant !== undefined) {
       const prefix = tenantPrefix(tenant);
@@ -226,7 +246,8 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   /** Deletes the checkpoints and writes of a thread. */
   async deleteThread(threadId: string): Promise<void> {
-    await this.#store.delete(this.#stored(checked('thread_id', threadId)));
+    await this.#checkNotHidden(checked('thread_id', threadId));
+    await this.#store.delete(this.#stored(threadId));
   }
 
   async #tuple(found: StoredCheckpoint): Promise<CheckpointTuple> {

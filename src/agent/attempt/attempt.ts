@@ -5,6 +5,7 @@ import { markHandled } from '../../base/async/mark-handled.js';
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { inBackground } from '../../base/async/service.js';
 import type { Calls } from '../../base/calls.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
@@ -22,6 +23,7 @@ import { LeaseLost } from '../../features/tasks/errors.js';
 import { inTree } from '../../features/tasks/events.js';
 import { originBelow } from '../../features/tasks/lineage.js';
 import type { Origin } from '../../features/tasks/origin.js';
+import { levelOfTask } from '../../features/tasks/rules/level.js';
 import { toolErrorLine } from '../../features/tasks/rules/tool-errors.js';
 import { type Untrusted, untrustedFrom } from '../../features/tasks/untrusted/contract.js';
 import type { Values } from '../../features/values/values.js';
@@ -128,6 +130,10 @@ export class Attempt implements Context, Host {
 
   get capability(): string {
     return this.#task.message.capability;
+  }
+
+  get defaults(): DefaultsLevel {
+    return levelOfTask(this.#task.grant.defaults, this.#task.message);
   }
 
   get signal(): AbortSignal {

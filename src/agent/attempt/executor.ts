@@ -4,6 +4,7 @@
 // A stage that has nothing to do is not awaited, which keeps trivial tasks fast.
 
 import { reportFailure } from '../../base/async/service.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { encodeResult } from '../../base/json/encode.js';
 import type { Cancel, Random } from '../../base/time/clock.js';
@@ -28,6 +29,8 @@ import { AttemptWork } from './untrusted.js';
 export interface ExecutorDeps extends AttemptDeps {
   readonly limitStore: LimitStore;
   readonly random: Random;
+  /** The agent's level, which may differ from that of a task. */
+  readonly defaults: DefaultsLevel;
   readonly onEnded: (attempt: Attempt, end: Ending) => void;
   /** Whether the store may assign the dependents of a settled task to agents with free slots. */
   readonly assigns: () => boolean;
@@ -191,7 +194,7 @@ export class Executor {
       if (end === 'abandoned') return end;
       if (resources.chunks !== undefined)
         await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
-      const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps.assigns());
+      const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps);
       return await settleAttempt(this.#deps, ended, end);
     } catch (error) {
       reportFailure(this.#deps.emitter, 'settle', error);
@@ -217,11 +220,12 @@ class Ended implements EndedAttempt {
   readonly maxAttempts: number;
   readonly durationMs: number;
   readonly assigns: boolean;
+  readonly defaults: DefaultsLevel;
   readonly #executor: Executor;
   readonly #slot: Slot;
   readonly #lifetime: Lifetime;
 
-  constructor(executor: Executor, slot: Slot, lifetime: Lifetime, assigns: boolean) {
+  constructor(executor: Executor, slot: Slot, lifetime: Lifetime, deps: ExecutorDeps) {
     const { attempt } = executor;
     this.id = attempt.id;
     this.capability = attempt.capability;
@@ -235,7 +239,8 @@ class Ended implements EndedAttempt {
     this.failedAttempts = attempt.failedAttempts;
     this.maxAttempts = attempt.maxAttempts;
     this.durationMs = attempt.durationMs;
-    this.assigns = assigns;
+    this.assigns = deps.assigns();
+    this.defaults = deps.defaults;
     this.#executor = executor;
     this.#slot = slot;
     this.#lifetime = lifetime;

@@ -1,5 +1,6 @@
 // The mark of one attempt's task, which its handler may acquire by reading untrusted work.
 import { markHandled } from '../../base/async/mark-handled.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Instance } from '../../features/instance.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Origin } from '../../features/tasks/origin.js';
@@ -41,9 +42,13 @@ export function acquireMark(
 }
 
 /** The origin of a handler's calls. It passes on the mark that the task has at the time of each call. */
-export function withLiveMark(origin: Origin, host: Pick<Host, 'id' | 'untrusted' | 'readUntrusted'>): Origin {
+export function withLiveMark(
+  origin: Origin,
+  host: Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'>,
+): Origin {
   return {
     ...origin,
+    defaults: host.defaults,
     get untrusted() {
       return host.untrusted && passedOn(host.id, host.untrusted);
     },
@@ -51,7 +56,7 @@ export function withLiveMark(origin: Origin, host: Pick<Host, 'id' | 'untrusted'
   };
 }
 
-type WorkHost = Pick<Host, 'id' | 'untrusted' | 'readUntrusted'> & {
+type WorkHost = Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'> & {
   readonly message: { readonly tenant?: string | undefined };
 };
 
@@ -78,6 +83,10 @@ export class AttemptWork implements Work {
 
   get tenant(): string | undefined {
     return this.#host.message.tenant;
+  }
+
+  get defaults(): DefaultsLevel {
+    return this.#host.defaults;
   }
 
   get isOver(): boolean {

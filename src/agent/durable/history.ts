@@ -1,6 +1,7 @@
 // Reads and appends to the history of a task for one attempt. `progress` always reflects a prefix of the stored
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
 
+import { levelField } from '../../base/defaults.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
 import { passedOn } from '../../features/tasks/untrusted/contract.js';
@@ -75,11 +76,12 @@ export class History {
     const { id, token, capability, signal, client } = host;
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
+    const level = levelField(host.defaults);
     let wasDead = false;
     let batch = firstBatch(host);
     const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });
     const opened = await throughOutages(instance, signal, async () => {
-      const taken = await writeOwn(instance, id, task, { creates, ...fence() });
+      const taken = await writeOwn(instance, id, task, { creates, ...fence(), ...(level.defaults && { set: level }) });
       if (taken.outcome !== 'written' || taken.workflow.status === 'running') return taken;
       wasDead = taken.workflow.status === 'failed';
       if (!isCancelledByCaller(taken.workflow))

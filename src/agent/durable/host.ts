@@ -1,5 +1,6 @@
 // The interface of an attempt, as the engine sees it.
 
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Await } from '../../base/waiting.js';
 import type { Client } from '../../client/client.js';
 import type { StepRun } from '../../features/output/segments.js';
@@ -48,6 +49,7 @@ export interface Host {
   readonly grantedAt?: number | undefined;
   readonly agent: string;
   readonly capability: string;
+  readonly defaults: DefaultsLevel;
   readonly message: Pick<
     TaskMessage,
     'assigned_to' | 'budgeted' | 'fork_of' | 'labels' | 'limits' | 'parent' | 'priority' | 'retry' | 'tenant'

@@ -2,6 +2,7 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Instance } from '../../features/instance.js';
 import {
   announceStart,
@@ -21,6 +22,7 @@ export interface DeliveryClaimerDeps {
   readonly holder: string;
   /** The ids of the tasks that the agent reports as running. */
   readonly holding: readonly string[];
+  readonly defaults: DefaultsLevel | undefined;
   readonly checkInput: InputCheck | undefined;
   /** Whether the poll has ended, in which case a claimed task would not reach the agent. */
   readonly isOver: () => boolean;
@@ -38,6 +40,10 @@ export class DeliveryClaimer implements Claimer {
 
   get holder(): string {
     return this.#deps.holder;
+  }
+
+  get defaults(): DefaultsLevel | undefined {
+    return this.#deps.defaults;
   }
 
   get isOver(): boolean {

@@ -1,5 +1,6 @@
 // Prepares a claimed task for the claim response of an HTTP agent.
 
+import { type DefaultsLevel, levelField } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
@@ -11,6 +12,7 @@ import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { failureOf } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
+import { levelOfTask } from '../../features/tasks/rules/level.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { InputCheck } from './input-check.js';
@@ -44,6 +46,7 @@ export interface HttpTask {
   /** Its own limits and those that its capability declares. */
   readonly limits?: readonly string[] | undefined;
   readonly untrusted?: Untrusted | undefined;
+  readonly defaults?: DefaultsLevel;
   readonly passages?: Passage[] | undefined;
 }
 
@@ -111,5 +114,6 @@ function toHttpTask(claimed: Claimed): HttpTask {
     labels,
     limits: grant.limits ?? message.limits,
     untrusted: markOfClaimed(claimed),
+    ...levelField(levelOfTask(grant.defaults, message)),
   };
 }

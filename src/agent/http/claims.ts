@@ -117,6 +117,7 @@ export class HttpClaims {
         replaced: replaced.signal,
         consumers: this.#consumers,
         checkInput,
+        defaults: record.defaults,
         turns: this.#turnsOf(`${agentId} ${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,
         max: request.max,

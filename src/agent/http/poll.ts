@@ -3,6 +3,7 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../features/breakers/capability.js';
@@ -23,6 +24,7 @@ export interface HttpPollDeps {
   readonly sources: readonly Source[];
   readonly turns: RoundRobin;
   readonly consumers: SharedConsumers;
+  readonly defaults: DefaultsLevel | undefined;
   readonly checkInput: InputCheck | undefined;
   /** All capabilities that the agent offers. */
   readonly offered: readonly string[];
@@ -68,6 +70,7 @@ export class HttpPoll implements QueueWaiter {
       holder,
       holding,
       checkInput,
+      defaults: deps.defaults,
       isOver,
     });
   }

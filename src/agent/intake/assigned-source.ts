@@ -3,8 +3,9 @@
 // queue.
 
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
-import { repeat, reportFailure, type Service } from '../../base/async/service.js';
+import { inBackground, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { assignedTopology, exchangeName, taskKey, taskQueue } from '../../base/bus/topology.js';
+import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
 import { type PriorityClass, toClass } from '../../base/priority.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import type { Instance } from '../../features/instance.js';
@@ -12,6 +13,7 @@ import type { ProcessPlace } from '../../features/spans.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { type AssignedTask, decodeTasks } from '../../features/tasks/dispatch/assigned/message.js';
+import { decline } from './decline.js';
 import { Work } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -26,6 +28,7 @@ const REWRITE_MS = 30_000;
 export interface AssignedSourceDeps {
   readonly instance: Instance;
   readonly agentId: string;
+  readonly defaults: DefaultsLevel;
   readonly capabilities: readonly string[];
   readonly scheduler: Scheduler;
   readonly onWork: (work: Work) => void;
@@ -86,7 +89,13 @@ export class AssignedSource {
   }
 
   #receive(tasks: readonly ClaimedTask[]): void {
+    const { instance, defaults } = this.#deps;
     for (const task of tasks) {
+      // A process of release 0.2 assigns tasks without fixing or reporting their level. A claim from the queue does both.
+      if (defaults !== BASE_LEVEL && task.grant.defaults === undefined) {
+        inBackground(instance.emitter, 'decline', decline(instance, task.grant, undefined));
+        continue;
+      }
       const priority = toClass(task.message.priority);
       this.#deps.onWork(Work.ofTask(task, priority, this.#placeOf(task.message.capability, priority)));
     }
@@ -141,14 +150,14 @@ export class AssignedSource {
   }
 
   async #write(): Promise<void> {
-    const { instance, agentId } = this.#deps;
+    const { instance, agentId, defaults } = this.#deps;
     for (;;) {
       const capabilities = this.#openings();
       const serialized = JSON.stringify(capabilities);
       if (serialized === this.#written) return;
       this.#written = serialized;
       try {
-        await instance.ports.tasks.setOpenings({ agent: agentId, instance: instance.id, capabilities });
+        await instance.ports.tasks.setOpenings({ agent: agentId, instance: instance.id, capabilities, defaults });
       } catch (error) {
         // An unavailable Redis assigns no tasks, and the openings are deleted when the agent leaves.
         if (this.#state === 'closed') return;

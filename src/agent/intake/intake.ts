@@ -90,7 +90,14 @@ export class Intake {
     this.runner = new TaskRunner({ instance, tasks, scheduler, verifier, gates, agentName, attempt, ackAfterMs });
     const hasPacks = config.MUSTER_PACK.length > 0;
     this.#queues = new QueueSource({ queues, sources, scheduler, clock, emitter, hasPacks, onWork, onChange: update });
-    this.#assigned = new AssignedSource({ instance, agentId, capabilities, scheduler, onWork });
+    this.#assigned = new AssignedSource({
+      instance,
+      agentId,
+      capabilities,
+      scheduler,
+      onWork,
+      defaults: options.attempt.defaults,
+    });
     this.#lent = new LentSlots({
       agents: ports.agents,
       clock,

@@ -4,6 +4,7 @@ import { RETRY_DELAY_MS, reportAndWait, untilStored } from '../../base/async/ret
 import { inBackground, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { exchangeName } from '../../base/bus/topology.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
 import { toClass } from '../../base/priority.js';
 import type { Instance } from '../../features/instance.js';
 import { type ProcessPlace, processSpan } from '../../features/spans.js';
@@ -353,6 +354,10 @@ class WorkClaimer implements Claimer {
     this.#runner = runner;
     this.#deps = deps;
     this.#work = work;
+  }
+
+  get defaults(): DefaultsLevel {
+    return this.#deps.attempt.defaults;
   }
 
   get holder(): string {

@@ -52,7 +52,7 @@ async function runCode(
   const execution: Execution = new Execution(attempt.steps.host, opened, {
     version,
     errors,
-    changes: { isStrict },
+    changes: { isStrict: isStrict ?? attempt.client.marks.defaults.strictWorkflows },
     beforeUndoable: () => undoTask.get(),
     scoped: (step) => sections.scoped(step),
     enclosingStep: () => sections.enclosingStep,

@@ -31,7 +31,7 @@ export interface WorkflowOptions {
   readonly errors?: readonly ErrorClass[];
   /**
    * If changed code would run a new step before steps that have already run, such as a renamed one, the workflow is
-   * held until the code fits again. Default: false, so the step runs and is reported.
+   * held until the code fits again. Otherwise the step runs and is reported. Default: true with defaults 0.3.
    */
   readonly strict?: boolean;
 }
@@ -40,7 +40,8 @@ export interface WorkflowOptions {
 export interface WorkflowCode {
   readonly version: string;
   readonly errors: ErrorClasses;
-  readonly isStrict: boolean;
+  /** undefined: the task's level of defaults decides. */
+  readonly isStrict: boolean | undefined;
   /** Validates the input, runs the code, and validates its result. */
   run(input: unknown, flow: Flow): Promise<unknown>;
 }
@@ -68,7 +69,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
   const current: WorkflowCode = {
     version: validate(nameSchema, options.version ?? FIRST_VERSION, `The version of workflow '${name}'`),
     errors: new ErrorClasses(options.errors),
-    isStrict: validate(z.boolean().default(false), options.strict, `The option 'strict' of workflow '${name}'`),
+    isStrict: validate(z.boolean().optional(), options.strict, `The option 'strict' of workflow '${name}'`),
     run(input, flow) {
       flows.set(flow.context, flow);
       return offer.invoke(input, flow.context);

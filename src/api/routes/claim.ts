@@ -55,7 +55,7 @@ const claimed = gives(
         parameters: json,
         timeout_seconds: z.number().optional().meta({ description: 'The timeout of this attempt.' }),
         deadline_at: z.string().optional(),
-        ...task.pick({ root: true, parent: true, step: true, labels: true, untrusted: true }).shape,
+        ...task.pick({ root: true, parent: true, step: true, labels: true, untrusted: true, defaults: true }).shape,
         limits: z
           .array(z.string())
           .optional()

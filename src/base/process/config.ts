@@ -1,5 +1,6 @@
 // The settings: one schema, read once from the environment and .muster/env.json.
 import { z } from 'zod';
+import { BASE_LEVEL, defaultsLevel } from '../defaults.js';
 import { InvalidConfig } from '../errors/errors.js';
 import { show } from '../names.js';
 import { plaintextHosts } from '../net/loopback.js';
@@ -79,6 +80,10 @@ export const settings = z.object({
       description:
         'Redis URL: a single server or a cluster node. Several nodes: `redis+cluster://host:port,host:port`. Sentinels: `redis+sentinel://host:port,host:port/name`.',
     }),
+  MUSTER_DEFAULTS: defaultsLevel.default(BASE_LEVEL).meta({
+    description:
+      'The level of defaults for the tasks that an agent begins. 0.3 is safer; see docs/reference/defaults.md.',
+  }),
   MUSTER_REQUIRE_SERVERS: z.enum(['true', 'false']).default('false').meta({
     description:
       'true: without AMQP_URL and REDIS_URL, fail instead of running in memory. Set it in production. It does not affect `memory: true` or `muster/testing`.',

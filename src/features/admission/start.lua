@@ -17,15 +17,20 @@ local function obstacle_of(id, task, instance)
 end
 
 -- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
---   then ';' and its limits if its capability declares some, then its mark if it is untrusted.
+--   then '@' and its level of defaults if it has one, then ';' and its limits if its capability declares some, then its
+--   mark if it is untrusted.
 -- Parsed by `grant` in replies.ts. A string costs Redis and its client less than a list.
-local function begin_attempt(id, task, holder, unsaved)
+local function begin_attempt(id, task, holder, level, unsaved)
   local key = key_of('task', id)
   -- Time-based, so that tokens increase even if Redis lost its last second of writes.
   local token = math.max((tonumber(task.token) or 0) + 1, now_us)
   if task.locks then token = task_locks().hold(id, task.locks, holder, token) end
   local attempt = digits((tonumber(task.attempt) or 0) + 1)
   task.token, task.ready_at = digits(token), task.ready_at or NOW
+  -- The first attempt fixes the level of defaults. A task that has begun without the field has level 0.
+  if level ~= '0' and attempt == '1' and not task.defaults then
+    task.defaults, unsaved = level, { TASK.defaults, level, unpack(unsaved or {}) }
+  end
   redis.call('HSET', key, TASK.state, 'running', TASK.attempt, attempt, TASK.token, task.token, TASK.holder, holder,
     TASK.started_at, NOW, TASK.ready_at, task.ready_at, unpack(unsaved or {}))
   if task.reserved_agent then
@@ -40,22 +45,25 @@ local function begin_attempt(id, task, holder, unsaved)
   end
   return attempt .. ' ' .. task.token .. ' ' .. (task.failed_attempts or '0') .. ' ' .. (task.max_attempts or '1') .. ' '
     .. digits(now - tonumber(task.ready_at)) .. ' ' .. (task.deadline_at or '0') .. (task.emitted and ' 1' or '')
+    .. (task.defaults and '@' .. task.defaults or '')
     .. (task.declared and ';' .. task.limit or '') .. (task.untrusted or '')
 end
 
 -- Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then.
 -- `instance`: the agent | nil: one with a free slot.
+-- `level`: with `instance`, the index of that agent's level of defaults.
 -- `batch`: if given, index changes may be collected in its tables `held` and `not_ready`, which the caller must write.
 -- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if none has a free slot
-local function try_start(id, task, instance, batch, unsaved)
+local function try_start(id, task, instance, level, batch, unsaved)
   local obstacle = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle end
   if not instance then
     -- Only a grant from a claim or a settlement tells the agent about declared limits.
     if task.declared then return nil, 'agents' end
     -- A task with a limit is never buffered in an agent, where it would hold a slot without running.
-    instance = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, not task.limit)
+    instance, level =
+      free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, not task.limit)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, PREFIX .. ':held:' .. instance, id)
@@ -70,5 +78,5 @@ local function try_start(id, task, instance, batch, unsaved)
   if task.limit then limits().charge(id, task) end
   if task.withheld_by then gates().forget(id, task) end
   if has_gates() then gates().started(id, task) end
-  return begin_attempt(id, task, instance, unsaved), instance
+  return begin_attempt(id, task, instance, level, unsaved), instance
 end

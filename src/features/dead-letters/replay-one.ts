@@ -3,6 +3,7 @@
 // not read it, under an idempotent id.
 
 import type { Delivery, IncomingMessage } from '../../base/bus/port.js';
+import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
@@ -147,7 +148,11 @@ async function resubmit(
   const history = await deps.workflows.find(decoded.id);
   const continues = history?.status === 'failed';
   if (continues) await deps.workflows.write(decoded.id, { set: { isReplayed: true } });
-  const result = await storeAgain(deps, decoded.id, decoded.task, letter);
+  const hasBegun = (letter.attempts ?? 0) > 0 || (continues && history.isHidden !== true);
+  const level = hasBegun
+    ? ((continues ? history.defaults : undefined) ?? decoded.task.defaults ?? BASE_LEVEL)
+    : undefined;
+  const result = await storeAgain(deps, decoded.id, decoded.task, letter, level);
   if (continues && result.outcome === 'refused' && !result.isObsolete)
     await deps.workflows.write(decoded.id, { set: { isReplayed: null } });
   return result;
@@ -158,9 +163,15 @@ function isPast(message: IncomingMessage, now: number): boolean {
   return typeof deadline === 'string' && Date.parse(deadline) <= now;
 }
 
-async function storeAgain(deps: LetterDeps, id: string, task: TaskMessage, letter: DeadLetter): Promise<ReplayResult> {
+async function storeAgain(
+  deps: LetterDeps,
+  id: string,
+  task: TaskMessage,
+  letter: DeadLetter,
+  defaults?: DefaultsLevel,
+): Promise<ReplayResult> {
   const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
-  const record = prepareForeign(id, task, traceparent, deps);
+  const record = { ...prepareForeign(id, task, traceparent, deps), ...(defaults && { defaults }) };
   const outcome = await deps.taskCommands.submissions.resubmit(record, { traceparent, ...placeOf(id, task) });
   switch (outcome) {
     case 'accepted':

@@ -3,6 +3,7 @@
 
 import { z } from 'zod';
 import { retryPolicy } from '../../base/async/retry.js';
+import { defaultsLevel } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
@@ -69,6 +70,9 @@ export const agentCard = z.looseObject({
     description:
       'How an HTTP agent receives requests. claim: it polls for them. push: the API posts them to `<base_url>/agent-request`. Default: push with a `base_url`, otherwise none.',
   }),
+  defaults: defaultsLevel
+    .optional()
+    .meta({ description: 'The level of defaults for the tasks that an SDK or HTTP agent begins. Default: 0.2.' }),
   strict_events: z.boolean().optional().meta({
     description:
       'If true, the request events of an HTTP or bus-only agent have all fields, a UUID as `event_id` and an integer `timeout_seconds`.',

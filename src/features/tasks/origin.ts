@@ -1,5 +1,6 @@
 // Who submits a task, and what the task inherits from its submitter.
 
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { PriorityInput } from '../../base/priority.js';
 import type { Scope } from '../access/contract.js';
 import type { Labels } from './contract.js';
@@ -7,6 +8,8 @@ import type { Untrusted } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
+  /** The level of defaults of the submitting task. Only its compensation task inherits it. */
+  readonly defaults?: DefaultsLevel | undefined;
   readonly traceparent: string;
   readonly root?: string;
   readonly hops?: number;

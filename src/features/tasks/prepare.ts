@@ -47,7 +47,7 @@ export function oversize(
 }
 
 type TaskTemplate = Omit<SingleTaskSpec, 'key' | 'after' | 'on_failure'> &
-  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source' | 'submitted_by' | 'parameters_blob'> &
+  Pick<TaskMessage, 'schedule' | 'workflow_type' | 'event_source' | 'submitted_by' | 'parameters_blob' | 'defaults'> &
   Inherited;
 
 /** In schema order. Messages are stored and compared as strings, so the field order must be stable. */
@@ -95,6 +95,7 @@ function toNewTask(
   if (spec.limits !== undefined && spec.limits.length > 0) task.limit = writeUses(spec.limits);
   if (spec.locks !== undefined && spec.locks.length > 0) task.locks = spec.locks;
   if (spec.tenant !== undefined) task.tenant = spec.tenant;
+  if (spec.defaults !== undefined) task.defaults = spec.defaults;
   const risk = spec.constraints?.risk;
   if (risk !== undefined) {
     if (!task.requiresApproval)
@@ -124,7 +125,14 @@ export function prepareForeign(id: string, task: TaskMessage, traceparent: strin
   return toNewTask(id, validate(taskMessage, task, 'The task message'), [], traceparent, limits);
 }
 
-const NOT_COMPARED: readonly string[] = ['traceparent', 'step', 'parameters', 'parameters_blob', ...INHERITED];
+const NOT_COMPARED: readonly string[] = [
+  'traceparent',
+  'step',
+  'defaults',
+  'parameters',
+  'parameters_blob',
+  ...INHERITED,
+];
 
 /** Identifies the input of a task, whether it is in the message or in the blob store. */
 export const inputDigest = ({ parameters, parameters_blob }: TaskMessage): string =>

@@ -1,5 +1,6 @@
 // Converts stored tasks and runs to the records that clients see. Shared by the Redis and in-memory stores.
 
+import { levelAt, levelField } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import { splitTaskId } from '../../base/names.js';
 import { PRIORITIES, type PriorityClass } from '../../base/priority.js';
@@ -8,6 +9,7 @@ import { viewUses } from '../limits/uses.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from './contract.js';
 import type { RUN, TASK } from './keys.js';
 import { type Lineage, pathOf } from './lineage.js';
+import { levelOfTask } from './rules/level.js';
 import { patternNameOf } from './rules/of-pattern.js';
 import { isConfirmed } from './rules/outbox.js';
 import type {
@@ -78,6 +80,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     detached: fields.detached,
     budgeted: fields.budgeted,
     untrusted: fields.untrusted,
+    defaults: levelField(levelOfTask(levelAt(fields.defaults ?? 0), message)).defaults,
     assigned_to: fields.assigned_to,
     agent: fields.holder,
     schedule: message.schedule,

@@ -1,5 +1,6 @@
 // The parameter and result types of the task store.
 
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { ErrorRecord } from '../../base/errors/record.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { MemoryUse } from '../../base/redis/memory.js';
@@ -42,6 +43,8 @@ export interface NewTask {
   readonly hasPriorityOfKey?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */
   readonly lineage?: Lineage;
+  /** Set for work that has begun before. Otherwise the agent of the first attempt supplies the level. */
+  readonly defaults?: DefaultsLevel | undefined;
 }
 
 /** A unique key. While a task holds it, no other task with the same digest is stored. */
@@ -124,6 +127,8 @@ export interface Assignment {
 
 /** The number of directly assigned tasks that an agent accepts, per capability. */
 export interface Openings {
+  /** The agent's level of defaults. */
+  readonly defaults?: DefaultsLevel | undefined;
   readonly agent: string;
   readonly instance: string;
   readonly capabilities: readonly {
@@ -197,6 +202,8 @@ export interface Grant {
   readonly emitted?: true;
   /** All limits of the task, if its capability declares some. Its message lists only its own. */
   readonly limits?: readonly string[];
+  /** The stored level of defaults. Read it with levelOfTask(). */
+  readonly defaults?: DefaultsLevel | undefined;
   /** The mark of the task. A redelivered message may predate it. */
   readonly untrusted?: Untrusted | undefined;
 }
@@ -228,6 +235,8 @@ export interface ClaimRequest {
   readonly deaths?: number;
   /** The priority in the message. If the task's has been changed to another, the message is obsolete. */
   readonly priority?: PriorityClass;
+  /** The holder's level of defaults. */
+  readonly defaults?: DefaultsLevel | undefined;
 }
 
 /** A task message that RabbitMQ confirmed. */
@@ -306,6 +315,8 @@ export interface Settlement {
   readonly token: number;
   readonly holder: string;
   readonly verdict: Verdict;
+  /** The holder's level of defaults, for a task that it takes next. */
+  readonly defaults?: DefaultsLevel | undefined;
   /** The handler did not start, so the task's limits get their tokens back. */
   readonly isUnstarted?: true | undefined;
   /** The capabilities for which the holder can start another task now. The store may grant it a released dependent. */

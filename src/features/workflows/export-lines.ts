@@ -1,6 +1,7 @@
 // Writes and reads the lines of an export: a header, one record per line, and an end line. An export that has its
 // header and lacks its end line was interrupted. docs/reference/workflow-export.md specifies them.
 import { z } from 'zod';
+import { defaultsLevel } from '../../base/defaults.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { type Clock, isoTime } from '../../base/time/clock.js';
 import { explain, problemsOf } from '../../base/validation/problems.js';
@@ -71,6 +72,7 @@ const record = z.looseObject({
   labels: strings.optional(),
   tenant: z.string().optional(),
   untrusted: untrusted.optional(),
+  defaults: defaultsLevel.optional(),
   dependencies: object.optional(),
   state: object,
   doing: z.record(z.string(), z.number()),

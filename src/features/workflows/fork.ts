@@ -3,6 +3,8 @@
 // Invariant: the whole history of the fork is stored in one write, before its task exists. After a crash between the two,
 // a repeated request submits the task, or a manager deletes the history. The id derives from the idempotency key, so
 // concurrent requests write one history and submit one task.
+
+import { levelField } from '../../base/defaults.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
@@ -143,7 +145,7 @@ async function specOf(
   instance: Instance,
   original: Original,
   request: ForkRequest,
-): Promise<SingleTaskSpec & Pick<TaskMessage, 'results_of' | 'workflow_type' | 'fork_of'>> {
+): Promise<SingleTaskSpec & Pick<TaskMessage, 'results_of' | 'workflow_type' | 'fork_of' | 'defaults'>> {
   const { history, task, message } = original;
   const { parameters, tenant, limits, locks, retry, constraints, assigned_to, route, workflow_type } = message;
   const { budget, on_budget_spent } = request.budget === undefined ? await budgetOf(instance, original) : request;
@@ -164,6 +166,7 @@ async function specOf(
     labels: { ...message.labels, [FORK_LABEL]: history.id },
     results_of: message.results_of ?? (await dependenciesOf(instance, history.id)),
     fork_of: history.id,
+    ...levelField(history.defaults),
   };
 }
 

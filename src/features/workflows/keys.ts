@@ -50,6 +50,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   approved: json('ap', 'true: the approval that its task needs before it runs was given'),
   initial_state: json('d0', 'JSON of the state that it was created with, unless that was empty'),
   untrusted: json('ut', 'JSON of the mark, if untrusted work has written to its state or timeline'),
+  defaults: json('df', 'JSON of the level of defaults of its task, unless that is 0.2'),
   fork: json('fk', 'JSON; the workflow and the step from which it was forked'),
   started_at: time('t0', 'ms when it started'),
   updated_at: time('t1', 'ms of its last change'),

@@ -1,5 +1,7 @@
 // A record: one workflow with everything that its code needs to run again elsewhere. It is plain JSON without references
 // to a blob store, and an export has one per line. docs/reference/workflow-export.md specifies it.
+
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { ErrorRecord } from '../../base/errors/record.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { Phase, StateData } from './contract.js';
@@ -20,6 +22,8 @@ export interface WorkflowRecord {
   readonly labels?: Readonly<Record<string, string>>;
   readonly tenant?: string;
   readonly untrusted?: Untrusted;
+  /** The level of defaults under which it began. Unset: 0.2. */
+  readonly defaults?: DefaultsLevel;
   /** The result of context.dependencies(). */
   readonly dependencies?: Readonly<Record<string, unknown>>;
   readonly state: StateData;

@@ -1,6 +1,7 @@
 // Recreates the task of a workflow from its submission in PostgreSQL, after Redis has lost it. Several processes may do
 // this concurrently: each step is atomic and idempotent, and a manager finishes an interrupted recovery.
 
+import { BASE_LEVEL } from '../../base/defaults.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import { isoTime } from '../../base/time/clock.js';
 import { openBudget } from '../budgets/open.js';
@@ -138,12 +139,23 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number, ac
   const { notBefore, risk, requiresApproval, unique, ...task } = {
     ...prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, NO_LIMITS),
     body,
+    ...(isHidden !== true && { defaults: history.defaults ?? BASE_LEVEL }),
   };
   if (ended !== undefined) {
-    const { capability, priority, maxAttempts } = task;
+    const { capability, priority, maxAttempts, defaults } = task;
     const untrusted = task.lineage?.untrusted ?? acquired;
     const marked = untrusted && { lineage: { untrusted } };
-    const bare = { id, capability, priority, body, maxAttempts, dependencies: [], requiresApproval: false, ...marked };
+    const bare = {
+      id,
+      capability,
+      priority,
+      body,
+      maxAttempts,
+      defaults,
+      dependencies: [],
+      requiresApproval: false,
+      ...marked,
+    };
     return ended.as === 'completed' ? bare : { ...bare, notBefore: NEVER };
   }
   const hasStarted = isHidden !== true;
@@ -191,6 +203,7 @@ async function storeUndoTask(instance: Instance, workflow: Task, id: string): Pr
     priority,
     parameters: { $undo: workflow.id },
     limits: message.limits,
+    defaults: workflow.defaults,
     workflow_type: labels.workflow_type,
     ...lineage,
   };

@@ -1,5 +1,6 @@
 // The interface of the workflow store. The tasks that run workflows are stored in Redis with all other tasks.
 
+import type { DefaultsLevel } from '../../base/defaults.js';
 import type { TaskReason } from '../tasks/contract.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { StateData, Status, StepKind } from './contract.js';
@@ -46,6 +47,8 @@ export interface Details {
   readonly initialState?: StateData;
   /** Untrusted work has written to its state or timeline. */
   readonly untrusted?: Untrusted;
+  /** A copy of its task's level of defaults, unless that is 0.2. */
+  readonly defaults?: DefaultsLevel;
   /** It began as a copy of the workflow `of`, up to position `to`. `request`: a digest of the request for it. */
   readonly fork?: { readonly of: string; readonly to: number; readonly name?: string; readonly request: string };
 }
@@ -63,6 +66,7 @@ export const DETAILS = [
   'isHeld',
   'initialState',
   'untrusted',
+  'defaults',
   'fork',
 ] as const;
 

@@ -252,6 +252,7 @@ async function recordOf(blobs: () => Blobs, draft: Draft): Promise<WorkflowRecor
     first_type: stored.type === head.type ? undefined : stored.type,
     version: versionOf(stored, head.type),
     labels: task.labels,
+    defaults: stored.defaults,
     untrusted: task.untrusted ?? stored.untrusted,
     dependencies: objectOf(dependencies),
     calls: objectOf([...effects].filter(([key]) => key.startsWith(CALL))),

@@ -4,7 +4,7 @@ import { RunningAgent } from '../../agent/agent.js';
 import type { AgentOptions } from '../../agent/agent-options.js';
 import type { Offer } from '../../agent/capability.js';
 import type { Bus } from '../../base/bus/port.js';
-import { type Config, loadConfig } from '../../base/process/config.js';
+import { type Config, fromEnvironment, loadConfig } from '../../base/process/config.js';
 import { Client } from '../../client/client.js';
 import { Instance, type Ports } from '../../features/instance.js';
 import type { Stores } from '../../features/stores.js';
@@ -80,7 +80,12 @@ export class Fleet {
   constructor(deps: FleetDeps) {
     this.#deps = deps;
     this.#config = loadConfig(
-      { MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'sim', MUSTER_PACK: deps.packs === true ? '*' : '' },
+      {
+        MUSTER_LOG_LEVEL: 'silent',
+        MUSTER_PREFIX: 'sim',
+        MUSTER_PACK: deps.packs === true ? '*' : '',
+        MUSTER_DEFAULTS: fromEnvironment('MUSTER_DEFAULTS'),
+      },
       '/',
     );
     this.#agents = new Map(deps.agents.map((agent, i) => [`agent-${i + 1}`, agent]));

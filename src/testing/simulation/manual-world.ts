@@ -1,7 +1,7 @@
 // Muster in memory, with a clock that the test controls: a month of waiting takes milliseconds.
 
 import { TimedOut } from '../../base/errors/errors.js';
-import { loadConfig } from '../../base/process/config.js';
+import { fromEnvironment, loadConfig } from '../../base/process/config.js';
 import { ManualClock } from '../../base/time/manual-clock.js';
 import { Client, type TaskHandle } from '../../client/client.js';
 import { Instance } from '../../features/instance.js';
@@ -35,7 +35,7 @@ export class ManualWorld {
   /** Opens a world with a manager and no agents. */
   static async open(clock = new ManualClock()): Promise<ManualWorld> {
     const world = new MemoryWorld({ clock });
-    const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent' }, '/');
+    const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: fromEnvironment('MUSTER_DEFAULTS') }, '/');
     const managerPorts = portsOf(world);
     const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
     const ports = portsOf(world);

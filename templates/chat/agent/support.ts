@@ -35,41 +35,34 @@ const shipping = capability('shipping', {
   input: z.object({ parcel: z.string() }),
 });
 
-// After a change that would repeat an effect, such as a renamed step, running workflows wait instead.
-const OPTIONS = { strict: true };
-
 export function createHelpdesk(model: Model) {
-  const support = chat(
-    'support',
-    async ({ messages, ai, user }) =>
+  const support = chat('support', async ({ messages, ai, user }) =>
+    streamText({
+      model: ai.model(model),
+      instructions:
+        'You are the support agent of a shop. Look up an order before you act on it. Be brief, without Markdown.',
+      messages: await convertToModelMessages(messages),
+      tools: ai.tools(shopTools(user), { approve: { refund: { expiresMs: DAY_MS } }, capabilities: [shipping] }),
+      stopWhen: stepCountIs(8),
+    }),
+  );
+
+  const specialist = workflow(shipping, ({ parcel }, flow) => {
+    const ai = durable(flow);
+    return ai.stream(() =>
       streamText({
         model: ai.model(model),
-        instructions:
-          'You are the support agent of a shop. Look up an order before you act on it. Be brief, without Markdown.',
-        messages: await convertToModelMessages(messages),
-        tools: ai.tools(shopTools(user), { approve: { refund: { expiresMs: DAY_MS } }, capabilities: [shipping] }),
-        stopWhen: stepCountIs(8),
+        instructions: 'You are a shipping specialist. Track the parcel, and report in one sentence.',
+        prompt: parcel,
+        tools: ai.tools({ track }),
+        stopWhen: stepCountIs(4),
       }),
-    OPTIONS,
-  );
-
-  const specialist = workflow(
-    shipping,
-    ({ parcel }, flow) => {
-      const ai = durable(flow);
-      return ai.stream(() =>
-        streamText({
-          model: ai.model(model),
-          instructions: 'You are a shipping specialist. Track the parcel, and report in one sentence.',
-          prompt: parcel,
-          tools: ai.tools({ track }),
-          stopWhen: stepCountIs(4),
-        }),
-      );
-    },
-    OPTIONS,
-  );
+    );
+  });
 
   // Each process needs its own id, since a newer one replaces an older one with the same id.
-  return agent(`helpdesk-${crypto.randomUUID().slice(0, 8)}`, [support, specialist], { concurrency: 20 });
+  return agent(`helpdesk-${crypto.randomUUID().slice(0, 8)}`, [support, specialist], {
+    concurrency: 20,
+    defaults: '0.3',
+  });
 }

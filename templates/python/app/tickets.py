@@ -27,13 +27,12 @@ class Answer:
 
 def create_helpdesk(model: Model, send_mail: Callable[[str, str, str], None]) -> Agent:
     """`send_mail(to, text, key)` runs again if a crash interrupts it, with the same idempotency key."""
-    helpdesk = Agent("helpdesk", concurrency=10)
+    helpdesk = Agent("helpdesk", concurrency=10, defaults="0.3")
     # Muster knows the prices of real models, but not that of the script.
     durability = MusterDurability(prices={"test": {"input": 0, "output": 0}})
     writer = pydantic_ai.Agent(model, capabilities=[durability])
 
-    # After a change that would repeat an effect, such as a renamed step, running workflows wait instead.
-    @helpdesk.workflow(strict=True)
+    @helpdesk.workflow
     async def answer_ticket(ticket: Ticket, flow: Flow) -> Answer:
         """Answers a support ticket."""
         instructions = f"Answer this customer in two sentences. They get a refund of ${ticket.refund_usd:g}."

@@ -20,23 +20,18 @@ export interface Services {
 }
 
 export const ticketWorkflow = ({ model, sendMail }: Services) =>
-  workflow(
-    answerTicket,
-    async ({ customer, message, refundUsd }, flow) => {
-      const { text: reply } = await generateText({
-        model: durable(flow).model(model),
-        instructions: `Answer this customer in two sentences. They get a refund of $${refundUsd}.`,
-        prompt: message,
-      });
+  workflow(answerTicket, async ({ customer, message, refundUsd }, flow) => {
+    const { text: reply } = await generateText({
+      model: durable(flow).model(model),
+      instructions: `Answer this customer in two sentences. They get a refund of $${refundUsd}.`,
+      prompt: message,
+    });
 
-      if (refundUsd > MAX_UNAPPROVED_USD) {
-        const question = `Promise ${customer} a refund of $${refundUsd}?`;
-        if (!(await flow.approval('review', { question, expiresMs: WEEK_MS }))) return { reply, sent: false };
-      }
+    if (refundUsd > MAX_UNAPPROVED_USD) {
+      const question = `Promise ${customer} a refund of $${refundUsd}?`;
+      if (!(await flow.approval('review', { question, expiresMs: WEEK_MS }))) return { reply, sent: false };
+    }
 
-      await flow.step('send reply', (key) => sendMail(customer, reply, key));
-      return { reply, sent: true };
-    },
-    // After a change that would repeat an effect, such as a renamed step, running workflows wait instead.
-    { strict: true },
-  );
+    await flow.step('send reply', (key) => sendMail(customer, reply, key));
+    return { reply, sent: true };
+  });

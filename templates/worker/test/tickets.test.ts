@@ -10,7 +10,9 @@ async function submit(t: TestContext, refundUsd: number) {
   const model = scriptedModel(['Sorry!']);
   const mails: string[] = [];
   const sendMail = async (to: string, text: string) => void mails.push(`${to}: ${text}`);
-  const helpdesk = await agent('helpdesk', ticketWorkflow({ model, sendMail })).start(world.client);
+  const helpdesk = await agent('helpdesk', ticketWorkflow({ model, sendMail }), { defaults: '0.3' }).start(
+    world.client,
+  );
   t.after(() => world.until(helpdesk.stop()).then(() => world.close()));
   const task = await world.client.submit(answerTicket, { customer: 'ann', message: 'It broke.', refundUsd });
   return { world, model, mails, task };

@@ -17,6 +17,7 @@ from . import _processes
 from ._blocking import LoopThread, cancel, wait_on
 from ._client import AsyncClient
 from ._context import Context, SyncContext, call_handler
+from ._defaults import BASE_LEVEL, Level, follows_level, level_of_agent
 from ._flow import Workflow
 from ._heartbeat import keep_alive
 from ._jobs import Jobs
@@ -73,7 +74,8 @@ class Agent(Listeners):
     It runs up to `concurrency` tasks at a time. On shutdown it waits `drain_timeout` for them, and releases the rest to
     other agents. A workflow is released as soon as its running steps have finished. `url` and `api_key` have the same
     defaults as in AsyncClient. If it sends no heartbeat for `lease` (default: the API's MUSTER_LEASE_MS), other agents
-    take over its tasks.
+    take over its tasks. `defaults` is the level of defaults for the tasks that it begins (default: MUSTER_DEFAULTS, or
+    "0.2").
     """
 
     def __init__(
@@ -84,6 +86,7 @@ class Agent(Listeners):
         drain_timeout: Duration = 25,
         lease: Duration | None = None,
         version: str | None = None,
+        defaults: Level | None = None,
         tags: Sequence[str] = (),
         metadata: Mapping[str, Any] | None = None,
         url: str | None = None,
@@ -100,6 +103,7 @@ class Agent(Listeners):
         self._card.update(present(lease_seconds=None if lease is None else seconds(lease)))
         self._processes = _processes.Processes()
         self._pid = os.getpid()
+        self._defaults = None if defaults is None else level_of_agent(defaults)
         self._url = url
         self._api_key = api_key
         self._offers: dict[str, Offer] = {}
@@ -185,6 +189,7 @@ class Agent(Listeners):
         previous: Mapping[str, Callable[..., Any]] | None = None,
         strict: bool = False,
     ) -> Callable[[F], F]: ...
+    @follows_level("strict")
     def workflow(
         self,
         name: Any = None,
@@ -206,7 +211,7 @@ class Agent(Listeners):
         A workflow finishes on the `version` that started it. `previous` has the functions of earlier versions.
 
         A new step that would run before steps that have already run is reported. With `strict`, it does not run, and
-        the workflow is held until the code fits its history again.
+        the workflow is held until the code fits its history again. If omitted, `strict` is true with defaults 0.3.
         """
         if callable(name):
             return self.workflow()(name)
@@ -284,8 +289,10 @@ class Agent(Listeners):
         if _processes.is_child:
             raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
+        level = level_of_agent(self._defaults)
+        card = self._card if level == BASE_LEVEL else {**self._card, "defaults": level}
         transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
-        session = Session(transport, {**self._card, "capacity": self._concurrency, "capabilities": capabilities})
+        session = Session(transport, {**card, "capacity": self._concurrency, "capabilities": capabilities})
         try:
             await self._processes.start(transport.endpoint, self.id)
             await self._subscribe(session)

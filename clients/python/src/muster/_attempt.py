@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
+from ._defaults import BASE_LEVEL, is_default
 from ._loan import Loan
 from ._loop import unobserved
 from ._output import Output
@@ -51,6 +52,10 @@ class Attempt:
         self.has_returned = False
         """Whether the handler has ended. Code that it has left running can no longer affect the task."""
         self._timer: asyncio.TimerHandle | None = None
+
+    def has_default(self, behaviour: str) -> bool:
+        """Whether the task's level of defaults has this behaviour of _defaults.py."""
+        return is_default(behaviour, self.task.get("defaults") or BASE_LEVEL)
 
     def abort(self, reason: BaseException) -> None:
         """Ends the attempt and cancels its handler. The first reason counts."""

@@ -221,7 +221,7 @@ def _checked(name: str) -> str:
 class Workflow:
     """The versions of a workflow's function, the current one first."""
 
-    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool) -> None:
+    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool | None) -> None:
         self._is_strict = is_strict
         self._versions = {version: Signature(function, name, Flow, Flow) for version, function in functions.items()}
         if not all(signature.is_async for signature in self._versions.values()):
@@ -234,6 +234,7 @@ class Workflow:
         if isinstance(undone, str):
             replay = Compensation(attempt, list(self._versions))
             return await replay.undo(undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone)))
-        steps = Steps(attempt, list(self._versions), self._is_strict)
+        is_strict = attempt.has_default("strict_workflows") if self._is_strict is None else self._is_strict
+        steps = Steps(attempt, list(self._versions), is_strict)
         version = str(await steps.open())
         return await steps.run(self._versions[version].call(input, Flow(steps, attempt.id)))

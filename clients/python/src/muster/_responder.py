@@ -28,6 +28,7 @@ class RequestAttempt(Attempt):
     def __init__(self, session: Session, claimed: Mapping[str, Any], is_guarded: bool) -> None:
         request = claimed["request"]
         task = {
+            "defaults": session.defaults,
             "id": request["event_id"],
             "run": "",
             "key": "",

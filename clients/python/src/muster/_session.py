@@ -39,6 +39,7 @@ class Session:
         self.grace: tuple[float, float] | None = None
         """When the agent began to drain, by the clock of the event loop, and how many seconds its tasks have."""
         self._card = card
+        self.defaults: str | None = card.get("defaults")
         self._registering = asyncio.Lock()
 
     async def register(self, expired: str = "") -> None:

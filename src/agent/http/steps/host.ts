@@ -1,6 +1,7 @@
 // An attempt of an HTTP agent, as the step engine sees it during one request.
 
 import { inBackground } from '../../../base/async/service.js';
+import { BASE_LEVEL, type DefaultsLevel } from '../../../base/defaults.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
 import type { Await } from '../../../base/waiting.js';
@@ -117,6 +118,10 @@ export class RemoteHost implements Host {
       signal: () => this.signal,
       onLost: (why) => this.abandon(why),
     });
+  }
+
+  get defaults(): DefaultsLevel {
+    return this.task.defaults ?? BASE_LEVEL;
   }
 
   get signal(): AbortSignal {

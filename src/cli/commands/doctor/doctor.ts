@@ -32,6 +32,7 @@ import { EXITS } from '../../program/exits.js';
 import { checkBroker, checkStore, readPartitions } from '../../runtime/connections.js';
 import { inspectPostgres } from '../doctor-postgres.js';
 import { inspectBlobs } from './blobs.js';
+import { defaultsFindings } from './defaults.js';
 import {
   brokerFindings,
   type CapabilityInfo,
@@ -72,6 +73,7 @@ export async function doctor(output: Output): Promise<number> {
           ...(await inspectPartitions(store)),
           ...(await inspectFormats(config, store)),
           ...(await inspectFleet(config, store, bus)),
+          ...defaultsFindings(await store.stores.agents.all(), config.MUSTER_DEFAULTS),
           ...(await notificationFindings(store.stores)),
           ...(await retentionFindings(store.stores)),
           ...(await keyFindings(
@@ -89,7 +91,7 @@ export async function doctor(output: Output): Promise<number> {
     : findings.some(({ level }) => level === 'warning')
       ? 'warnings'
       : 'ok';
-  output.result({ status, findings }, () => doctorText(status, findings));
+  output.result({ status, defaults: config.MUSTER_DEFAULTS, findings }, () => doctorText(status, findings));
   return (status === 'unreachable' ? EXITS.unreachable : status === 'warnings' ? EXITS.failed : EXITS.ok).code;
 }
 
@@ -105,7 +107,11 @@ function settingsFinding(config: ReturnType<typeof loadConfig>): Finding {
   }
   const from = config.source === 'file' ? config.file : 'the environment';
   const node = `Node ${process.versions.node}`;
-  return { check: 'settings', level: 'ok', cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', ${node}` };
+  return {
+    check: 'settings',
+    level: 'ok',
+    cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', defaults ${config.MUSTER_DEFAULTS}, ${node}`,
+  };
 }
 
 /** Adds findings about RabbitMQ. Returns a connection, or undefined if RabbitMQ is unreachable. */

@@ -1,5 +1,6 @@
 // The only way into the state `running`. The model of start.lua.
 
+import { levelField } from '../../../base/defaults.js';
 import { BUS_ONLY } from '../../../base/instances.js';
 import { findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
@@ -7,31 +8,37 @@ import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
 import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
-import type { Assignment, Grant } from '../../tasks/store-types.js';
+import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
 import { hasOutdatedLimits } from './declared.js';
 import { blockingStart, gatesStarted } from './gates.js';
 import { charge, hasRoom } from './slots.js';
+
+export type Starter = Pick<ClaimRequest, 'holder' | 'defaults'>;
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': none has a free slot. */
 export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
 
 /**
- * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `instance`,
+ * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `agent`,
  * an agent with a free slot gets the task.
  */
-export function tryStart(model: TaskModel, record: TaskRecord, instance?: string): Assignment | Obstacle {
+export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter): Assignment | Obstacle {
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
   if (hasOutdatedLimits(model, record)) return 'outdated';
   // A bus-only agent reports a task after starting it, so no gate or limit can refuse it.
-  const mayRefuse = instance?.startsWith(BUS_ONLY) !== true;
+  const mayRefuse = agent?.holder.startsWith(BUS_ONLY) !== true;
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
   if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
   // Only a grant from a claim or a settlement tells the agent about declared limits.
-  if (instance === undefined && record.declared !== undefined) return 'agents';
-  const holder = instance ?? findFree(model, record.task)?.instance;
+  if (agent === undefined && record.declared !== undefined) return 'agents';
+  const free = agent === undefined ? findFree(model, record.task) : undefined;
+  const holder = agent?.holder ?? free?.instance;
   if (holder === undefined) return 'agents';
   charge(model, record);
+  const { defaults } = levelField((agent ?? free)?.defaults);
+  if (defaults && record.attempt === 0 && record.task.defaults === undefined)
+    record.task = { ...record.task, defaults };
   return { holder, grant: beginAttempt(model, record, holder) };
 }
 
@@ -64,6 +71,7 @@ function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Gra
     deadlineAt: task.deadlineAt,
     ...(record.emitted && { emitted: true }),
     ...(record.declared && { limits: task.limit!.split(',') }),
+    ...(task.defaults && { defaults: task.defaults }),
     ...markOf(record),
   };
 }

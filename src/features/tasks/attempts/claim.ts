@@ -4,6 +4,7 @@ import { RETRY_DELAY_MS, reportAndWait } from '../../../base/async/retry-call.js
 import { reportFailure } from '../../../base/async/service.js';
 import { agentKey, COPY_HEADER, inboxQueue, ladderEntrance, plainKey } from '../../../base/bus/names.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../base/bus/port.js';
+import { type DefaultsLevel, levelField } from '../../../base/defaults.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
@@ -45,7 +46,9 @@ export interface ClaimedTask {
 }
 
 /** A task as described by its message, plus the message properties that the claim needs. */
-export interface TaskToClaim extends Omit<ClaimedTask, 'grant'>, Required<Omit<ClaimRequest, 'holder' | 'priority'>> {
+export interface TaskToClaim
+  extends Omit<ClaimedTask, 'grant'>,
+    Required<Omit<ClaimRequest, 'holder' | 'priority' | 'defaults'>> {
   /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
   readonly otherId: string | undefined;
   readonly stated: Stated;
@@ -75,6 +78,8 @@ export interface ClaimDeps {
 export interface Claimer {
   /** The instance that will run the task. */
   readonly holder: string;
+  /** The level of defaults of its agent. */
+  readonly defaults?: DefaultsLevel | undefined;
   /** The claimer has stopped. If Redis is unavailable, the delivery is then requeued instead of held for a retry. */
   readonly isOver: boolean;
   /**
@@ -147,7 +152,16 @@ export async function claimTask(
       // The connection was lost, so RabbitMQ redelivers the message, possibly to another agent.
       if (delivery.lost) return undefined;
       const priority = toClass(message.priority);
-      const answer = await tasks.claim({ id, holder, redelivered, deaths, attempt, copy, priority });
+      const answer = await tasks.claim({
+        id,
+        holder,
+        redelivered,
+        deaths,
+        attempt,
+        copy,
+        priority,
+        defaults: claimer.defaults,
+      });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
         case 'granted':
@@ -285,6 +299,7 @@ function grantOf(task: Task, token: number): Grant {
     maxAttempts,
     waitedMs,
     deadlineAt,
+    ...levelField(task.defaults),
     ...(task.limits && { limits: task.limits }),
     ...(task.untrusted && { untrusted: task.untrusted }),
     ...(attempt > 1 && { emitted: true }),

@@ -1,5 +1,5 @@
 // Builds the dead-letter messages for dead tasks and malformed messages. The body is the original message, byte for
-// byte. The reason, the error and the past attempts are in headers.
+// byte, plus a level of defaults above 0.2. The reason, the error and the past attempts are in headers.
 
 import type { Bus, Delivery, HeaderValue, OutgoingMessage } from '../../../base/bus/port.js';
 import { exchangeName, malformedKey, taskKey } from '../../../base/bus/topology.js';
@@ -133,7 +133,7 @@ export function deadLetterMessage(prefix: string, { task, body, history, death, 
   return {
     exchange: exchangeName(prefix, 'dlx'),
     routingKey: taskKey(task.capability, priority),
-    body: Buffer.from(body),
+    body: Buffer.from(withLevel(body, task)),
     messageId: task.id,
     correlationId: task.run,
     type: 'task',
@@ -141,6 +141,11 @@ export function deadLetterMessage(prefix: string, { task, body, history, death, 
     contentType: 'application/json',
     headers,
   };
+}
+
+/** The level is in the body, so that it outlasts the task's record, an export and an import. */
+function withLevel(body: string, { defaults }: Task): string {
+  return defaults === undefined ? body : JSON.stringify({ ...JSON.parse(body), defaults });
 }
 
 /** Truncates the message and stack of an error to their lengths in a dead letter. */

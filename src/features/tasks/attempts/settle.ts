@@ -5,6 +5,7 @@
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { reportAndWait } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
+import type { DefaultsLevel } from '../../../base/defaults.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceWithSource, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { agentOf } from '../../../base/instances.js';
@@ -52,6 +53,8 @@ export interface EndedAttempt {
   readonly failedAttempts: number;
   readonly maxAttempts: number;
   readonly durationMs: number;
+  /** The agent's level of defaults, for a task that it takes next. */
+  readonly defaults?: DefaultsLevel | undefined;
   /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
   readonly takeNext?: () => readonly string[] | undefined;
   /** Which least-connections task the agent could run next. */
@@ -96,6 +99,7 @@ export async function settleAttempt(
     verdict,
     isUnstarted,
     assigns,
+    defaults: attempt.defaults,
     takeNext: isCompleted ? attempt.takeNext?.() : undefined,
     takeWaiting: isCompleted ? attempt.takeWaiting?.() : undefined,
   };

@@ -6,7 +6,7 @@ import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
-import { tryStart } from '../../admission/memory/start.js';
+import { type Starter, tryStart } from '../../admission/memory/start.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import type { TaskStore } from '../store.js';
 import type {
@@ -61,7 +61,7 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
-  const grant = isReady ? start(model, record, holder) : undefined;
+  const grant = isReady ? start(model, record, request) : undefined;
   if (grant === undefined) {
     if (record.state !== 'running') return { outcome: 'obsolete', state: record.state };
     return { outcome: 'held', by: record.holder!, ...(isSecondCopy(record, request) ? { second: true } : {}) };
@@ -98,17 +98,17 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
 }
 
 /** Starts a ready task, or makes it wait for what it lacks. */
-function start(model: TaskModel, record: TaskRecord, holder: string): Grant | undefined {
-  let started = tryStart(model, record, holder);
+function start(model: TaskModel, record: TaskRecord, agent: Starter): Grant | undefined {
+  let started = tryStart(model, record, agent);
   if (started === 'outdated') {
     giveBack(model, record);
     applyDeclared(model, record);
-    started = tryStart(model, record, holder);
+    started = tryStart(model, record, agent);
   }
   if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy!);
   if (started === 'limit' || started === 'locks') {
     if ((started === 'locks' && takeLocksOrWait(model, record)) || stepBack(model, record)) {
-      started = tryStart(model, record, holder);
+      started = tryStart(model, record, agent);
     } else {
       record.withheldBy = undefined;
       moveTo(record, 'limited');
@@ -163,8 +163,8 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     budget = admitFreed(model, changes, rest.budget);
     resumeWaiters(model, changes);
     const next =
-      takeNext(model, changes.ready, settlement.takeNext ?? [], holder) ??
-      (settlement.takeWaiting && takeWaiting(model, holder, settlement.takeWaiting));
+      takeNext(model, changes.ready, settlement.takeNext ?? [], { holder, defaults: settlement.defaults }) ??
+      (settlement.takeWaiting && takeWaiting(model, { holder, defaults: settlement.defaults }, settlement.takeWaiting));
     return {
       outcome: 'settled',
       ready: changes.ready,
@@ -270,7 +270,7 @@ function takeNext(
   model: TaskModel,
   released: ReadyTask[],
   capabilities: readonly string[],
-  holder: string,
+  agent: Starter,
 ): SettleAnswer['next'] {
   const at = released.findIndex(
     ({ capability, assignedTo, leastConnections }) =>
@@ -279,7 +279,7 @@ function takeNext(
   const task = released[at];
   if (task === undefined) return undefined;
   if (model.ready.slice(0, task.priority).some((index) => index.size > 0)) return undefined;
-  const started = tryStart(model, model.tasks.get(task.id)!, holder);
+  const started = tryStart(model, model.tasks.get(task.id)!, agent);
   if (typeof started === 'string') return undefined;
   released.splice(at, 1);
   return { task, grant: started.grant };
@@ -296,11 +296,11 @@ function takeClassTurn(model: TaskModel, capabilities: string): number[] {
 /** The model of take_waiting in settle.lua, for the agent that has just finished a task. */
 function takeWaiting(
   model: TaskModel,
-  holder: string,
+  agent: Starter,
   { capabilities, least, yields }: WaitingTaskFilter,
 ): SettleAnswer['next'] {
   const agents = agentsOf(model);
-  const line = agents.isEligible(holder) ? capabilities.flatMap((name) => agents.unplaced(name)) : [];
+  const line = agents.isEligible(agent.holder) ? capabilities.flatMap((name) => agents.unplaced(name)) : [];
   if (line.length === 0) return undefined;
   const classes = takeClassTurn(model, capabilities.join()).filter((priority) => priority <= least);
   const records = line.map((id) => model.tasks.get(id)!).sort((a, b) => a.readyAt! - b.readyAt!);
@@ -308,7 +308,7 @@ function takeWaiting(
     const index = model.ready[record.task.priority];
     if (yields && index.size > line.filter((id) => index.has(id)).length) return undefined;
     const task = describe(record);
-    const started = tryStart(model, record, holder);
+    const started = tryStart(model, record, agent);
     if (typeof started === 'object') return { task, grant: started.grant };
   }
   return undefined;

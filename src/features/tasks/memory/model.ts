@@ -1,6 +1,7 @@
 // The state of the task store's model: what the scripts keep in Redis, as plain maps. machine.ts mutates it. Times are
 // in ms. An index maps ids to scores, like a Redis sorted set.
 
+import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { WaitQueue } from '../../limits/rules.js';
@@ -206,6 +207,7 @@ export interface OrderState {
 }
 
 export interface Opening {
+  readonly defaults?: DefaultsLevel | undefined;
   readonly instance: string;
   readonly slots: number;
   /** Slots for P0 tasks. */

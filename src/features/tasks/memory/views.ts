@@ -1,5 +1,6 @@
 // The queries of the in-memory task store, equivalent to redis/queries.ts. They are read-only and return copies.
 
+import { indexOfLevel } from '../../../base/defaults.js';
 import { joinTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
@@ -91,6 +92,7 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     ...lineageFields(task.lineage),
     labels: task.lineage?.labels && { ...task.lineage.labels },
     untrusted: task.lineage?.untrusted && structuredClone(task.lineage.untrusted),
+    defaults: task.defaults && indexOfLevel(task.defaults),
     assigned_to: task.assignedTo,
     deadline_at: task.deadlineAt,
     reason: record.reason,

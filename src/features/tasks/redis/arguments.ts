@@ -1,5 +1,6 @@
 // Encodes tasks and runs as arguments for the scripts that store them. A large run is split into several calls.
 
+import { indexOfLevel } from '../../../base/defaults.js';
 import { hashArguments } from '../../../base/redis/fields.js';
 import type { Argument } from '../../../base/redis/script.js';
 import { isRefusable } from '../cancellation/rules.js';
@@ -78,6 +79,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     tenant: task.tenant,
     approval: task.requiresApproval ? 0 : undefined,
     risk: task.risk,
+    defaults: task.defaults && indexOfLevel(task.defaults),
     order_key: task.orderKey,
     body_tail: task.unique?.debounce?.tail,
     // Earlier versions do not compare a message with a task that has this field.

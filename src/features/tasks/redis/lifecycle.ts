@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { ladderMs } from '../../../base/bus/delay-ladder.js';
+import { indexOfLevel } from '../../../base/defaults.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
@@ -110,21 +111,25 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
   async function claimBatch(items: readonly ClaimRequest[]): Promise<ClaimAnswer[]> {
     const args: Argument[] = [];
-    for (const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '' } of items)
-      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority);
+    for (const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '', defaults } of items)
+      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority, indexOfLevel(defaults));
     const replies = (await call('claim', args)) as Reply[];
     return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));
   }
 
   async function settleBatch(items: readonly Settlement[]): Promise<SettleAnswer[]> {
     const args: Argument[] = [items.some(({ assigns }) => assigns === true) ? 1 : 0];
-    for (const { id, token, verdict, takeNext, takeWaiting, isUnstarted } of items) {
+    for (const { id, token, verdict, takeNext, takeWaiting, isUnstarted, defaults } of items) {
       // The holder is omitted, because the token identifies the attempt.
       args.push(id, token, verdict.do);
       args.push(outputOf(verdict), afterOf(verdict));
       args.push('error' in verdict ? JSON.stringify(verdict.error) : '');
       args.push(takeNext === undefined || takeNext.length === 0 ? '' : `,${takeNext.join(',')},`);
-      args.push(takeWaiting === undefined ? '' : waitingText(takeWaiting), isUnstarted ? 1 : '');
+      args.push(
+        takeWaiting === undefined ? '' : waitingText(takeWaiting),
+        isUnstarted ? 1 : '',
+        indexOfLevel(defaults),
+      );
     }
     return ((await call('settle', args)) as Reply[]).map(settleAnswer);
   }
@@ -318,9 +323,9 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       }));
     },
 
-    async setOpenings({ agent, instance, capabilities }: Openings): Promise<boolean> {
+    async setOpenings({ agent, instance, capabilities, defaults }: Openings): Promise<boolean> {
       const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
-      return (await call('setOpenings', [agent, instance, ...openings])) === 1;
+      return (await call('setOpenings', [agent, instance, indexOfLevel(defaults), ...openings])) === 1;
     },
 
     async setGates(...[{ paused, breakers }]: Parameters<TaskStore['setGates']>): Promise<void> {

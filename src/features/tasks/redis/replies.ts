@@ -1,4 +1,6 @@
 // Converts script replies to TaskStore results.
+
+import { levelAt } from '../../../base/defaults.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
 import type { TaskReason } from '../contract.js';
@@ -105,12 +107,13 @@ function grant(id: string, reply: GrantReply): Grant {
   const markAt = reply.indexOf('{');
   const head = markAt < 0 ? reply : reply.slice(0, markAt);
   const limitsAt = head.indexOf(';');
-  const numbers = limitsAt < 0 ? head : head.slice(0, limitsAt);
+  const [numbers = '', level] = (limitsAt < 0 ? head : head.slice(0, limitsAt)).split('@');
   const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt, emitted] = numbers
     .split(' ')
     .map(Number) as GrantNumbers;
   const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
   if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
+  if (level !== undefined) granted.defaults = levelAt(Number(level));
   if (emitted === 1) granted.emitted = true;
   if (limitsAt >= 0) granted.limits = head.slice(limitsAt + 1).split(',');
   if (markAt >= 0) granted.untrusted = JSON.parse(reply.slice(markAt));
@@ -200,15 +203,20 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   }
   if (reply === 'waits') return { outcome: 'accepted' };
   const ready = describe(task, context);
-  const [, holder, token] = reply.split(' ');
-  if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token)) };
+  const [, holder, token, level] = reply.split(' ');
+  if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token), level) };
   return { outcome: 'accepted', ready };
 }
 
 /** The first attempt of a task that was assigned to an agent at submission. */
-function firstGrant({ id, maxAttempts, deadlineAt, lineage }: NewTask, token: number): Grant {
+function firstGrant(
+  { id, maxAttempts, deadlineAt, lineage }: NewTask,
+  token: number,
+  level: string | undefined,
+): Grant {
   const granted: Building<Grant> = { id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 };
   if (deadlineAt !== undefined) granted.deadlineAt = deadlineAt;
+  if (level !== undefined) granted.defaults = levelAt(Number(level));
   if (lineage?.untrusted !== undefined) granted.untrusted = lineage.untrusted;
   return granted;
 }

@@ -1,5 +1,7 @@
 // What the mark means for the calls of a client. There is one rule for all data that passes between tasks: a record
 // stores the mark of its writer in the field `untrusted`, and a reader is marked before it gets the record.
+
+import { BASE_LEVEL, type Defaults, defaultsAt } from '../../../base/defaults.js';
 import type { Origin } from '../origin.js';
 import type { TaskStore } from '../store.js';
 import { markOfResult, type Untrusted } from './contract.js';
@@ -43,6 +45,11 @@ export class CallerMark {
   /** The tenant of the task whose handler calls. */
   get tenant(): string | undefined {
     return this.#origin?.tenant ?? currentWork()?.tenant;
+  }
+
+  /** The defaults of the task or request whose handler calls. Elsewhere, those of the base level. */
+  get defaults(): Defaults {
+    return defaultsAt(this.#origin?.defaults ?? currentWork()?.defaults ?? BASE_LEVEL);
   }
 
   /** false: reading cannot mark the caller, so there is no need to look up a mark. */

@@ -4,6 +4,7 @@
 // Only clients read it. A timer or socket of Muster that a handler starts by chance inherits the context, and stays
 // unaffected because Muster sets the context again wherever it calls a program's code.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { Untrusted } from './contract.js';
 
 export interface Work {
@@ -13,6 +14,8 @@ export interface Work {
   readonly tasks: readonly string[];
   /** The tenant of its task. */
   readonly tenant?: string | undefined;
+  /** The level of defaults of its task or request. */
+  readonly defaults?: DefaultsLevel | undefined;
   /** Its handler has returned. Code that the handler has left behind still carries its mark. */
   readonly isOver: boolean;
   /** The tasks that it has submitted without a parent. */

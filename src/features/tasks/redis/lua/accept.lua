@@ -67,7 +67,7 @@ local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 --   merge_digest: set if the id becomes an alias in a merge. The script must then include merges.lua
 -- Record: field, value, field, value ..., stored verbatim
 -- -> one of the following, and the index in ARGV after the task:
---   "ready" | "waits" | "running <instance of the assigned agent> <token>": stored
+--   "ready" | "waits" | "running <instance of the assigned agent> <token>[ <level of defaults>]": stored
 --   {"duplicate"}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}
@@ -135,8 +135,13 @@ local function accept(i, watermark)
       local task = { capability = direct, priority = class, limit = limit ~= '' and limit, tenant = tenant ~= '' and tenant,
         timeout = timeout ~= '' and timeout, deadline_at = deadline ~= '' and deadline }
       local unsaved = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) }
-      local grant, holder = try_start(id, task, nil, batch, unsaved)
-      if grant then return 'running ' .. holder .. ' ' .. task.token, following end
+      for i = first, following - 1, 2 do
+        if ARGV[i] == TASK.defaults then task.defaults = ARGV[i + 1] end
+      end
+      local grant, holder = try_start(id, task, nil, nil, batch, unsaved)
+      if grant then
+        return 'running ' .. holder .. ' ' .. task.token .. (task.defaults and ' ' .. task.defaults or ''), following
+      end
     end
     -- The caller already has the task's data, so the reply omits it.
     collect(into_sorted_sets, ready_key(class), digits(now + DISPATCH_MS), id)

@@ -8,6 +8,7 @@
 --   attempt: the attempt that the message was published for
 --   copy: the marker of a republished message | 0: the original
 --   class: the priority in the message
+--   level: the index of the holder's level of defaults
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
@@ -58,19 +59,19 @@ local leased = {}
 local batch = { held = {}, not_ready = {} }
 
 -- Starts a ready task, or makes it wait for what it lacks. -> the grant | nil
-local function start(id, task, holder)
+local function start(id, task, holder, level)
   -- The first grant proved that the caller may write this holder's set.
-  local grant, obstacle = try_start(id, task, holder, leased[holder] and batch)
+  local grant, obstacle = try_start(id, task, holder, level, leased[holder] and batch)
   if obstacle == 'outdated' then
     if task.limit then limits().give_back(id, task) end
     limits().apply_declared(id, task)
-    grant, obstacle = try_start(id, task, holder)
+    grant, obstacle = try_start(id, task, holder, level)
   end
   if grant or obstacle == 'ended' then return grant end
   if obstacle == 'gate' then return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by) end
   if obstacle == 'locks' and task_locks().take_or_wait(id, task.locks, task.priority)
     or task.limit and limits().step_back(id, task) then
-    grant = try_start(id, task, holder)
+    grant = try_start(id, task, holder, level)
     return grant
   end
   if task.withheld_by then gates().forget(id, task) end
@@ -115,7 +116,7 @@ local function has_old_priority(id, task, class)
   return differ(class, current or '')
 end
 
-local function claim(id, holder, redelivered, deaths, attempt, copy, class)
+local function claim(id, holder, redelivered, deaths, attempt, copy, class, level)
   local task = read_task(id)
   if not task.state then return { 'unknown' } end
   -- The task was redriven since, possibly with another payload, capability or agent.
@@ -124,7 +125,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class)
   local has_timer = task.state == 'retrying' or task.state == 'scheduled'
   local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
     and make_claimable(id, task, holder, redelivered, attempt, copy)
-  local grant = is_ready and start(id, task, holder)
+  local grant = is_ready and start(id, task, holder, level)
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
   if is_ready and has_timer then redis.call('ZREM', PREFIX .. ':timers', id) end
   if not grant then
@@ -146,8 +147,8 @@ end
 local answers = {}
 write_after(function()
   local budget, ready = BUDGET, {}
-  for i = 4, #ARGV, 7 do
-    local answer = claim(unpack(ARGV, i, i + 6))
+  for i = 4, #ARGV, 8 do
+    local answer = claim(unpack(ARGV, i, i + 7))
     budget = admit_freed(budget, ready)
     if #ready > 0 then answer, ready = { 'released', answer, ready }, {} end
     answers[#answers + 1] = answer

@@ -8,7 +8,7 @@
 -- With more agents than this, a random sample of this size is compared.
 local MAX_COMPARED = 32
 
--- By capability: { { instance =, slots =, urgent =, prefetch = }, ... }. By instance: its number of running tasks.
+-- By capability: { { instance =, slots =, urgent =, prefetch =, level = }, ... }. By instance: its number of running tasks.
 local openings_of, running_on = {}, {}
 -- By capability: ms until which its tasks go through queues.
 local queued_until = {}
@@ -50,9 +50,9 @@ local function read_openings(capability)
   -- An agent with no slots may have an open breaker, and needs a queued task for its probe.
   local is_any_closed = false
   for i = 2, #entries, 2 do
-    local slots, urgent, instance, prefetch = string.match(entries[i], '^(%d+) (%d+) (%S+) ?(%d*)$')
-    list[#list + 1] =
-      { instance = instance, slots = tonumber(slots), urgent = tonumber(urgent), prefetch = tonumber(prefetch) or 0 }
+    local zeros, slots, urgent, instance, prefetch = string.match(entries[i], '^(0*)(%d+) (%d+) (%S+) ?(%d*)$')
+    list[#list + 1] = { instance = instance, slots = tonumber(slots), urgent = tonumber(urgent),
+      prefetch = tonumber(prefetch) or 0, level = #zeros }
     is_any_closed = is_any_closed or urgent == '0'
   end
   if is_any_closed then
@@ -105,7 +105,7 @@ local function is_listed(instance)
   return listed[instance]
 end
 
--- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance | nil
+-- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance and level | nil
 -- `collected`: if given, the caller must flush it with write_index('SADD', collected).
 -- `may_buffer`: the task may also go to a full agent that buffers tasks.
 local function assign(id, capability, class, collected, may_buffer)
@@ -122,7 +122,7 @@ local function assign(id, capability, class, collected, may_buffer)
       end
       if agent.is_writable then
         running_on[agent.instance] = running_on[agent.instance] + 1
-        return agent.instance
+        return agent.instance, digits(agent.level)
       end
       -- The caller is an agent with its own Redis user, which may write only that agent's set. Other callers can still
       -- assign tasks.

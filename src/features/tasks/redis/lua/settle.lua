@@ -19,6 +19,7 @@
 --   waiting: '+2review,deploy': the agent can take a task of these capabilities, class 2 or more urgent, that is
 --     waiting because all agents were full | '-2review,deploy': only if no other task of that class is ready
 --   unstarted: 1 if the attempt was refused before its handler, so that its limits get their tokens back
+--   level: the index of the agent's level of defaults
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
 --   {tasks that are now ready}
@@ -62,12 +63,12 @@ end
 
 -- Grants one released task directly to the settling agent, bypassing the broker, unless a more urgent task is ready.
 -- Removes the task from `ready`. -> {ready task, grant} | 0
-local function take_next(ready, capabilities, holder)
+local function take_next(ready, capabilities, holder, level)
   for n, described in ipairs(ready) do
     local id, capability, class, _, _, _, _, _, assigned_to, least_connections = unpack(described)
     local is_free = assigned_to == '' and least_connections == ''
     if is_free and string.find(capabilities, ',' .. capability .. ',', 1, true) then
-      local grant = not is_any_ready_before(class) and try_start(id, described.record, holder)
+      local grant = not is_any_ready_before(class) and try_start(id, described.record, holder, level)
       return grant and { table.remove(ready, n), grant } or 0
     end
   end
@@ -106,7 +107,7 @@ end
 -- waiting least-connections task of the class whose turn it is, or else of the most urgent one.
 -- `capabilities`: 'review,deploy'. `least`: the least urgent class to accept. `yields`: take no task while others of
 -- the same class are ready. -> {ready task, grant} | 0
-local function take_waiting(capabilities, least, yields, holder)
+local function take_waiting(capabilities, least, yields, holder, level)
   local names, lines = {}, {}
   for name in string.gmatch(capabilities, '[^,]+') do
     names[#names + 1] = name
@@ -128,7 +129,7 @@ local function take_waiting(capabilities, least, yields, holder)
       local task = read_task(id)
       -- While waiting, the task may have moved to another capability or agent.
       local is_same = task.state == 'ready' and task.capability == capability and not task.assigned_to
-      local grant = is_same and not task.reserved_agent and try_start(id, task, holder)
+      local grant = is_same and not task.reserved_agent and try_start(id, task, holder, level)
       if grant then return { describe(id, task), grant } end
       id, line, capability, count = first_waiting(names, class)
     end
@@ -141,7 +142,7 @@ local answers, declined = {}, {}
 local budget = BUDGET
 -- Handles the settlement that starts at ARGV[i].
 local function settle(i)
-  local id, token, verdict, output, after, err, capabilities, waiting, unstarted = unpack(ARGV, i, i + 8)
+  local id, token, verdict, output, after, err, capabilities, waiting, unstarted, level = unpack(ARGV, i, i + 9)
   local key = key_of('task', id)
   local task = read_task(id)
   if not task.state then
@@ -205,17 +206,17 @@ local function settle(i)
     if #parents > 0 then more, budget = release_dependents(parents, budget, ready, ended) end
     budget = admit_freed(budget, ready)
     resume_waiters(ready)
-    if #ready > 0 and capabilities ~= '' then taken = take_next(ready, capabilities, task.holder) end
+    if #ready > 0 and capabilities ~= '' then taken = take_next(ready, capabilities, task.holder, level) end
     if taken == 0 and waiting ~= '' then
       local sign, least, names = string.match(waiting, '^(.)(%d)(.+)$')
-      taken = take_waiting(names, tonumber(least), sign == '-', task.holder)
+      taken = take_waiting(names, tonumber(least), sign == '-', task.holder, level)
     end
     local is_all = #ready == 0 and #ended == 0 and more == 0 and taken == 0 and delayed == 0 and not late
     answers[#answers + 1] = is_all and 'settled' or { 'settled', ready, ended, more, taken, delayed, late and 1 or 0 }
   end
 end
 write_after(function()
-  for i = 5, #ARGV, 9 do settle(i) end
+  for i = 5, #ARGV, 10 do settle(i) end
 end, function()
   write_collected_ends()
   flush_notices()

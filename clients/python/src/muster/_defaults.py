@@ -1,0 +1,42 @@
+"""The levels of defaults, and what differs between them. Code asks Attempt.has_default(), and never compares levels."""
+
+import functools
+import os
+from collections.abc import Callable
+from typing import Any, Literal, TypeVar, cast, get_args
+
+from .errors import InvalidConfig
+
+F = TypeVar("F", bound=Callable[..., Any])
+Level = Literal["0.2", "0.3"]
+_LEVELS: tuple[str, ...] = get_args(Level)
+BASE_LEVEL = "0.2"
+
+_SINCE = {"strict_workflows": "0.3"}
+"""The level from which each behaviour is the default."""
+
+
+def is_default(behaviour: str, level: str) -> bool:
+    """A level of a later release has every behaviour of this one."""
+    return level not in _LEVELS[: _LEVELS.index(_SINCE[behaviour])]
+
+
+def level_of_agent(given: str | None) -> str:
+    level = (os.environ.get("MUSTER_DEFAULTS", "").strip() or BASE_LEVEL) if given is None else given
+    if level not in _LEVELS:
+        name = "MUSTER_DEFAULTS" if given is None else "defaults"
+        raise InvalidConfig(f"{name} must be the string {' or '.join(map(repr, _LEVELS))}, but is {level!r}.")
+    return level
+
+
+def follows_level(option: str) -> Callable[[F], F]:
+    """Passes None if the caller omits this keyword. The released signature, with the default of 0.2, stays as it is."""
+
+    def decorate(function: F) -> F:
+        @functools.wraps(function)
+        def call(*args: Any, **options: Any) -> Any:
+            return function(*args, **{option: None, **options})
+
+        return cast(F, call)
+
+    return decorate

@@ -1,0 +1,34 @@
+// The levels of defaults, and what differs between them. See docs/reference/defaults.md.
+// Code asks `client.marks.defaults` for the row of the running task, and never compares levels.
+import { z } from 'zod';
+
+/** Append only: Redis stores the index of a level. */
+const LEVELS = ['0.2', '0.3'] as const;
+/** A set of defaults, named after the release that introduced it. */
+export type DefaultsLevel = '0.2' | '0.3';
+/** The level of an agent that sets none, and of work that began without one. */
+export const BASE_LEVEL = '0.2';
+
+export const defaultsLevel = z.enum(LEVELS, { error: `must be the string '${LEVELS.join("' or '")}'` });
+
+/** The level from which each behaviour is the default. Python's table is in _defaults.py. */
+const SINCE = {
+  strictWorkflows: '0.3',
+  threadsPerTenant: '0.3',
+} as const satisfies Record<string, DefaultsLevel>;
+
+export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;
+
+export const indexOfLevel = (level: DefaultsLevel = BASE_LEVEL): number => LEVELS.indexOf(level);
+
+/** A level of a later release reads as the latest one of this release. */
+export const levelAt = (index: number): DefaultsLevel => LEVELS[Math.min(index, LEVELS.length - 1)]!;
+
+export function defaultsAt(level: DefaultsLevel): Defaults {
+  const entries = Object.entries(SINCE).map(([name, since]) => [name, indexOfLevel(level) >= indexOfLevel(since)]);
+  return Object.fromEntries(entries);
+}
+
+/** The field to spread into a record. The base level has none, so its records stay those of earlier releases. */
+export const levelField = (level: DefaultsLevel | undefined): { defaults?: DefaultsLevel } =>
+  level === undefined || level === BASE_LEVEL ? {} : { defaults: level };
