@@ -1,7 +1,15 @@
 // Levels of defaults in memory: how an agent selects one, what it changes, and which work keeps it.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
-import { agent, capability, connect, type DefaultsLevel, NonRetryableError, type Offer, workflow } from '../../src/index.js';
+import {
+  agent,
+  capability,
+  connect,
+  type DefaultsLevel,
+  NonRetryableError,
+  type Offer,
+  workflow,
+} from '../../src/index.js';
 import { MusterSaver } from '../../src/langgraph/index.js';
 import { checkWorkflows, ManualWorld } from '../../src/testing/index.js';
 import { keepsItsLevel, observedLevel } from './levels.suite.js';

@@ -384,11 +384,9 @@ export const task = z.strictObject({
   detached: z.boolean().optional().meta({ description: 'True if a cancellation from above stops at this task.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
   untrusted: untrusted.optional(),
-  defaults: defaultsLevel
-    .optional()
-    .meta({
-      description: 'The level of defaults under which the task began. Absent for 0.2, and until the level is fixed.',
-    }),
+  defaults: defaultsLevel.optional().meta({
+    description: 'The level of defaults under which the task began. Absent for 0.2, and until the level is fixed.',
+  }),
   /** The only agent that may run it. */
   assigned_to: z.string().optional(),
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),

@@ -10,9 +10,8 @@ async function submit(t: TestContext, refundUsd: number) {
   const model = scriptedModel(['Sorry!']);
   const mails: string[] = [];
   const sendMail = async (to: string, text: string) => void mails.push(`${to}: ${text}`);
-  const helpdesk = await agent('helpdesk', ticketWorkflow({ model, sendMail }), { defaults: '0.3' }).start(
-    world.client,
-  );
+  const tickets = ticketWorkflow({ model, sendMail });
+  const helpdesk = await agent('helpdesk', tickets, { defaults: '0.3' }).start(world.client);
   t.after(() => world.until(helpdesk.stop()).then(() => world.close()));
   const task = await world.client.submit(answerTicket, { customer: 'ann', message: 'It broke.', refundUsd });
   return { world, model, mails, task };
