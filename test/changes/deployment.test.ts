@@ -1,9 +1,12 @@
 // What a deployment of changed code does to a running workflow, and what the check says about it beforehand.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import { checkRecords } from '../../src/changes/check.js';
+import type { RecordQuery } from '../../src/features/workflows/record.js';
+import { storedRecords } from '../../src/features/workflows/stored-records.js';
 import {
   delay,
   final,
@@ -456,6 +459,29 @@ describe('the check', () => {
     }
     const reports = ['1', '2'].map((version) => checkRecords([order(charging('debit'), { version })], source));
     expect(await Promise.all(reports)).toMatchObject([{ findings: [] }, { findings: [{ kind: 'version' }] }]);
+  });
+
+  it('reports every history that it cannot read as unsafe, with the cause', async () => {
+    const ids = [await begin(charging('debit')), await start('order'), await start('order')];
+    const { ports, config } = world.client.instance;
+    const unreadable = 'Its history has 0 of 1 entries.';
+    await fc.assert(
+      fc.asyncProperty(fc.subarray(ids, { minLength: 1 }), async (damaged) => {
+        async function* source(query: RecordQuery) {
+          for await (const record of storedRecords(ports, { config })(query)) {
+            const { format, id, type, phase } = record;
+            yield damaged.includes(id) ? { format, id, type, phase, unreadable } : record;
+          }
+        }
+        expect(await checkRecords([order(charging('debit'))], source)).toMatchObject({
+          safe: false,
+          checked: ids.length,
+          unsafe: damaged.length,
+          findings: [{ kind: 'unreadable', message: unreadable, examples: expect.arrayContaining(damaged) }],
+        });
+      }),
+      { numRuns: 5 },
+    );
   });
 
   it('refuses an unknown id and options of the wrong type, instead of passing', async () => {

@@ -268,6 +268,24 @@ describe('approvals', () => {
     await eventually(() => client.approve(approval.task), Boolean);
     await page.shows('refund A1', REFUNDED, 'any news?', 'You said: any news?');
   });
+
+  const ORDERS = ['A1', 'B2', 'C3'];
+  it.each(ORDERS)('of parallel calls are each authorized by their own input (the user may decide %s)', async (own) => {
+    const mayDecide = ({ input }: { input: unknown }) => (input as { order: string }).order === own;
+    const { tab, client, effects } = await open({ authorize: () => ({ user: 'ann', mayDecide }) });
+    const page = tab();
+    const answered = page.say(`refunds ${ORDERS.join(',')}`);
+    const approvals = await eventually(page.approvals, ({ length }) => length === ORDERS.length);
+    const reserved = approvals.filter((approval) => !mayDecide(approval));
+    for (const approval of reserved) {
+      await expect(page.transport.approve(approval)).rejects.toMatchObject({ status: 403 });
+      await expect(page.transport.refuse(approval)).rejects.toMatchObject({ status: 403 });
+    }
+    await page.transport.approve(approvals.find(mayDecide)!);
+    for (const { task, key } of reserved) await eventually(() => client.refuse(task, { key, reason: 'no' }), Boolean);
+    await answered;
+    expect(effects).toEqual([`refund ${own}`]);
+  });
 });
 
 describe('regenerate and edit', () => {

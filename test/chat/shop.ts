@@ -29,6 +29,7 @@ function reply({ text, toolResults, prompt }: ScriptedRequest): ScriptedReply {
   if (result !== undefined) return `${result.name} ${result.isError ? 'failed' : 'gave'}: ${result.output}`;
   if (verb in TOOLS)
     return { reasoning: 'A secret thought.', text: 'One moment.', toolCalls: [{ name: verb, input: { order } }] };
+  if (verb === 'refunds') return { toolCalls: order.split(',').map((order) => ({ name: 'refund', input: { order } })) };
   if (verb === 'fail') return { error: Object.assign(new Error('The key sk-1 is invalid.'), { statusCode: 401 }) };
   if (verb === 'hold') return { text: LONG, hold: 3 };
   return verb === 'long' ? LONG : `You said: ${text}`;

@@ -1,4 +1,5 @@
 // Several limits per task, limits with locks, patterns and weights, on both stores.
+import fc from 'fast-check';
 import { prepareTask } from '../../../src/features/tasks/prepare.js';
 import type { NewTask, Verdict } from '../../../src/features/tasks/store-types.js';
 import { aContext, CANCEL, retry, Stage } from '../../support/task-stage.js';
@@ -267,6 +268,26 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       await release();
       await world.store.cancel('heavy', CANCEL);
       expect(await release()).toEqual(['light']);
+    });
+
+    it('is refunded exactly if the handler does not start', async () => {
+      const weight = fc.integer({ min: 1, max: 500 });
+      let runs = 0;
+      await fc.assert(
+        fc.asyncProperty(weight, weight, async (used, unused) => {
+          const key = `api-${runs++}`;
+          // At one token per minute, no token is refilled during a run.
+          await world.limits.set(key, { rate: { tokens: 1000, perMs: 1000 * 60_000 } });
+          await submit(`${key}-used`, `${key}=${used}`);
+          await submit(`${key}-unused`, `${key}=${unused}`);
+          await stage.settle(`${key}-unused`, { do: 'decline' });
+          await world.store.cancel(`${key}-unused`, CANCEL);
+          await submit(`${key}-rest`, `${key}=${1000 - used}`);
+          await submit(`${key}-excess`, key);
+          expect(await states(`${key}-rest`, `${key}-excess`)).toEqual(['running', 'limited']);
+        }),
+        { numRuns: 10 },
+      );
     });
 
     it('makes tenants share the rate by tokens, not by tasks', async () => {

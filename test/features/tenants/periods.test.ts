@@ -68,6 +68,20 @@ it('a change from days to months counts the earlier days', async () => {
   expect(await w.client.tenants.set(tenant, { per: 'month' })).toMatchObject({ status: 'spent', spent: { usd: 3 } });
 });
 
+it.each(['day', 'month'] as const)('lost usage is restored from exactly the charges of the current %s', async (per) => {
+  const { resets_at } = await w.client.tenants.create({ name: 'other', per: 'month' });
+  await w.client.tenants.create({ name: tenant, budget: { usd: 10 }, per });
+  const restored = [];
+  // At noon on the last day of one month, and on the first three days of the next.
+  for (const days of [-0.5, 0.5, 1.5, 2.5]) {
+    await w.advance(Date.parse(resets_at) + days * 86_400_000 - w.clock.now());
+    await w.until(Promise.all([outcome(), w.client.result(await w.client.submit('pay', {}, { tenant: 'other' }))]));
+    await w.client.instance.ports.budgets.forgetTenant(tenant);
+    restored.push((await w.client.tenants.get(tenant)).spent.usd);
+  }
+  expect(restored).toEqual(per === 'day' ? [1, 1, 1, 1] : [1, 1, 2, 3]);
+});
+
 it('compensation runs although the budget is spent', async () => {
   await w.client.tenants.create({ name: tenant, budget: { usd: 1 } });
   const { id, error } = await w.until(outcome({}, 'book'));
