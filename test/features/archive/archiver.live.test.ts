@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { capability } from 'muster';
+import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import { purge } from '../../../src/features/retention/purge.js';
 import { startServices } from '../../../src/local/services.js';
 import { Chance } from '../../../src/testing/index.js';
@@ -12,7 +13,7 @@ import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres, startPostgres } from '../../support/postgres.js';
 import { seedOr } from '../../support/seeds.js';
 import type { World } from '../../support/world.js';
-import { answers, archiveAll, archiveWorld, finishedWork, keysOf, runs } from './work.js';
+import { answers, archiveAll, archiveWorld, failing, finishedWork, keysOf, runs, settled } from './work.js';
 
 const SOON = { MUSTER_ARCHIVE_AFTER_MS: 1000 };
 
@@ -47,6 +48,24 @@ describeWithPostgres('the archiver', () => {
     await other.close();
     await haveLeft([id]);
     expect(await w.client.result(id)).toEqual({ text: 'kept' });
+  });
+
+  it('leaves a dead task in Redis until it has a dead letter, from which it can be replayed', async () => {
+    w = await archiveWorld();
+    // Only managers publish dead letters.
+    await w.stopManagers();
+    failing.add('unpublished');
+    const dead = await w.client.submit('flaky', { name: 'unpublished' }, { retry: { max_attempts: 1 } });
+    const completed = await w.client.submit('leaf', {});
+    await Promise.all([w.client.outcome(dead), w.client.result(completed)]);
+    const archived = await archiveAll(w);
+
+    await w.manager();
+    await settled(w.client);
+    failing.delete('unpublished');
+    await (await DeadLetters.of(w.client.instance)).replay({ filter: { task: dead.id } });
+    expect(await w.client.result(dead)).toBe('unpublished');
+    expect(archived).toBe(1);
   });
 
   it('lets chunks expire first, and a purge delete the rest, after which the id is free', async () => {
