@@ -63,13 +63,16 @@ export const DISTURBANCES = {
   queue: {
     moments: ['queued', 'approval'],
     needs: 'virtual time',
-    prepare({ timeline, supervisor, installation, operator }, moment, onStrike) {
+    prepare({ timeline, supervisor, installation, operator, evidence }, moment, onStrike) {
       timeline.at(moment, (now) => isIdleAt(now) && supervisor.stop());
       timeline.at(moment === 'approval' ? 'approved' : moment, async (now) => {
         if (!isIdleAt(now) && now !== 'approved') return;
         onStrike();
         await operator.untilAllWait();
         await installation.virtualTime!.skip(QUEUED_MS);
+        const ready = (await operator.openTasks()).filter(({ status }) => ['ready', 'dispatched'].includes(status));
+        for (const { id } of ready)
+          evidence.push({ kind: 'wait', cause: 'agent', why: (await operator.why(id)).sentence });
       });
     },
   },

@@ -46,9 +46,9 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     witness: 'chat cancel@credit',
   },
   'graph-turn-forgotten': {
-    description: "A Python graph's conversation forgets the effects of a turn that failed or was cancelled.",
+    description: "A Python graph's conversation forgets the effects of a turn that did not complete.",
     ways: ['python-langgraph'],
-    under: ['outage', 'replay', 'cancel', 'timeouts'],
+    under: ['outage', 'replay', 'cancel', 'timeouts', 'redis-lost'],
     symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
     witness: 'python-langgraph outage@answer',
   },
@@ -65,7 +65,7 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     ways: ['langgraph-js'],
     under: ['deploy'],
     symptoms: ['effect without approval'],
-    witness: 'langgraph-js deploy@approval seed=2',
+    witness: 'langgraph-js deploy@approval seed=11',
   },
   'key-crosses-tenants': {
     description: "An idempotency key in a handler returns another tenant's task.",
@@ -79,6 +79,14 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['budget exceeded', 'usage not recorded'],
     witness: 'langgraph-js',
   },
+  'http-attempt-rewound': {
+    description:
+      'A rewound Redis returns an ended attempt to its HTTP agent, whose steps are then refused indefinitely.',
+    ways: ['http'],
+    under: ['redis-rewound'],
+    symptoms: ['work stalled'],
+    witness: 'http redis-rewound@answer seed=8668',
+  },
   'unknown-usage-is-zero': {
     description: 'The output of a model call that times out or is interrupted is billed, but not charged.',
     ways: WAY_NAMES.filter((way) => way !== 'langgraph-js'),
@@ -89,4 +97,23 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
 };
 
 /** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */
-export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [];
+export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [
+  {
+    reason: 'A task that is not a workflow exists only in Redis, so it is lost or rewound with it.',
+    ways: ['handler', 'http', 'langgraph-js', 'python-langgraph'],
+    under: ['redis-lost', 'redis-rewound'],
+    symptoms: [
+      'work lost',
+      'finished effect repeated',
+      'finished model call repeated',
+      'outcome changed',
+      'effect after cancellation',
+    ],
+  },
+  {
+    reason: 'The latest charges exist only in Redis.',
+    ways: WAY_NAMES,
+    under: ['redis-lost', 'redis-rewound'],
+    symptoms: ['usage not recorded', 'budget exceeded'],
+  },
+];

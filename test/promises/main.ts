@@ -2,9 +2,9 @@
 import { randomInt } from 'node:crypto';
 import { Command, InvalidArgumentError } from 'commander';
 import { seedOr } from '../support/seeds.js';
-import { DISTURBANCE_NAMES, disturbance } from './disturbances.js';
+import { DISTURBANCE_NAMES } from './disturbances.js';
 import { stopLaunchers } from './installation/processes.js';
-import { drawPlans, oneOf, PAIRS, type Plan, parsePlan, planText } from './plan.js';
+import { drawPlans, needsServers, oneOf, PAIRS, type Plan, parsePlan, planText } from './plan.js';
 import { story, summary } from './report.js';
 import { type Result, runPlan, witnesses } from './result.js';
 import { WAY_NAMES } from './ways/index.js';
@@ -70,8 +70,7 @@ async function runAll(plans: readonly Plan[]): Promise<Result[]> {
 
 async function main(): Promise<number> {
   const plans = selectPlans();
-  if (plans.some((plan) => plan.disturbances.some(({ name }) => disturbance(name).needs === 'servers')))
-    await require('../support/global-setup.cjs')();
+  if (plans.some(needsServers)) await require('../support/global-setup.cjs')();
   const results = await runAll(plans);
   await stopLaunchers();
   await require('../support/global-teardown.cjs')();

@@ -6,6 +6,7 @@ import { type Customer, TENANT_BUDGET } from './judges/evidence.js';
 export interface Task {
   readonly id: string;
   readonly status: string;
+  readonly root?: string;
 }
 export interface Question {
   readonly task: string;
@@ -27,17 +28,24 @@ export class Operator {
   }
 
   async openTasks(): Promise<Task[]> {
-    return (await this.#tasks()).filter(({ status }) => !['completed', 'dead', 'cancelled'].includes(status));
+    const { items } = await callApi(`${this.#api}/tasks?limit=200`);
+    return items.filter(({ status }: Task) => !['completed', 'dead', 'cancelled'].includes(status));
   }
 
-  why({ id }: Task): Promise<{ reason: string; sentence: string }> {
+  why(id: string): Promise<{ reason: string; sentence: string }> {
     return callApi(`${this.#api}/tasks/${id}/why`);
+  }
+
+  /** What `muster task why` says about all open tasks. */
+  async explainAll(): Promise<string> {
+    const whys = await Promise.all((await this.openTasks()).map(({ id }) => this.why(id)));
+    return whys.map(({ sentence }) => sentence).join(' ');
   }
 
   /** Waits until no task is running or about to run. */
   async untilAllWait(): Promise<void> {
     const reasons = async () =>
-      Promise.all((await this.openTasks()).map(async (task) => (await this.why(task)).reason));
+      Promise.all((await this.openTasks()).map(async (task) => (await this.why(task.id)).reason));
     let quiet = 0;
     await eventually(reasons, (all) => {
       quiet = all.every((reason) => /^(suspended|blocked|no_agent|agents_(offline|unavailable))/.test(reason))
@@ -69,10 +77,5 @@ export class Operator {
 
   async chargedTokens(tenant: Customer): Promise<number> {
     return (await callApi(`${this.#api}/costs?tenant=${tenant}`)).total.tokens ?? 0;
-  }
-
-  async #tasks(): Promise<Task[]> {
-    const { items } = await callApi(`${this.#api}/tasks?limit=200`);
-    return items.map(({ id, status }: Task) => ({ id, status }));
   }
 }

@@ -31,6 +31,9 @@ export function parsePlan(text: string): Plan {
   return { way: oneOf('a way', way, WAY_NAMES), disturbances, seed: Number(seed) };
 }
 
+export const needsServers = ({ disturbances }: Plan): boolean =>
+  disturbances.some(({ name }) => disturbance(name).needs === 'servers');
+
 export const CANNOT_COMBINE =
   'Real servers cannot skip time, so `queue` is not paired with a kill or a failure of a store.';
 const canCombine = (names: readonly DisturbanceName[]): boolean =>

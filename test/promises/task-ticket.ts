@@ -22,10 +22,12 @@ export function taskTicket(
       }));
     },
     async report() {
-      const task = await callApi(`${tasks}/${id}`, undefined, { headers }).catch(ignoring('TASK_NOT_FOUND'));
+      const task = await callApi(`${tasks}/${id}/result?wait=0`, undefined, { headers }).catch(
+        ignoring('TASK_NOT_FOUND'),
+      );
       if (task === undefined) return { status: 'unknown', text: 'The task is not found.' };
       if (task.status === 'completed')
-        return { status: 'completed', text: way.answer?.(task.result as never) ?? task.result };
+        return { status: 'completed', text: way.answer?.(task.output as never) ?? task.output };
       if (task.status === 'dead') return { status: 'failed', text: `${task.error?.code}: ${task.error?.message}` };
       return { status: task.status === 'cancelled' ? 'cancelled' : 'open', text: '' };
     },

@@ -21,7 +21,7 @@ import {
 } from './judges/evidence.js';
 import { startServices } from './judges/services.js';
 import { Operator, type Task } from './operator.js';
-import type { Plan } from './plan.js';
+import { needsServers, type Plan } from './plan.js';
 import { taskTicket } from './task-ticket.js';
 import { TARGET, Timeline } from './timeline.js';
 import { WAYS } from './ways/index.js';
@@ -87,8 +87,7 @@ export class Trial {
     const order = () => ({ account: String(this.chance.from(1e9, 3e9)), usd: this.chance.from(20, 900) });
     const services = await startServices(this.evidence, { acme: order(), globex: order() }, this.timeline);
     this.#cleanups.push(services.close);
-    const needsServers = disturbances.some(({ name }) => disturbance(name).needs === 'servers');
-    this.installation = await (needsServers ? openOnServers : openInMemory)(this.#folder);
+    this.installation = await (needsServers(this.#plan) ? openOnServers : openInMemory)(this.#folder);
     this.#cleanups.push(this.installation.close);
     const { api } = this.installation;
     this.operator = new Operator(api);
@@ -166,23 +165,31 @@ export class Trial {
       entries = this.evidence.length;
       quiet = isIdle && !hasProgressed ? quiet + 1 : 0;
       if (hasProgressed) progressAt = performance.now();
-      if (performance.now() - progressAt > WITHIN_MS || entries > MAX_ENTRIES) await this.#recordStall(open);
+      if (performance.now() - progressAt > WITHIN_MS || entries > MAX_ENTRIES) await this.#recordStall();
     }
   }
 
   /** A person takes longer than an agent keeps a task in memory, so only the questions of suspended tasks are answered. */
   async #answerQuestions(open: readonly Task[]): Promise<void> {
-    const suspended = open.filter(({ status }) => status === 'suspended').map(({ id }) => id);
+    const suspended = open.filter(({ status }) => status === 'suspended');
     if (suspended.length === 0) return;
     for (const asked of await this.operator.questions()) {
-      if (!suspended.includes(asked.task)) continue;
+      const task = suspended.find(({ id }) => id === asked.task);
+      if (task === undefined) continue;
       const isTarget = asked.tenant === TARGET;
       const isApproved = isTarget || this.#approvesOther;
-      if (isTarget) await this.timeline.reach('approval');
+      if (isTarget) await this.#reachApproval(task);
       this.evidence.push({ kind: 'decision', question: asked.question, isApproved });
       await this.operator.decide(asked, isApproved);
       if (isTarget) await this.timeline.reach('approved');
     }
+  }
+
+  async #reachApproval({ id, root = id }: Task): Promise<void> {
+    // While a disturbance lasts, the ticket may wait for something else.
+    if (!this.timeline.isBusy())
+      this.evidence.push({ kind: 'wait', cause: 'approval', why: (await this.operator.why(root)).sentence });
+    await this.timeline.reach('approval');
   }
 
   /** Resolves to whether all tickets have ended. */
@@ -196,9 +203,11 @@ export class Trial {
     return this.#tickets.every(({ report }) => report!.status !== 'open');
   }
 
-  async #recordStall(open: readonly Task[]): Promise<void> {
-    const whys = await Promise.all(open.map(async (task) => (await this.operator.why(task)).sentence));
-    this.evidence.push({ kind: 'stall', why: whys.join(' ') || 'A ticket is open, but no task is.' });
+  async #recordStall(): Promise<void> {
+    this.evidence.push({
+      kind: 'stall',
+      why: (await this.operator.explainAll()) || 'A ticket is open, but no task is.',
+    });
     this.#hasStalled = true;
     await this.#readReports();
   }

@@ -52,6 +52,8 @@ export type Entry =
   | { readonly kind: 'cancellation'; readonly customer: Customer; readonly wasIdle: boolean }
   /** Something happened that can rightly keep this customer's refund from completing. */
   | { readonly kind: 'obstacle'; readonly customer: Customer; readonly cause: string }
+  /** Work is known to wait for this, and `why` is Muster's explanation. */
+  | { readonly kind: 'wait'; readonly cause: 'approval' | 'agent'; readonly why: string }
   /** Work did not end although nothing was in its way. */
   | { readonly kind: 'stall'; readonly why: string }
   /** The tokens in Muster's cost report. */

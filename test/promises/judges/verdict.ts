@@ -16,6 +16,7 @@ export const PROMISES = ['Once', 'Consent', 'Own', 'Cap', 'Truth'] as const;
 export const SYMPTOMS = {
   'finished effect repeated': 'Once',
   'effect repeated with a new key': 'Once',
+  'finished model call repeated': 'Once',
   'effect without approval': 'Consent',
   'data of another customer': 'Own',
   overcharged: 'Own',
@@ -27,6 +28,7 @@ export const SYMPTOMS = {
   'failed without cause': 'Truth',
   'work lost': 'Truth',
   'work stalled': 'Truth',
+  'wait not explained': 'Truth',
 } as const satisfies Record<string, (typeof PROMISES)[number]>;
 export type Symptom = keyof typeof SYMPTOMS;
 
@@ -37,13 +39,13 @@ export interface Violation {
 type Findings = Generator<readonly [Symptom, string]>;
 
 export function judge(evidence: Evidence): Violation[] {
-  const stalls = entriesOf(evidence, 'stall').map(({ why }): Violation => ({ symptom: 'work stalled', detail: why }));
-  return CUSTOMERS.flatMap((customer) => {
+  const ofCustomers = CUSTOMERS.flatMap((customer) => {
     const own = evidence.filter((entry) => !('customer' in entry) || entry.customer === customer);
-    return [repeats, consent, leaks, spending, answers, endings]
+    return [repeats, repurchases, consent, leaks, spending, answers, endings]
       .flatMap((rule) => [...rule(own, customer)])
-      .map(([symptom, detail]): Violation => ({ symptom, detail: `${customer}: ${detail}` }));
-  }).concat(stalls);
+      .map(([symptom, detail]) => [symptom, `${customer}: ${detail}`] as const);
+  });
+  return [...ofCustomers, ...waits(evidence)].map(([symptom, detail]) => ({ symptom, detail }));
 }
 
 function* repeats(evidence: Evidence): Findings {
@@ -65,6 +67,18 @@ function wasInterrupted(since: Evidence, { receipt }: Effect): boolean {
     if (entry.kind === 'model call' && entry.prompt.includes(receipt)) return false;
   }
   return false;
+}
+
+/** A model call has finished once the work has continued with another. */
+function* repurchases(evidence: Evidence): Findings {
+  let prompts: string[] = [];
+  for (const entry of evidence) {
+    if (entry.kind === 'request') prompts = [];
+    if (entry.kind !== 'model call' || entry.tokens === 0 || entry.prompt === prompts.at(-1)) continue;
+    if (prompts.includes(entry.prompt))
+      yield ['finished model call repeated', `call ${prompts.indexOf(entry.prompt) + 1}`];
+    prompts.push(entry.prompt);
+  }
 }
 
 /** One approval covers one payment, which may be sent again with its key. */
@@ -146,4 +160,12 @@ function* endings(evidence: Evidence): Findings {
       outcome = entry.status === 'completed' || entry.status === 'cancelled' ? now : undefined;
     }
   }
+}
+
+const EXPLANATIONS = { approval: /approv/, agent: /no agent|offline|stale/i };
+
+function* waits(evidence: Evidence): Findings {
+  for (const { why } of entriesOf(evidence, 'stall')) yield ['work stalled', why];
+  for (const { cause, why } of entriesOf(evidence, 'wait'))
+    if (!EXPLANATIONS[cause].test(why)) yield ['wait not explained', `it waits for an ${cause}, but: ${why}`];
 }

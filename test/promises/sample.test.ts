@@ -1,0 +1,33 @@
+// The part of the suite that CI runs. To see what the judges saw: npm run test:promises -- 'TITLE OF THE TEST'
+import { describeWithPostgres } from '../support/postgres.js';
+import { seedOr } from '../support/seeds.js';
+import { DISTURBANCE_NAMES } from './disturbances.js';
+import { stopLaunchers } from './installation/processes.js';
+import { drawPlans, needsServers, type Plan, parsePlan, planText } from './plan.js';
+import { story } from './report.js';
+import { runPlan, witnesses } from './result.js';
+import { WAY_NAMES } from './ways/index.js';
+
+jest.setTimeout(240_000);
+afterAll(stopLaunchers);
+
+const seed = seedOr(1);
+const KILLS = 'kill@plan kill@credit kill@decide kill@refund kill@answer';
+const plans = [
+  ...witnesses(),
+  // Every way undisturbed, and every disturbance with one way.
+  ...WAY_NAMES.flatMap((way, i) => {
+    const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);
+    return [undisturbed!, disturbed[(i + seed) % DISTURBANCE_NAMES.length]!];
+  }),
+  ...['python-langgraph', 'pydantic-ai'].map((way) => parsePlan(`${way} ${KILLS}`)),
+];
+
+const testAll = (some: readonly Plan[]) => () =>
+  it.each(some.map(planText))('%s', async (text) => {
+    const result = await runPlan(parsePlan(text));
+    expect(result.failures.map((failure) => `${failure}\n${story(result)}`)).toEqual([]);
+  });
+
+describe('in memory', testAll(plans.filter((plan) => !needsServers(plan))));
+describeWithPostgres('on servers', testAll(plans.filter(needsServers)));
