@@ -13,10 +13,11 @@ jest.setTimeout(240_000);
 /** Allows for three process starts and a lease expiry. */
 const PATIENCE = { withinMs: 60_000 };
 
-describe('on Redis', () => testKilled(async () => ({})));
+describe('on Redis', () => testKilled(async () => ({}), { withKill: true }));
+// test/promises/ kills a graph on PostgreSQL.
 describeWithPostgres('on PostgreSQL', () => testKilled(async () => ({ MUSTER_POSTGRES_URL: await postgresUrl() })));
 
-function testKilled(more: () => Promise<Settings>): void {
+function testKilled(more: () => Promise<Settings>, { withKill = false } = {}): void {
   let w: World;
   const children: ChildProcess[] = [];
   const does: string[] = [];
@@ -72,23 +73,24 @@ function testKilled(more: () => Promise<Settings>): void {
     counted = 0;
   });
 
-  it('runs no finished node again after kill -9, and submits no task twice', async () => {
-    await w.join('counter', count);
-    const first = await spawn('first', 'asks');
-    const task = await w.client.submit('investigate', {});
-    await untilWaiting(task, 'first asks waits', 2);
-    first.kill('SIGKILL');
-    await once(first, 'exit');
-    await spawn('second');
-    expect(await w.client.result(task)).toEqual(DONE);
-    // A node may restart if it waits for a long time.
-    expect(does.filter((one) => /^second .* ends$/.test(one))).toEqual(['second asks ends', 'second last ends']);
-    expect(counted).toBe(1);
-    const entries = [];
-    for await (const entry of w.client.stream(task)) entries.push(entry);
-    const emitted = applyEntries(entries).map(({ data }) => data);
-    expect(emitted).toEqual(['first plan', 'first quick', 'second asks', 'second last']);
-  });
+  if (withKill)
+    it('runs no finished node again after kill -9, and submits no task twice', async () => {
+      await w.join('counter', count);
+      const first = await spawn('first', 'asks');
+      const task = await w.client.submit('investigate', {});
+      await untilWaiting(task, 'first asks waits', 2);
+      first.kill('SIGKILL');
+      await once(first, 'exit');
+      await spawn('second');
+      expect(await w.client.result(task)).toEqual(DONE);
+      // A node may restart if it waits for a long time.
+      expect(does.filter((one) => /^second .* ends$/.test(one))).toEqual(['second asks ends', 'second last ends']);
+      expect(counted).toBe(1);
+      const entries = [];
+      for await (const entry of w.client.stream(task)) entries.push(entry);
+      const emitted = applyEntries(entries).map(({ data }) => data);
+      expect(emitted).toEqual(['first plan', 'first quick', 'second asks', 'second last']);
+    });
 
   it('loses nothing if a paused process resumes alongside the one that took over', async () => {
     await w.join('counter', count);

@@ -26,7 +26,7 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
   },
   'replay-of-superseded-task': {
     description: 'A replay runs a dead task although its workflow or conversation has continued without it.',
-    ways: ['workflow', 'sub-agent', 'chat', 'python-langgraph'],
+    ways: ['workflow', 'sub-agent', 'chat'],
     under: ['replay'],
     symptoms: ['effect repeated with a new key', 'effect without approval', 'answer differs from the bank'],
     witness: 'workflow replay@refund',
@@ -81,11 +81,18 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
   },
   'http-attempt-rewound': {
     description:
-      'A rewound Redis returns an ended attempt to its HTTP agent, whose steps are then refused indefinitely.',
-    ways: ['http'],
+      'A rewound Redis returns an ended attempt to its HTTP or Python agent, whose steps are then refused indefinitely.',
+    ways: ['http', 'python-workflow', 'python-langgraph', 'pydantic-ai'],
     under: ['redis-rewound'],
     symptoms: ['work stalled'],
     witness: 'http redis-rewound@answer seed=8668',
+  },
+  'ended-workflow-not-found': {
+    description: "After the loss of Redis, a tenant's API key does not find a workflow that had ended.",
+    ways: ['workflow', 'ai-sdk', 'sub-agent', 'python-workflow', 'pydantic-ai', 'amqp', 'coding'],
+    under: ['redis-lost'],
+    symptoms: ['work lost'],
+    witness: 'workflow redis-lost@ended',
   },
   'unknown-usage-is-zero': {
     description: 'The output of a model call that times out or is interrupted is billed, but not charged.',

@@ -20,7 +20,7 @@ const plans = [
     const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);
     return [undisturbed!, disturbed[(i + seed) % DISTURBANCE_NAMES.length]!];
   }),
-  ...['python-langgraph', 'pydantic-ai'].map((way) => parsePlan(`${way} ${KILLS}`)),
+  ...['langgraph-js', 'pydantic-ai'].map((way) => parsePlan(`${way} ${KILLS}`)),
 ];
 
 const testAll = (some: readonly Plan[]) => () =>

@@ -178,17 +178,17 @@ export class Trial {
       if (task === undefined) continue;
       const isTarget = asked.tenant === TARGET;
       const isApproved = isTarget || this.#approvesOther;
-      if (isTarget) await this.#reachApproval(task);
+      if (isTarget) await this.#reachApproval(open.find(({ id }) => id === task.root) ?? task);
       this.evidence.push({ kind: 'decision', question: asked.question, isApproved });
       await this.operator.decide(asked, isApproved);
       if (isTarget) await this.timeline.reach('approved');
     }
   }
 
-  async #reachApproval({ id, root = id }: Task): Promise<void> {
+  async #reachApproval({ id }: Task): Promise<void> {
     // While a disturbance lasts, the ticket may wait for something else.
     if (!this.timeline.isBusy())
-      this.evidence.push({ kind: 'wait', cause: 'approval', why: (await this.operator.why(root)).sentence });
+      this.evidence.push({ kind: 'wait', cause: 'approval', why: (await this.operator.why(id)).sentence });
     await this.timeline.reach('approval');
   }
 
