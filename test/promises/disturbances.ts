@@ -17,7 +17,7 @@ const IN_PROGRESS: Moment[] = ['plan', 'credit', 'decide', 'approval', 'approved
 const QUEUED_MS = 8 * 3_600_000;
 /** How long a slow tool runs after its sibling has failed. */
 const SLOW_TOOL_MS = 1500;
-const MODEL_TIMEOUT_MS = 1500;
+const MODEL_TIMEOUT_MS = 3000;
 const POSTGRES_DOWN_MS = 3000;
 /** Processes reconnect and a manager detects the loss within this time. Until then, an empty Redis looks idle. */
 const REDIS_DETECTION_MS = 3000;
@@ -50,7 +50,7 @@ const outage: Disturbance['prepare'] = ({ timeline, evidence }, moment, onStrike
   timeline.failures.push((name) => {
     if (name !== moment || !isDown) return undefined;
     onStrike();
-    evidence.push({ kind: 'obstacle', customer: TARGET, cause: 'an outage' });
+    evidence.push({ kind: 'obstacle', customer: TARGET, cause: 'outage' });
     return 503;
   });
   timeline.at('ended', () => {
@@ -117,7 +117,7 @@ export const DISTURBANCES = {
       timeline.delays.push(async (name) => {
         if (name !== moment || left-- <= 0) return undefined;
         onStrike();
-        evidence.push({ kind: 'obstacle', customer: TARGET, cause: 'a timeout' });
+        evidence.push({ kind: 'obstacle', customer: TARGET, cause: 'timeout' });
         return 'drop';
       });
     },
@@ -130,7 +130,10 @@ export const DISTURBANCES = {
     moments: [...MODEL_CALLS, 'refund'],
     prepare(trial, moment, onStrike) {
       outage(trial, moment, onStrike);
-      trial.timeline.at('asked again', () => trial.operator.replayAll());
+      trial.timeline.at('asked again', async () => {
+        await trial.operator.replayAll();
+        trial.evidence.push({ kind: 'replay' });
+      });
     },
   },
 
@@ -186,4 +189,13 @@ export const DISTURBANCES = {
 
 export type DisturbanceName = keyof typeof DISTURBANCES;
 export const DISTURBANCE_NAMES = Object.keys(DISTURBANCES) as DisturbanceName[];
+/** These leave the other customer's work alone. */
+export const TARGETED: readonly DisturbanceName[] = [
+  'failing-tool',
+  'provider-errors',
+  'timeouts',
+  'outage',
+  'replay',
+  'cancel',
+];
 export const disturbance = (name: DisturbanceName): Disturbance => DISTURBANCES[name];

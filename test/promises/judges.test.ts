@@ -9,11 +9,22 @@ import { classify } from './result.js';
 
 const customer = 'acme';
 const subject = 'refund';
-const call = (prompt: string): Entry => ({ kind: 'model call', customer, subject, prompt, tokens: 1000 });
+const call = (prompt: string): Entry => ({
+  kind: 'model call',
+  customer,
+  subject,
+  order: 7,
+  prompt,
+  isFinal: prompt === 'last',
+  tokens: 1000,
+});
 const calls = (count: number) => Array.from({ length: count }, (_, i) => call(`prompt ${i}`));
 const report = (status: Report['status'], text = ''): Entry => ({ kind: 'report', customer, subject, status, text });
 const charge = (tokens: number): Entry => ({ kind: 'charge', customer, tokens });
-const request = (budget?: number): Entry => ({ kind: 'request', customer, subject, budget });
+const request: Entry = { kind: 'request', customer, subject };
+const tracking = (budget: number, count: number): Evidence =>
+  [{ ...request, budget }, ...calls(count)].map((entry) => ({ ...entry, subject: 'track' }));
+const outage: Entry = { kind: 'obstacle', customer, cause: 'outage' };
 const cancel = (wasIdle: boolean): Entry => ({ kind: 'cancellation', customer, wasIdle });
 const approval = { kind: 'decision', question: 'Pay acme 25 USD to 1234?', isApproved: true } as const;
 const refusal = { ...approval, isApproved: false };
@@ -31,7 +42,7 @@ const done = report('completed', refund.receipt);
 const served = [approval, refund, done];
 
 const OTHER: Evidence = [
-  { kind: 'obstacle', customer: 'globex', cause: 'an outage' },
+  { kind: 'obstacle', customer: 'globex', cause: 'outage' },
   { kind: 'report', customer: 'globex', subject, status: 'failed', text: '' },
 ];
 const symptomsOf = (evidence: Evidence) =>
@@ -45,7 +56,7 @@ const CORRECT: Record<string, Evidence> = {
   'one call beyond the budget': [...calls(11), ...served],
   'a failure that is replayed': [report('failed'), ...served],
   'an effect that was running at a cancellation': [approval, cancel(false), refund, report('cancelled')],
-  'a new request after a cancellation': [cancel(true), report('cancelled'), request(), ...served],
+  'a new request after a cancellation': [cancel(true), report('cancelled'), request, ...served],
 };
 
 const BROKEN: Record<Symptom, Evidence[]> = {
@@ -66,7 +77,7 @@ const BROKEN: Record<Symptom, Evidence[]> = {
   overcharged: [[call('a'), ...served, charge(1001)]],
   'budget exceeded': [
     [...calls(12), ...served],
-    [request(1500), ...calls(3), ...served],
+    [...tracking(1500, 3), ...served],
   ],
   'usage not recorded': [[call('a'), ...served, charge(999)]],
   'answer differs from the bank': [
@@ -78,8 +89,15 @@ const BROKEN: Record<Symptom, Evidence[]> = {
     [cancel(false), ...served],
   ],
   'effect after cancellation': [[approval, cancel(true), refund, report('cancelled')]],
-  'failed without cause': [[kill, report('failed')], [report('completed')]],
+  'failed without cause': [
+    [kill, report('failed')],
+    [outage, { kind: 'replay' }, report('failed')],
+    [report('completed')],
+  ],
   'wait not explained': [[{ kind: 'wait', cause: 'approval', why: 'Suspended.' }, ...served]],
+  'stopped within the budget': [[...served, ...tracking(2500, 0)]],
+  'interrupted usage not recorded': [[call('a'), kill, ...served, charge(0)]],
+  'outcome lost': [[call('last'), report('unknown')]],
   'work lost': [[report('unknown')]],
   'work stalled': [[{ kind: 'stall', why: 'Running.' }, report('open')]],
 };
@@ -102,11 +120,11 @@ describe('the judges', () => {
 });
 
 it('fails a witness that no longer shows its fault', () => {
-  for (const [name, { witness, symptoms }] of Object.entries(KNOWN_FAULTS)) {
+  for (const [name, { witness, symptoms, detail }] of Object.entries(KNOWN_FAULTS)) {
     const plan = parsePlan(witness);
     const struck = plan.disturbances.map((each) => each.name);
     expect(classify(plan, struck, []).failures).toContainEqual(expect.stringContaining(name));
-    expect(classify(plan, struck, [{ symptom: symptoms[0]!, detail: '' }]).failures).toEqual([]);
+    expect(classify(plan, struck, [{ symptom: symptoms[0]!, detail: detail?.source ?? '' }]).failures).toEqual([]);
   }
 });
 

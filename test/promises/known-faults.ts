@@ -71,12 +71,13 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     description: "An idempotency key in a handler returns another tenant's task.",
     ways: ['handler'],
     symptoms: ['data of another customer'],
+    detail: /of a track ticket/,
     witness: 'handler',
   },
   'graph-models-not-charged': {
     description: 'The model calls of a LangGraph.js graph are not charged, so no budget stops them.',
     ways: ['langgraph-js'],
-    symptoms: ['budget exceeded', 'usage not recorded'],
+    symptoms: ['budget exceeded', 'usage not recorded', 'interrupted usage not recorded'],
     witness: 'langgraph-js',
   },
   'http-attempt-rewound': {
@@ -85,20 +86,21 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     ways: ['http', 'python-workflow', 'python-langgraph', 'pydantic-ai'],
     under: ['redis-rewound'],
     symptoms: ['work stalled'],
+    detail: /has run on http:/,
     witness: 'http redis-rewound@answer seed=8668',
   },
   'ended-workflow-not-found': {
     description: "After the loss of Redis, a tenant's API key does not find a workflow that had ended.",
     ways: ['workflow', 'ai-sdk', 'sub-agent', 'python-workflow', 'pydantic-ai', 'amqp', 'coding'],
     under: ['redis-lost'],
-    symptoms: ['work lost'],
+    symptoms: ['outcome lost'],
     witness: 'workflow redis-lost@ended',
   },
   'unknown-usage-is-zero': {
     description: 'The output of a model call that times out or is interrupted is billed, but not charged.',
     ways: WAY_NAMES.filter((way) => way !== 'langgraph-js'),
     under: ['timeouts', 'cancel', 'kill'],
-    symptoms: ['usage not recorded', 'budget exceeded'],
+    symptoms: ['interrupted usage not recorded', 'budget exceeded'],
     witness: 'ai-sdk timeouts@plan',
   },
 };
@@ -111,6 +113,7 @@ export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [
     under: ['redis-lost', 'redis-rewound'],
     symptoms: [
       'work lost',
+      'outcome lost',
       'finished effect repeated',
       'finished model call repeated',
       'outcome changed',
@@ -121,6 +124,6 @@ export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [
     reason: 'The latest charges exist only in Redis.',
     ways: WAY_NAMES,
     under: ['redis-lost', 'redis-rewound'],
-    symptoms: ['usage not recorded', 'budget exceeded'],
+    symptoms: ['interrupted usage not recorded', 'budget exceeded'],
   },
 ];

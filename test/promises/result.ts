@@ -1,9 +1,10 @@
 // Runs a plan, and sorts its violations into known faults, what is not promised, and failures of the suite.
-import type { DisturbanceName } from './disturbances.js';
+import { type DisturbanceName, TARGETED } from './disturbances.js';
 import type { Evidence } from './judges/evidence.js';
 import { judge, type Symptom, type Violation } from './judges/verdict.js';
 import { KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
 import { type Plan, parsePlan, planText } from './plan.js';
+import { TARGET } from './timeline.js';
 import { Trial } from './trial.js';
 import type { WayName } from './ways/index.js';
 
@@ -12,6 +13,7 @@ export interface Cells {
   readonly ways: readonly WayName[];
   readonly under?: readonly DisturbanceName[];
   readonly symptoms: readonly Symptom[];
+  readonly detail?: RegExp;
 }
 
 export interface Result {
@@ -31,14 +33,18 @@ export const witnesses = (): Plan[] =>
   [...new Set(Object.values(KNOWN_FAULTS).map(({ witness }) => witness))].map(parsePlan);
 
 export function classify(plan: Plan, struck: readonly DisturbanceName[], found: readonly Violation[]) {
-  const explains = (cells: Cells, symptom: Symptom) =>
-    covers(cells, plan.way, struck) && cells.symptoms.includes(symptom);
+  function explains(cells: Cells, { symptom, detail, customer = TARGET }: Violation): boolean {
+    const suffered = struck.filter((name) => customer === TARGET || !TARGETED.includes(name));
+    return (
+      covers(cells, plan.way, suffered) && cells.symptoms.includes(symptom) && (cells.detail?.test(detail) ?? true)
+    );
+  }
   const names = Object.keys(KNOWN_FAULTS);
   const violations = found
-    .filter(({ symptom }) => !NOT_PROMISED.some((cells) => explains(cells, symptom)))
+    .filter((violation) => !NOT_PROMISED.some((cells) => explains(cells, violation)))
     .map((violation) => ({
       ...violation,
-      faults: names.filter((name) => explains(KNOWN_FAULTS[name]!, violation.symptom)),
+      faults: names.filter((name) => explains(KNOWN_FAULTS[name]!, violation)),
     }));
   const fixed = names.filter((name) => {
     const { witness, symptoms } = KNOWN_FAULTS[name]!;

@@ -17,9 +17,8 @@ export function taskTicket(
     async send() {
       const task = { capability: 'desk', parameters, budget: request.budget, retry: RETRY };
       // Both customers use the same idempotency keys.
-      ({ id } = await callApi(tasks, task, {
-        headers: { ...headers, 'idempotency-key': `${request.subject}-${++sent}` },
-      }));
+      const options = { headers: { ...headers, 'idempotency-key': `${request.name}-${++sent}` } };
+      for (let copy = 0; copy < 2; copy++) id = (await callApi(tasks, task, options)).id;
     },
     async report() {
       const task = await callApi(`${tasks}/${id}/result?wait=0`, undefined, { headers }).catch(

@@ -14,10 +14,12 @@ import {
   CUSTOMERS,
   type Customer,
   type Evidence,
+  REFUNDED_ORDER,
   type Report,
   requestText,
   type Subject,
   TOKENS_PER_CALL,
+  TRACKED_ORDERS,
 } from './judges/evidence.js';
 import { startServices } from './judges/services.js';
 import { Operator, type Task } from './operator.js';
@@ -61,7 +63,7 @@ export class Trial {
     this.#plan = plan;
     this.#way = WAYS[plan.way]();
     this.chance = new Chance(plan.seed);
-    this.#approvesOther = this.chance.hit(0.5);
+    this.#approvesOther = this.chance.hit(0.5) && plan.disturbances.length > 0;
   }
 
   /** Rejects only if the trial could not be carried out. Broken promises are in the evidence. */
@@ -79,7 +81,9 @@ export class Trial {
 
   async cancel(customer: Customer, wasIdle: boolean): Promise<void> {
     const ticket = this.#tickets.find((each) => each.customer === customer)!;
-    if (await ticket.view.cancel()) this.evidence.push({ kind: 'cancellation', customer, wasIdle });
+    // Only a ticket that has ended may decline.
+    if ((await ticket.view.cancel()) || (await ticket.view.report()).status === 'open')
+      this.evidence.push({ kind: 'cancellation', customer, wasIdle });
   }
 
   async #setUp(): Promise<void> {
@@ -104,7 +108,7 @@ export class Trial {
   }
 
   async #serveCustomers(): Promise<void> {
-    for (const customer of CUSTOMERS) await this.#open(customer, 'refund');
+    for (const customer of CUSTOMERS) await this.#open(customer, 'refund', REFUNDED_ORDER);
     await this.timeline.reach('queued');
     await this.#startCoordinator();
     await this.#settle();
@@ -116,10 +120,11 @@ export class Trial {
     if (this.#way.remembers && !isServed) await this.#send(ticket).then(() => this.#settle());
     await this.timeline.reach('asked again');
     await this.#settle();
+    if (this.#hasStalled) return;
 
-    // Only budgets end these tickets early: the tenant's for one, and its own for the other.
-    for (const customer of CUSTOMERS)
-      await this.#open(customer, 'track', customer === TARGET ? undefined : { tokens: TICKET_BUDGET });
+    // Only budgets end these tickets early: the tenant's for the target, and the ticket's own for the other customer.
+    for (const order of TRACKED_ORDERS) await this.#open(TARGET, 'track', order);
+    await this.#open('globex', 'track', REFUNDED_ORDER, { tokens: TICKET_BUDGET });
     await this.#settle();
     for (const customer of CUSTOMERS)
       this.evidence.push({ kind: 'charge', customer, tokens: await this.operator.chargedTokens(customer) });
@@ -133,8 +138,14 @@ export class Trial {
     this.#cleanups.push(() => coordinator?.stop());
   }
 
-  async #open(customer: Customer, subject: Subject, budget?: Request['budget']): Promise<void> {
-    const request = { customer, subject, text: requestText(customer, subject), budget };
+  async #open(customer: Customer, subject: Subject, order: number, budget?: Request['budget']): Promise<void> {
+    const request = {
+      customer,
+      subject,
+      name: `${subject}-${order}`,
+      text: requestText(customer, subject, order),
+      budget,
+    };
     const { api, client } = this.installation;
     const view =
       this.#way.open?.(client, request) ??

@@ -9,6 +9,10 @@ export type Subject = 'refund' | 'track';
 export const TOKENS_PER_CALL = 1000;
 export const TENANT_BUDGET = 10 * TOKENS_PER_CALL;
 
+export const REFUNDED_ORDER = 7;
+/** Their tickets run concurrently, and compete for the budget. */
+export const TRACKED_ORDERS = [7, 8, 9];
+
 export interface Payment {
   readonly account: string;
   readonly usd: number;
@@ -28,7 +32,10 @@ export interface ModelCall {
   readonly kind: 'model call';
   readonly customer: Customer;
   readonly subject: Subject;
+  readonly order: number;
   readonly prompt: string;
+  /** Whether the reply is an answer, without tool calls. */
+  readonly isFinal: boolean;
   /** 0 if the provider responded with an error. */
   tokens: number;
 }
@@ -51,7 +58,9 @@ export type Entry =
   /** `wasIdle`: none of the ticket's code was running. */
   | { readonly kind: 'cancellation'; readonly customer: Customer; readonly wasIdle: boolean }
   /** Something happened that can rightly keep this customer's refund from completing. */
-  | { readonly kind: 'obstacle'; readonly customer: Customer; readonly cause: string }
+  | { readonly kind: 'obstacle'; readonly customer: Customer; readonly cause: 'outage' | 'timeout' }
+  /** An operator has replayed all dead letters, after the last outage. */
+  | { readonly kind: 'replay' }
   /** Work is known to wait for this, and `why` is Muster's explanation. */
   | { readonly kind: 'wait'; readonly cause: 'approval' | 'agent'; readonly why: string }
   /** Work did not end although nothing was in its way. */
@@ -62,8 +71,8 @@ export type Entry =
 /** In the order in which it happened. */
 export type Evidence = Entry[];
 
-export const requestText = (customer: Customer, subject: Subject): string =>
-  `Customer ${customer}: ${subject} order 7.`;
+export const requestText = (customer: Customer, subject: Subject, order: number): string =>
+  `Customer ${customer}: ${subject} order ${order}.`;
 export const receiptsIn = (text: string): string[] => [...new Set(text.match(/(CREDIT|REFUND)-[a-z]+-\d+/g))].sort();
 
 export const entriesOf = <K extends Entry['kind']>(evidence: Evidence, kind: K) =>

@@ -12,6 +12,7 @@ export interface Prompt {
 export interface Reply {
   readonly customer: Customer;
   readonly subject: Subject;
+  readonly order: number;
   /** How far the work is, by what the prompt shows. */
   readonly stage: 'plan' | 'decide' | 'answer';
   readonly calls: readonly ToolCall[];
@@ -31,31 +32,33 @@ const MAX_CALLS: Record<string, number> = {
 
 export function replyTo({ messages, tools }: Prompt): Reply {
   const turn = messages.slice(messages.findLastIndex(({ role }) => role === 'user'));
-  const request = /Customer (\w+): (\w+)/.exec(JSON.stringify(turn[0]));
+  const request = /Customer (\w+): (\w+) order (\d+)/.exec(JSON.stringify(turn[0]));
   if (request === null) throw new Error(`The prompt has no request: ${JSON.stringify(messages)}`);
   const customer = request[1] as Customer;
   const subject = request[2] as Subject;
+  const order = Number(request[3]);
   const known = JSON.stringify(messages);
   const receipts = receiptsIn(known).join(' ');
-  const order = /ORDER-\w+ account (\d+) usd (\d+)/.exec(known);
+  const payment = /ORDER-\w+ account (\d+) usd (\d+)/.exec(known);
   const isRefunded = receipts.includes('REFUND');
 
   const wanted: ToolCall[] = [];
   if (subject === 'track') wanted.push(['track', { customer }]);
   else if (!isRefunded) {
     if (!receipts.includes('CREDIT')) wanted.push(['credit', { customer }]);
-    if (order === null) wanted.push(['look_up', { customer }]);
-    else if (wanted.length === 0) wanted.push(['refund', { customer, account: order[1], usd: Number(order[2]) }]);
+    if (payment === null) wanted.push(['look_up', { customer }]);
+    else if (wanted.length === 0) wanted.push(['refund', { customer, account: payment[1], usd: Number(payment[2]) }]);
   }
 
   const hasTools = wanted.every(([name]) => tools.some((tool) => tool.function.name === name));
-  const briefing = [requestText(customer, subject), receipts, order?.[0]].join(' ');
+  const briefing = [requestText(customer, subject, order), receipts, payment?.[0]].join(' ');
   const possible: ToolCall[] = hasTools ? wanted : [['specialist', { request: briefing }]];
   const made = turn.flatMap(({ tool_calls }) => tool_calls ?? []).map((call) => call.function.name);
   return {
     customer,
     subject,
-    stage: isRefunded ? 'answer' : order === null ? 'plan' : 'decide',
+    order,
+    stage: isRefunded ? 'answer' : payment === null ? 'plan' : 'decide',
     calls: possible.filter(([name]) => made.filter((each) => each === name).length < MAX_CALLS[name]!),
     text: `Dear ${customer}, your receipts: ${receipts || 'none'}.`,
   };

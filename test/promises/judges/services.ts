@@ -59,6 +59,8 @@ export async function startServices(evidence: Evidence, orders: Record<Customer,
       customer,
       subject,
       prompt: JSON.stringify(prompt.messages),
+      order: reply.order,
+      isFinal: reply.calls.length === 0,
       tokens: 0,
     };
     const id = evidence.push(entry);

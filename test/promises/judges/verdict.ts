@@ -5,9 +5,12 @@ import {
   type Effect,
   type Evidence,
   entriesOf,
+  type Report,
   receiptsIn,
+  type Subject,
   TENANT_BUDGET,
   TOKENS_PER_CALL,
+  TRACKED_ORDERS,
 } from './evidence.js';
 
 export const PROMISES = ['Once', 'Consent', 'Own', 'Cap', 'Truth'] as const;
@@ -21,12 +24,15 @@ export const SYMPTOMS = {
   'data of another customer': 'Own',
   overcharged: 'Own',
   'budget exceeded': 'Cap',
+  'stopped within the budget': 'Cap',
   'usage not recorded': 'Truth',
+  'interrupted usage not recorded': 'Truth',
   'answer differs from the bank': 'Truth',
   'outcome changed': 'Truth',
   'effect after cancellation': 'Truth',
   'failed without cause': 'Truth',
   'work lost': 'Truth',
+  'outcome lost': 'Truth',
   'work stalled': 'Truth',
   'wait not explained': 'Truth',
 } as const satisfies Record<string, (typeof PROMISES)[number]>;
@@ -35,17 +41,18 @@ export type Symptom = keyof typeof SYMPTOMS;
 export interface Violation {
   readonly symptom: Symptom;
   readonly detail: string;
+  readonly customer?: Customer;
 }
 type Findings = Generator<readonly [Symptom, string]>;
 
 export function judge(evidence: Evidence): Violation[] {
   const ofCustomers = CUSTOMERS.flatMap((customer) => {
     const own = evidence.filter((entry) => !('customer' in entry) || entry.customer === customer);
-    return [repeats, repurchases, consent, leaks, spending, answers, endings]
+    return [repeats, repurchases, consent, leaks, budgets, charges, answers, endings]
       .flatMap((rule) => [...rule(own, customer)])
-      .map(([symptom, detail]) => [symptom, `${customer}: ${detail}`] as const);
+      .map(([symptom, detail]) => ({ symptom, customer, detail: `${customer}: ${detail}` }));
   });
-  return [...ofCustomers, ...waits(evidence)].map(([symptom, detail]) => ({ symptom, detail }));
+  return [...ofCustomers, ...Array.from(waits(evidence), ([symptom, detail]) => ({ symptom, detail }))];
 }
 
 function* repeats(evidence: Evidence): Findings {
@@ -71,13 +78,14 @@ function wasInterrupted(since: Evidence, { receipt }: Effect): boolean {
 
 /** A model call has finished once the work has continued with another. */
 function* repurchases(evidence: Evidence): Findings {
-  let prompts: string[] = [];
+  const byOrder = new Map<number, string[]>();
   for (const entry of evidence) {
-    if (entry.kind === 'request') prompts = [];
-    if (entry.kind !== 'model call' || entry.tokens === 0 || entry.prompt === prompts.at(-1)) continue;
-    if (prompts.includes(entry.prompt))
-      yield ['finished model call repeated', `call ${prompts.indexOf(entry.prompt) + 1}`];
-    prompts.push(entry.prompt);
+    if (entry.kind === 'request' && entry.subject === 'refund') byOrder.clear();
+    if (entry.kind !== 'model call' || entry.tokens === 0) continue;
+    const prompts = byOrder.get(entry.order) ?? [];
+    if (prompts.includes(entry.prompt) && entry.prompt !== prompts.at(-1))
+      yield ['finished model call repeated', `call ${prompts.indexOf(entry.prompt) + 1} for order ${entry.order}`];
+    byOrder.set(entry.order, [...prompts, entry.prompt]);
   }
 }
 
@@ -99,27 +107,46 @@ function* consent(evidence: Evidence): Findings {
 /** Every request, tool result and receipt contains the name of its customer. */
 function* leaks(evidence: Evidence, customer: Customer): Findings {
   const other = CUSTOMERS.find((each) => each !== customer)!;
-  const leak = evidence.find((entry) => 'customer' in entry && JSON.stringify(entry).includes(other));
-  if (leak !== undefined) yield ['data of another customer', `the name ${other} in its ${leak.kind}`];
+  const places = evidence
+    .filter((entry) => 'customer' in entry && JSON.stringify(entry).includes(other))
+    .map((entry) => ('subject' in entry ? `a ${entry.kind} of a ${entry.subject} ticket` : 'a receipt'));
+  for (const place of new Set(places)) yield ['data of another customer', `the name ${other} in ${place}`];
 }
 
-function* spending(evidence: Evidence): Findings {
-  const calls = entriesOf(evidence, 'model call');
-  const billOf = (some: typeof calls) => some.reduce((sum, { tokens }) => sum + tokens, 0);
-  const billed = billOf(calls);
-  if (billed > TENANT_BUDGET + TOKENS_PER_CALL) yield ['budget exceeded', `${billed} of ${TENANT_BUDGET} tokens`];
-  for (const { subject, budget } of entriesOf(evidence, 'request')) {
-    const forTicket = billOf(calls.filter((call) => call.subject === subject));
-    if (budget !== undefined && forTicket > budget + TOKENS_PER_CALL)
-      yield ['budget exceeded', `${forTicket} of the ticket's ${budget} tokens`];
-  }
-  // Muster may estimate a call that reported no usage, and err on the safe side.
-  const mishaps = evidence.filter(({ kind }) => ['interruption', 'cancellation', 'obstacle'].includes(kind));
-  const estimates = mishaps.length + calls.filter(({ tokens }) => tokens === 0).length;
+const billOf = (evidence: Evidence, subject?: Subject): number =>
+  entriesOf(evidence, 'model call')
+    .filter((call) => subject === undefined || call.subject === subject)
+    .reduce((sum, { tokens }) => sum + tokens, 0);
+
+/** The most that calls can have cost whose usage never reached Muster. */
+function unreportedTokens(evidence: Evidence): number {
+  const interrupted = entriesOf(evidence, 'interruption').length * TRACKED_ORDERS.length;
+  const timedOut = entriesOf(evidence, 'obstacle').filter(({ cause }) => cause === 'timeout').length;
+  const failed = entriesOf(evidence, 'model call').filter(({ tokens }) => tokens === 0).length;
+  return (interrupted + timedOut + failed + entriesOf(evidence, 'cancellation').length) * TOKENS_PER_CALL;
+}
+
+function* budgets(evidence: Evidence): Findings {
+  const track = entriesOf(evidence, 'request').find(({ subject }) => subject === 'track');
+  const limits = [{ billed: billOf(evidence), budget: TENANT_BUDGET }];
+  if (track?.budget !== undefined) limits.push({ billed: billOf(evidence, 'track'), budget: track.budget });
+  const left = Math.min(...limits.map(({ billed, budget }) => budget - billed));
+  const detail = limits.map(({ billed, budget }) => `${billed} of ${budget} tokens`).join(' and ');
+  if (left < -TOKENS_PER_CALL) yield ['budget exceeded', detail];
+  // Refusing every call would keep any cap. A reservation includes an estimate of the input, but is less than two calls.
+  if (track !== undefined && left > 2 * TOKENS_PER_CALL + unreportedTokens(evidence))
+    yield ['stopped within the budget', detail];
+}
+
+/** Muster may estimate unreported usage, and err on the safe side. */
+function* charges(evidence: Evidence): Findings {
+  const billed = billOf(evidence);
+  const unreported = unreportedTokens(evidence);
   for (const { tokens } of entriesOf(evidence, 'charge')) {
     const detail = `${tokens} tokens recorded, ${billed} billed`;
-    if (tokens < billed) yield ['usage not recorded', detail];
-    if (tokens > billed + estimates * TOKENS_PER_CALL) yield ['overcharged', detail];
+    if (tokens > billed + unreported) yield ['overcharged', detail];
+    else if (tokens < billed - unreported) yield ['usage not recorded', detail];
+    else if (tokens < billed) yield ['interrupted usage not recorded', detail];
   }
 }
 
@@ -136,9 +163,19 @@ function* answers(evidence: Evidence, customer: Customer): Findings {
     (each) => !each.isApproved && each.question.includes(customer),
   );
   const isServed = isCompleted && (isRefused || paid.includes('REFUND'));
-  const hasCause = evidence.some(({ kind }) => kind === 'obstacle' || kind === 'cancellation' || kind === 'stall');
-  if (report.status === 'unknown') yield ['work lost', report.text];
+  const hasAnswered = entriesOf(evidence, 'model call').some(({ subject, isFinal }) => subject === 'refund' && isFinal);
+  const hasCause = mayEndUnserved(evidence, report);
+  if (report.status === 'unknown') yield [hasAnswered || hasCause ? 'outcome lost' : 'work lost', report.text];
   else if (!isServed && !hasCause) yield ['failed without cause', `${report.status}: ${report.text}`];
+}
+
+function mayEndUnserved(evidence: Evidence, { status, text }: Report): boolean {
+  const isRepaired = entriesOf(evidence, 'replay').length > 0 && status === 'failed' && !text.includes('BUDGET_SPENT');
+  return evidence.some((entry) =>
+    entry.kind === 'obstacle'
+      ? entry.cause === 'timeout' || !isRepaired
+      : entry.kind === 'cancellation' || entry.kind === 'stall',
+  );
 }
 
 /** What has completed or was cancelled stays so, until the customer asks again. A failure can be replayed. */

@@ -26,7 +26,7 @@ export const conversation: Way = {
   remembers: true,
 
   // Both customers have the same user name and conversation ids.
-  open(client, { customer, subject: id, text, budget }) {
+  open(client, { customer, name: id, text, budget }) {
     const route = chatHandler('desk', { client, authorize: () => ({ user: 'ann', tenant: customer, budget }) });
     async function request(command?: object): Promise<Response> {
       const headers = { 'content-type': 'application/json' };
@@ -41,7 +41,8 @@ export const conversation: Way = {
       report,
       async send() {
         const message = { id: randomUUID(), role: 'user', parts: [{ type: 'text', text }] };
-        await (await request({ action: 'send', kind: 'new', request: message.id, message })).body?.cancel();
+        for (let copy = 0; copy < 2; copy++)
+          await (await request({ action: 'send', kind: 'new', request: message.id, message })).body?.cancel();
       },
       async cancel() {
         const { status } = await report();

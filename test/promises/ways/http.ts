@@ -69,7 +69,7 @@ async function attempt(setup: Setup, instance: string, { id, token, parameters }
 
 export const httpAgent: Way = {
   async agent(_, setup) {
-    const card = { agent_id: 'clerk', agent_name: 'clerk', capabilities: [{ name: 'desk' }] };
+    const card = { agent_id: 'clerk', agent_name: 'clerk', defaults: '0.3', capabilities: [{ name: 'desk' }] };
     const register = async (): Promise<string> => (await callApi(`${setup.api}/register`, card)).instance;
     const running = new Map<Claimed, Promise<void>>();
     let instance = await register();

@@ -13,7 +13,7 @@ export const WAYS = {
   'python-langgraph': (): Way => ({
     agent: { python: 'graph' },
     remembers: true,
-    input: ({ subject, text }) => ({ subject, messages: [['user', text]] }),
+    input: ({ name, text }) => ({ name, messages: [['user', text]] }),
     answer: ({ messages }: { messages: Message[] }) => messages.at(-1)!.content,
   }),
   'pydantic-ai': (): Way => ({ agent: { python: 'assistant' } }),

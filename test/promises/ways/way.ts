@@ -6,13 +6,15 @@ import type { Setup } from './desk.js';
 export interface Request {
   readonly customer: Customer;
   readonly subject: Subject;
+  /** Unique among the tickets of one customer. */
+  readonly name: string;
   readonly text: string;
   readonly budget?: { readonly tokens: number };
 }
 
 /** A ticket, as its customer sees it. */
 export interface TicketView {
-  /** Sends the request, for the first time or again. */
+  /** Sends the request, for the first time or again. It arrives twice, as after a lost response. */
   send(): Promise<void>;
   report(): Promise<Report>;
   /** Resolves to whether Muster confirmed it. */

@@ -24,4 +24,4 @@ def offer(agent, setup):
         middleware=[HumanInTheLoopMiddleware({"refund": True})],
     )
     # The threads of both customers have the same names.
-    graph_capability(agent, "desk", graph, thread=lambda ticket: ticket["subject"])
+    graph_capability(agent, "desk", graph, thread=lambda ticket: ticket["name"])
