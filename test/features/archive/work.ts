@@ -258,5 +258,10 @@ export async function keysOf({ redis, keyPrefix }: World, ids: readonly string[]
   const own = (key: string) =>
     shared.test(key) || (ids.some((id) => key.includes(id)) && !/:(budget:charge|helped):/.test(key));
   const keys = (await redis.keys(`${keyPrefix}:*`)).filter(own).sort();
-  return Object.fromEntries(await Promise.all(keys.map(async (key) => [key, await READ[await redis.type(key)]!(key)])));
+  const read = async (key: string) => {
+    const type = await redis.type(key);
+    // An archiver may have deleted the key since it was listed.
+    return type === 'none' ? [] : [[key, await READ[type]!(key)] as const];
+  };
+  return Object.fromEntries((await Promise.all(keys.map(read))).flat());
 }
