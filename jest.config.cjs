@@ -40,11 +40,12 @@ const swc = [
   },
 ];
 
+const SEED = '<rootDir>/test/support/seed.cjs';
+
 const common = {
-  setupFiles: ['<rootDir>/test/support/seed.cjs'],
+  setupFiles: [SEED, '<rootDir>/test/support/omit-certificates.cjs'],
   setupFilesAfterEnv: ['<rootDir>/test/support/log-start.cjs'],
-  // Looking up a global is slow in Jest's sandbox, so modules receive the most common ones as arguments.
-  sandboxInjectedGlobals: ['Array', 'JSON', 'Map', 'Math', 'Number', 'Object', 'Promise', 'Set', 'String'],
+  testEnvironment: '<rootDir>/test/support/environment.cjs',
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
   // The A2A library requires jose, which is an ES module, as are the packages of Octokit and ACP.
@@ -96,7 +97,7 @@ const project = (displayName, paths, excluded, options) => ({
 
 module.exports = {
   projects: [
-    project('extended', EXTENDED, [], withServers),
+    project('extended', EXTENDED, [], { ...withServers, setupFiles: [SEED] }),
     project('smoke', SMOKE, [], withServers),
     project('integration', INTEGRATION, [...EXTENDED, ...SMOKE], withServers),
     project('unit', ['.'], [...EXTENDED, ...INTEGRATION], withoutServers),

@@ -1,5 +1,6 @@
 // The Python that tests and benchmarks run: MUSTER_TEST_PYTHON, or else a virtual environment below .muster/ with the
-// package and one dependency group of clients/python/pyproject.toml. Prints its path when run as a program.
+// package and one dependency group of clients/python/pyproject.toml. Run as a program, it compiles the package and
+// prints the interpreter's path.
 const { spawnSync } = require('node:child_process');
 const { createHash } = require('node:crypto');
 const { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } = require('node:fs');
@@ -57,6 +58,20 @@ function createEnvironment(system, group, link) {
   renameSync(`${folder}.link`, link);
 }
 
+/**
+ * With PYTHONDONTWRITEBYTECODE, which many container images set, every process would compile the package again. Python
+ * ignores the bytecode of a file that has changed since.
+ */
+function compilePackage(python) {
+  run(python, ['-m', 'compileall', '-q', join(PACKAGE, 'src')], { stdio: ['ignore', 2, 2] });
+}
+
+async function main() {
+  const python = await findPython();
+  compilePackage(python);
+  console.log(python);
+}
+
 module.exports = { findPython };
 
-if (require.main === module) findPython().then(console.log, (error) => fail(error.message));
+if (require.main === module) main().catch((error) => fail(error.message));

@@ -1,0 +1,41 @@
+// Jest's environment for Node, with fast access to the common globals.
+const { runInContext } = require('node:vm');
+const { TestEnvironment } = require('jest-environment-node');
+
+/** Not the timers, `Date` or `performance`, which jest.useFakeTimers() replaces. */
+const CONSTANT_GLOBALS = [
+  'AbortController',
+  'AbortSignal',
+  'Array',
+  'ArrayBuffer',
+  'BigInt',
+  'Boolean',
+  'Buffer',
+  'Error',
+  'Function',
+  'JSON',
+  'Map',
+  'Math',
+  'Number',
+  'Object',
+  'Promise',
+  'Reflect',
+  'RegExp',
+  'Set',
+  'String',
+  'Symbol',
+  'Uint8Array',
+  'WeakMap',
+  'WeakSet',
+  'globalThis',
+  'parseInt',
+  'structuredClone',
+];
+
+module.exports = class Environment extends TestEnvironment {
+  async setup() {
+    await super.setup();
+    // Every read of a property of the sandbox's global object calls into Node. A top-level constant hides the property.
+    runInContext(`const { ${CONSTANT_GLOBALS} } = this;`, this.getVmContext());
+  }
+};
