@@ -1,6 +1,7 @@
 // An agent that switches between pull and push: what it holds, and the order of its tasks.
 import fc from 'fast-check';
 import { DEFAULT_WEIGHTS, starvationBound } from '../../src/features/tasks/rules/class-order.js';
+import { caseCount } from '../support/seeds.js';
 import { Fleet, times } from './intake-fleet.js';
 
 it('holds no more than one prefetch of each queue, however often it switches', async () => {
@@ -26,7 +27,7 @@ it('holds no more than one prefetch of each queue, however often it switches', a
     expect(fleet.started.length).toBeGreaterThan(6 * concurrency);
     expect(fleet.failures).toEqual([]);
   });
-  await fc.assert(property, { numRuns: 12, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(12), endOnFailure: true });
 });
 
 it.each([0, 1])('stays in push mode while a low class waits behind short tasks (reserveP0: %d)', async (reserveP0) => {

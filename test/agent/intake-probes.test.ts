@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { openBreaker } from '../../src/features/breakers/manage.js';
 import { PROBE_LEASE_MS } from '../../src/features/breakers/prober.js';
+import { caseCount } from '../support/seeds.js';
 import { BREAKER, Fleet, times } from './intake-fleet.js';
 
 async function trip(fleet: Fleet, capability = 0): Promise<void> {
@@ -32,7 +33,7 @@ it('starts one live task as the probe, and the others after it, whatever stale m
     expect(fleet.started[1]!.at).toBeGreaterThanOrEqual(fleet.started[0]!.at + 1000);
     expect(fleet.failures).toEqual([]);
   });
-  await fc.assert(property, { numRuns: 24, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(24), endOnFailure: true });
 });
 
 it('starts a P0 task as the probe in a reserved slot, although a P2 task has waited longer', async () => {

@@ -1,5 +1,6 @@
 // Queues that take longer to respond than a fetch waits for them.
 import fc from 'fast-check';
+import { caseCount } from '../support/seeds.js';
 import { Fleet, times } from './intake-fleet.js';
 
 /** Leaves the first messages marked as redelivered, as an agent does that stops while it holds them. */
@@ -83,7 +84,7 @@ describe('a queue that responds slowly', () => {
       await fleet.advance(3000);
       expect([fleet.started.length, agent.busy, fleet.unacknowledged]).toEqual([started, 0, 0]);
     });
-    await fc.assert(property, { numRuns: 30, endOnFailure: true });
+    await fc.assert(property, { numRuns: caseCount(30), endOnFailure: true });
   });
 
   it('leaves a task that was returned before to an idle agent, after a single late response', async () => {

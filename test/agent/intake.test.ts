@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import type { RunningAgent } from '../../src/agent/agent.js';
 import type { AgentOptions } from '../../src/agent/agent-options.js';
 import { NEW_CLASS_ORDER, nextClass } from '../../src/features/tasks/rules/class-order.js';
+import { caseCount } from '../support/seeds.js';
 import { Fleet, type Job, LATENCY_MS, PRIORITIES, times } from './intake-fleet.js';
 
 it('keeps 1,000 slots busy, and does not poll the empty queues of 20 capabilities for each task', async () => {
@@ -51,7 +52,7 @@ it('starts a backlog in the order of the class rule, and never fetches more than
     });
     expect(fleet.started.map(({ priority }) => priority)).toEqual(expected);
   });
-  await fc.assert(property, { numRuns: 15, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(15), endOnFailure: true });
 });
 
 describe('an agent whose slots turn over quickly', () => {
@@ -491,5 +492,5 @@ it('keeps its invariants under generated loads, pauses and drains', async () => 
     expect(fleet.unacknowledged).toBe(0);
     expect(fleet.failures).toEqual([]);
   });
-  await fc.assert(property, { numRuns: 60, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });
 });

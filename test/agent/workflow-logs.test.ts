@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
+import { caseCount } from '../support/seeds.js';
 import { delay, final, offer, outcome, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
@@ -56,7 +57,7 @@ it('logs each line once, across suspensions, parallel branches and retries of st
       );
       expect((await logsOf(id)).sort()).toEqual(['start', 'end', ...expected].sort());
     }),
-    { numRuns: 25 },
+    { numRuns: caseCount(25) },
   );
 });
 

@@ -10,6 +10,7 @@ import { pricingOf } from '../../src/ai/prices.js';
 import { tokensOf } from '../../src/ai/tokens.js';
 import { eventually } from '../support/eventually.js';
 import type { Reply } from '../support/model-server.js';
+import { caseCount } from '../support/seeds.js';
 import { PRICES, useFleet } from './fleet.js';
 import { chat, providers } from './wire.js';
 
@@ -100,7 +101,7 @@ it('concurrent calls never exceed the budget, whatever happens to them', async (
     // The estimate for the prompt of a broken response.
     expect(spent.tokens ?? 0).toBe(billed + 17 * broken);
   });
-  await fc.assert(property, { numRuns: 15 });
+  await fc.assert(property, { numRuns: caseCount(15) });
 });
 
 describe('without maxOutputTokens', () => {
@@ -194,7 +195,7 @@ it('records what was billed, and buys each answer once, wherever the runs of a s
     expect([ended.output, billed, ended.spent]).toEqual([{ score: 3 }, ['small', 'large'], cost]);
     expect(ended.records).toMatchObject([{ cost, reason: 'escalation' }]);
   });
-  await fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: caseCount(25) });
 });
 
 it('charges the prompt of a call that is cancelled', async () => {

@@ -14,6 +14,7 @@ import {
   useManualWorld,
   world,
 } from '../agent/manual-workflows.js';
+import { caseCount } from '../support/seeds.js';
 import { type Asked, interrupt, type Reply, scripted, toolOf } from './scripted.js';
 
 useManualWorld();
@@ -91,7 +92,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
       expect(finished.filter((what) => what === 'tool')).toHaveLength(4 * loops.length);
       await stopAgents();
     }),
-    { numRuns: 25 },
+    { numRuns: caseCount(25) },
   );
 });
 

@@ -3,6 +3,7 @@ import { deflateSync } from 'node:zlib';
 import { generateText, type UserContent } from 'ai';
 import fc from 'fast-check';
 import type { Durable } from 'muster/ai';
+import { caseCount } from '../support/seeds.js';
 import { PRICES, useFleet } from './fleet.js';
 import { chat, message, providers } from './wire.js';
 
@@ -91,7 +92,7 @@ it('a budget is exceeded by less than one call, and refuses no call that it cove
     expect(used - limit).toBeLessThan(Math.max(...costs));
     for (const i of refused) expect(limit - used).toBeLessThan(2 * costs[i]!);
   });
-  await fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: caseCount(40) });
 });
 
 it('calls that the budget covers run together', async () => {

@@ -10,6 +10,7 @@ import { type Durable, durable } from 'muster/ai';
 import { ManualWorld } from 'muster/testing';
 import { canonical } from '../../src/base/json/digest.js';
 import { readMessage, uiChunks } from '../../src/features/output/web/read.js';
+import { caseCount } from '../support/seeds.js';
 import { interrupt, toolOf } from './scripted.js';
 import { CARD, follow, masking, messageOf, type Said, streaming } from './streamed.js';
 import { AI_VERSION } from './version.js';
@@ -201,6 +202,6 @@ it('shows what the SDK alone would send, whatever interrupts the task', async ()
       await check(plan, world);
       await world.close();
     }),
-    { numRuns: 15, endOnFailure: true },
+    { numRuns: caseCount(15), endOnFailure: true },
   );
 });

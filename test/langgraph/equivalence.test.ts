@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { capability } from '../../src/agent/capability.js';
 import { ask, contextOf, graphCapability } from '../../src/langgraph/index.js';
 import { eventually } from '../support/eventually.js';
+import { caseCount } from '../support/seeds.js';
 import { Stage, State } from './stage.js';
 
 /** Each fault happens once: `fail` and `restart` on the first pass, `fail later` after the next question was asked. */
@@ -175,7 +176,7 @@ it('gives the result of an uninterrupted run for sequential graphs', () =>
       const executions = new Map(executionsOf(plan));
       expect(await runWithFaults(plan)).toEqual({ ...(await runUninterrupted(plan)), executions });
     }),
-    { numRuns: 40, endOnFailure: true },
+    { numRuns: caseCount(40), endOnFailure: true },
   ));
 
 it('gives the result of an uninterrupted run for parallel graphs', () =>
@@ -186,5 +187,5 @@ it('gives the result of an uninterrupted run for parallel graphs', () =>
       // A failure does not count if the fault of a parallel node ends the attempt first.
       expect(executionsOf(plan).filter(([site, count]) => executions.get(site)! > count)).toEqual([]);
     }),
-    { numRuns: 25, endOnFailure: true },
+    { numRuns: caseCount(25), endOnFailure: true },
   ));

@@ -7,10 +7,10 @@ import { workflow } from '../../src/agent/workflow/workflow.js';
 import type { Self } from '../../src/testing/simulation/fleet.js';
 import { Chance } from '../../src/testing/simulation/seeded-random.js';
 import { type Operation, simulate } from '../../src/testing/simulation/simulate.js';
-import { testSeeds } from '../support/seeds.js';
+import { caseCount, testSeeds } from '../support/seeds.js';
 import { CLIENTS, planOf } from './plan.js';
 
-const SEEDS = Number(process.env.MUSTER_SIM_SEEDS ?? 30);
+const SEEDS = Number(process.env.MUSTER_SIM_SEEDS ?? caseCount(30));
 const LOCK = 'place:one';
 
 interface Visit {

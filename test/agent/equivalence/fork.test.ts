@@ -1,6 +1,7 @@
 // For random workflows and every position of their histories: a fork runs exactly the steps after that position, and
 // with equal answers it has the result of its original.
 import { isFinal } from '../../../src/features/tasks/contract.js';
+import { caseCount } from '../../support/seeds.js';
 import { delay, offer, useManualWorld, world } from '../manual-workflows.js';
 import { ownMessage } from './execute.js';
 import { generate } from './generate.js';
@@ -30,7 +31,7 @@ async function finish(id: string, operations: readonly Named[]): Promise<unknown
 const workOf = ({ work }: Recording, isWanted = (_name: string) => true): string[] =>
   [...new Set(work.flatMap(({ name, total }) => (isWanted(name) ? `${name} on ${total}` : [])))].sort();
 
-it.each(seeds(12))(
+it.each(seeds(caseCount(12)))(
   'forks the program of seed %i at every position',
   async (seed) => {
     const { client } = world;

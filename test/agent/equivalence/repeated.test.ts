@@ -1,5 +1,6 @@
 // A workflow that fails once, and is then retried, replayed or restored, keeps the invariants of repeated.ts.
 import { Chance } from '../../../src/testing/simulation/seeded-random.js';
+import { caseCount } from '../../support/seeds.js';
 import { hasFailed } from './check.js';
 import { atRandom } from './explore.js';
 import { printFailure } from './print.js';
@@ -10,7 +11,7 @@ import { shrink } from './shrink.js';
 jest.setTimeout(600_000);
 
 describe.each(['retry', 'replay', 'restore'] as const)('a workflow that needs a %s', (recovery) => {
-  it.each(seeds(10, 20))('keeps its invariants, seed %i', async (seed) => {
+  it.each(seeds(caseCount(10), 20))('keeps its invariants, seed %i', async (seed) => {
     const plain = failingOnce(seed, recovery);
     const run = async (faults: typeof plain.faults) => {
       const scenario = { ...plain, faults };

@@ -8,6 +8,7 @@ import { readInbox } from '../../../src/features/approvals/inbox.js';
 import { storeReader } from '../../../src/features/stores.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
+import { caseCount } from '../../support/seeds.js';
 
 const open = (): Promise<Client> => connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
 const restart = (target: string) => ({ type: 'modify', target }) as const;
@@ -47,7 +48,7 @@ it('lists each waiting task and action once, oldest first, with any page size', 
       }
     },
   );
-  await fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: caseCount(30) });
 });
 
 describe('over HTTP', () => {

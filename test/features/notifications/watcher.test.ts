@@ -7,6 +7,7 @@ import { Instance } from '../../../src/features/instance.js';
 import { MemoryWorld, portsOf } from '../../../src/features/memory-stores.js';
 import { sealedNotification } from '../../../src/features/notifications/contract.js';
 import { Watcher } from '../../../src/features/notifications/watcher.js';
+import { caseCount } from '../../support/seeds.js';
 import { url_env } from './support.js';
 
 /** Without a manager. Each page of the inbox takes a second. */
@@ -84,5 +85,5 @@ it('reports each request once, and only while it is pending', async () => {
     expect(new Set(reported).size).toBe(reported.length);
     expect(reported).toEqual(expect.arrayContaining([...pending.keys()]));
   });
-  await fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: caseCount(60) });
 });
