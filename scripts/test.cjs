@@ -1,24 +1,17 @@
 // The test commands (docs/internals/testing.md). They work in a fresh clone on a bare machine, continue after a failure
 // so that one run shows everything, and end with the line `N passed, N failed`. The first argument names the command.
-// The others go to Jest; a path selects files of any tier.
+// `full` then takes names of parts, or `--list`. The other arguments go to Jest; a path selects files of any tier.
 const { randomInt } = require('node:crypto');
 const { join } = require('node:path');
-const { build, installDependencies, requireNode, root, run, say } = require('./prepare.cjs');
+const { build, fail, installDependencies, requireNode, root, run, say } = require('./prepare.cjs');
 const { runTests, selectsFiles } = require('./run-tests.cjs');
+const { EXTENDED, FAST, INTEGRATION, PARTS, listParts, selectPart, selectProjects } = require('./test-parts.cjs');
 const { keepTimes, report } = require('./test-report.cjs');
 
-/** Projects of jest.config.cjs. */
-const FAST = ['unit', 'smoke'];
-const INTEGRATION = ['integration', 'ai-7'];
-const SLOW = [...INTEGRATION, 'extended'];
+const SLOW = [...INTEGRATION, ...EXTENDED];
 const WITH_SERVERS = ['smoke', 'integration', 'extended'];
-/** `runs`: the projects of each run of Jest. */
-const COMMANDS = {
-  fast: { runs: [FAST] },
-  integration: { runs: [INTEGRATION] },
-  slow: { runs: [SLOW] },
-  full: { runs: [FAST, SLOW], hasFreshSeed: true },
-};
+/** The projects of each command other than `full`. */
+const TIERS = { fast: FAST, integration: INTEGRATION, slow: SLOW };
 const MAX_SEED = 1_000_000;
 
 // Debian packages. Tests that need a missing one are skipped, so a failed installation does not fail the run.
@@ -31,32 +24,51 @@ const CHECKS = {
   Lint: ['scripts/lint.cjs'],
 };
 
-async function main([name, ...args]) {
-  const { runs, hasFreshSeed } = COMMANDS[name];
+async function main([name, ...words]) {
+  const isFull = name === 'full';
+  if (isFull && words.includes('--list')) return console.log(listParts());
+  const { runs, args } = isFull ? planParts(words) : planTier(TIERS[name], words);
   requireNode();
   installDependencies();
-  if (hasFreshSeed) process.env.MUSTER_TEST_SEED ||= String(randomInt(2, MAX_SEED));
+  if (isFull) process.env.MUSTER_TEST_SEED ||= String(randomInt(2, MAX_SEED));
   const seed = process.env.MUSTER_TEST_SEED;
   if (seed) say(`Seed: MUSTER_TEST_SEED=${seed}`);
 
   const { _: paths } = await require('jest').buildArgv(args);
   const isWhole = paths.length === 0;
+  if (!isWhole && args.length < words.length) fail('Parts and paths cannot be combined. Next: name only one kind.');
   const failedSteps = [];
-  if (isWhole && runs.includes(FAST))
+  if (isWhole && runs.some(({ projects }) => projects === FAST))
     for (const [title, command] of Object.entries(CHECKS)) if (!check(title, command)) failedSteps.push(title);
   if (build({ always: isWhole }) !== 0) failedSteps.push('Build');
   const projects = WITH_SERVERS.filter((project) =>
-    isWhole ? runs.flat().includes(project) : selectsFiles(args, project),
+    isWhole ? runs.some((each) => each.projects.includes(project)) : selectsFiles(args, project),
   );
   if (!(await installPrograms(projects))) failedSteps.push('Servers');
 
   const files = isWhole
-    ? runs.flatMap((some) =>
-        runTests([...some.map((project) => `--selectProjects=${project}`), ...args], { mayRerun: some !== FAST }),
-      )
+    ? runs.flatMap((each) => runTests([...each.selection, ...args], { mayRerun: each.projects !== FAST }))
     : runTests(args);
   keepTimes(files, join(root, '.muster/test-times.txt'));
-  finish({ files, failedSteps, seed });
+  finish({ files, failedSteps, seed, failsIfUnstable: isFull });
+}
+
+/** Returns the runs of Jest, and the arguments for all of them. */
+function planTier(projects, args) {
+  return { runs: [{ projects, selection: selectProjects(projects) }], args };
+}
+
+/** Like planTier(). The words before the first option or path name parts. Without a name, all parts run. */
+function planParts(words) {
+  const firstArg = words.findIndex((word) => /^-|[./]/.test(word));
+  const names = firstArg < 0 ? words : words.slice(0, firstArg);
+  const unknown = names.find((name) => !Object.hasOwn(PARTS, name));
+  if (unknown !== undefined)
+    fail(`There is no part '${unknown}'. Next: give a path below test/, or one of these parts:\n${listParts()}`);
+  const runs = Object.entries(PARTS)
+    .filter(([name]) => names.length === 0 || names.includes(name))
+    .map(([, part]) => ({ projects: part.projects, selection: selectPart(part) }));
+  return { runs, args: words.slice(names.length) };
 }
 
 /** Runs a Node program, and returns whether it succeeded. */

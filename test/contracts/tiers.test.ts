@@ -6,10 +6,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { sharedRedisUrl } from '../support/shared-servers.js';
 
+const { PARTS, selectPart } = require('../../scripts/test-parts.cjs');
 const { keepTimes, report } = require('../../scripts/test-report.cjs');
 const root = resolve(__dirname, '../..');
 const temporary = mkdtempSync(join(tmpdir(), 'muster-tiers-'));
 afterAll(() => rmSync(temporary, { recursive: true, force: true }));
+
+const file = (name: string, seconds: number) => ({ name, seconds, passed: 1, skipped: [], failed: [], unstable: [] });
 
 /** A folder with these files, and with copies of these files of the checkout. */
 function aProject(files: Record<string, string>, copies: readonly string[]): string {
@@ -22,17 +25,41 @@ function aProject(files: Record<string, string>, copies: readonly string[]): str
   return folder;
 }
 
-it('every test file is in exactly one tier', () => {
-  const filesOf = (tier: string): string[] => {
-    const args = ['node_modules/jest/bin/jest.js', '--listTests', `--selectProjects=${tier}`, '--json'];
-    return JSON.parse(execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }));
-  };
+function selectedFiles(selection: readonly string[]): string[] {
+  const args = ['node_modules/jest/bin/jest.js', '--listTests', '--json', ...selection];
+  return JSON.parse(execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }));
+}
+
+it('every test file is in exactly one part of test:full, besides its repetition with version 7 of the AI SDK', () => {
   const all = ['src', 'test'].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
       .filter((file) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(file))
       .map((file) => join(root, folder, file)),
   );
-  expect(['unit', 'smoke', 'integration', 'extended'].flatMap(filesOf).sort()).toEqual(all.sort());
+  const inParts = Object.values(PARTS).flatMap((part) => selectedFiles(selectPart(part)));
+  expect(inParts.sort()).toEqual([...all, ...selectedFiles(['--selectProjects=ai-7'])].sort());
+});
+
+describe('test:full', () => {
+  const full = (word: string) =>
+    spawnSync(process.execPath, ['scripts/test.cjs', 'full', word], { cwd: root, encoding: 'utf8' });
+
+  it('lists its parts', () => {
+    const { status, stdout } = full('--list');
+    expect([status, stdout.match(/(?<=^ +)\w+/gm)]).toEqual([0, Object.keys(PARTS)]);
+  });
+
+  it('refuses an unknown part', () => {
+    expect(full('caos')).toMatchObject({ status: 1, stderr: expect.stringMatching(/no part 'caos'.* chaos /s) });
+  });
+
+  it('counts a test that passed only when rerun as failed', () => {
+    const files = [{ ...file('a', 1), unstable: [{ title: 'b', reason: 'c' }] }];
+    expect(report({ files, failsIfUnstable: true })).toEqual({
+      text: '\nUNSTABLE (passed only when rerun) a: b - c\n0 passed, 1 failed\n',
+      failed: 1,
+    });
+  });
 });
 
 describe('a file that fails', () => {
@@ -110,7 +137,6 @@ it('a unit test cannot reach the servers that other tests of its run use', () =>
 });
 
 it('prints the slowest files and the seed, and keeps the latest time of every file', () => {
-  const file = (name: string, seconds: number) => ({ name, seconds, passed: 1, skipped: [], failed: [], unstable: [] });
   const files = [file('a', 1), file('b', 20)];
   expect(report({ files, seed: '7' }).text).toMatch(
     /20\.0 s +b\n +1\.0 s +a\n\n.*MUSTER_TEST_SEED=7\n2 passed, 0 failed\n$/,
@@ -119,6 +145,11 @@ it('prints the slowest files and the seed, and keeps the latest time of every fi
   keepTimes(files, path);
   keepTimes([file('b', 3)], path);
   expect(readFileSync(path, 'utf8')).toBe('    3.0 s  b\n    1.0 s  a\n');
+});
+
+it('prints the time per folder', () => {
+  const files = [file('test/a/one', 4), file('test/b/two', 2), file('test/b/nested/three', 3)];
+  expect(report({ files }).text).toMatch(/Time per folder.*\n +5\.0 s +test\/b\n +4\.0 s +test\/a\n\n/);
 });
 
 it('.ci/run repeats the failed and unstable tests before the total', () => {

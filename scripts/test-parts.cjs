@@ -1,0 +1,67 @@
+// The parts of `npm run test:full`. Each takes less than half an hour on two cores, and every test file of a Jest project
+// is in exactly one of them.
+
+/** Projects of jest.config.cjs. */
+const FAST = ['unit', 'smoke'];
+const INTEGRATION = ['integration', 'ai-7'];
+const EXTENDED = ['extended'];
+
+/** `folders` are below test/. A part without them has the files that the other parts of its projects leave. */
+const PARTS = {
+  fast: {
+    description: 'Types, lint, unit tests and the smoke test',
+    projects: FAST,
+  },
+  features: {
+    description: 'The features on real servers',
+    projects: INTEGRATION,
+    folders: ['features'],
+  },
+  faults: {
+    description: 'Faults, simulations, agents and upgrades',
+    projects: INTEGRATION,
+    folders: ['agent', 'faults', 'sim', 'upgrade'],
+  },
+  adapters: {
+    description: 'Python, the AI SDK, chat, LangGraph, coding agents and a sample of the promise suite',
+    projects: INTEGRATION,
+    folders: ['ai', 'chat', 'coding', 'langgraph', 'promises', 'python'],
+  },
+  interfaces: {
+    description: 'The CLI, API, dashboard, reference agents and the rest of the integration tier',
+    projects: INTEGRATION,
+  },
+  clusters: {
+    description: 'Redis clusters, failover, degraded servers and backups',
+    projects: EXTENDED,
+    folders: ['faults', 'features'],
+  },
+  chaos: {
+    description: 'Chaos runs and injected bugs',
+    projects: EXTENDED,
+    folders: ['agent', 'chaos', 'sim'],
+  },
+  packaging: {
+    description: 'The package, templates, deployment files and permissions',
+    projects: EXTENDED,
+  },
+};
+
+/** The arguments of Jest that select the files of a part. */
+function selectPart(part) {
+  const taken = Object.values(PARTS)
+    .filter(({ projects }) => projects === part.projects)
+    .flatMap(({ folders = [] }) => folders);
+  if (taken.length === 0) return selectProjects(part.projects);
+  const folders = part.folders ? `@(${part.folders.join('|')})` : `!(${taken.join('|')})`;
+  return [...selectProjects(part.projects), `--testMatch=<rootDir>/test/${folders}/**/*.test.ts`];
+}
+
+const selectProjects = (projects) => projects.map((project) => `--selectProjects=${project}`);
+
+const listParts = () =>
+  Object.entries(PARTS)
+    .map(([name, { description }]) => `  ${name.padEnd(12)}${description}`)
+    .join('\n');
+
+module.exports = { EXTENDED, FAST, INTEGRATION, PARTS, listParts, selectPart, selectProjects };
