@@ -42,7 +42,7 @@ const done = report('completed', refund.receipt);
 const served = [approval, refund, done];
 
 const OTHER: Evidence = [
-  { kind: 'obstacle', customer: 'globex', cause: 'outage' },
+  { kind: 'obstacle', customer: 'globex', cause: 'timeout' },
   { kind: 'report', customer: 'globex', subject, status: 'failed', text: '' },
 ];
 const symptomsOf = (evidence: Evidence) =>
