@@ -38,6 +38,8 @@ interface StoredText extends Marked {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
   readonly metadata: CheckpointMetadata;
   readonly parent: string | undefined;
+  /** Set if the level of defaults, and no option, made this a tenant's own thread. */
+  readonly byDefaults?: true;
 }
 
 export interface SaverOptions {
@@ -90,17 +92,27 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   }
 
   /**
-   * Rejects if the level of defaults alone hides a shared thread from a tenant. The thread does not record whose data it
-   * has, so continuing it could leak that data, and starting an empty one would lose it unnoticed.
+   * Invariant: a change of the level of defaults never hides a thread from a tenant. The task fails instead, because an
+   * empty thread would lose the state unnoticed, and a shared thread does not record whose data it has.
    */
   async #checkNotHidden(name: string): Promise<void> {
-    const own = this.#stored(name);
-    if (this.#isPerTenant !== undefined || own === name) return;
-    const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
-    if (!(await exists(name)) || (await exists(own))) return;
+    const { tenant, defaults } = this.#client.marks;
+    if (this.#isPerTenant !== undefined || tenant === undefined) return;
+    const own = tenantPrefix(tenant) + name;
+    if (defaults.threadsPerTenant) {
+      const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
+      if (!(await exists(name)) || (await exists(own))) return;
+      throw NotSupported(
+        `The thread '${name}' is shared by all tenants, but this task's defaults give the tenant '${tenant}' its own threads`,
+        'Give MusterSaver { perTenant: false } to keep sharing, or { perTenant: true } to start an empty thread',
+      );
+    }
+    // A program may use one name for a shared thread and, through another saver, for a tenant's thread.
+    const latest = await this.#store.find(own, '');
+    if (latest === undefined || !((await this.#load(latest.text)) as StoredText).byDefaults) return;
     throw NotSupported(
-      `The thread '${name}' is shared by all tenants, but this task's defaults give the tenant '${this.#tenant}' its own threads`,
-      'Copy the thread to its tenant (docs/reference/defaults.md), or give MusterSaver { perTenant: true } to start an empty thread, or { perTenant: false } to keep sharing',
+      `The tenant '${tenant}' has its own thread '${name}', but with this task's defaults all tenants share threads`,
+      'Give MusterSaver { perTenant: true } to continue that thread',
     );
   }
 
@@ -118,8 +130,10 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, namespace, id } = this.#placeOf(config);
-    const found = await this.#store.find(thread, namespace, id);
-    if (found === undefined) await this.#checkNotHidden(givenName(thread));
+    const [found] = await Promise.all([
+      this.#store.find(thread, namespace, id),
+      this.#checkNotHidden(givenName(thread)),
+    ]);
     return found === undefined ? undefined : this.#tuple(found);
   }
 
@@ -196,6 +210,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       checkpoint: rest,
       metadata,
       parent,
+      ...(this.#isPerTenant === undefined && this.#tenant !== undefined && { byDefaults: true }),
       ...marked(await this.#markAfter(thread, namespace, parent)),
     };
     const stored = await this.#store.put(

@@ -1,5 +1,6 @@
 // Levels of defaults on Redis and PostgreSQL.
 import { capability } from '../../src/index.js';
+import { json, muster } from '../cli/terminal.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
@@ -47,6 +48,22 @@ it('a task that is assigned without a level, as by release 0.2, still gets that 
 });
 
 describeWithPostgres('with PostgreSQL', () => {
+  it('doctor names the levels, and task show that of an archived task', async () => {
+    const { client } = await open({ MUSTER_POSTGRES_URL: await postgresUrl(), MUSTER_ARCHIVE_AFTER_MS: 1000 });
+    await w.join('worker', plain, { defaults: '0.3' });
+    const { id } = await client.submit('plain', {}, { tenant: 'acme' });
+    expect(await w.redis.exists(`${w.keyPrefix}:task:${id}`)).toBe(1);
+    expect((await json(['doctor'], w.settings as never)).document).toMatchObject({
+      defaults: '0.2',
+      findings: expect.arrayContaining([{ check: 'defaults', level: 'note', cause: '0.3 on 1 of 1 agents: worker' }]),
+    });
+    await eventually(
+      () => w.redis.exists(`${w.keyPrefix}:task:${id}`),
+      (count) => count === 0,
+    );
+    expect((await muster(['task', 'show', id], w.settings as never)).stdout).toMatch(/defaults\W+0\.3/);
+  });
+
   it('a workflow keeps its level after a loss of Redis', async () => {
     const stage = await open({ MUSTER_POSTGRES_URL: await postgresUrl() });
     const loseRedis = async () => {

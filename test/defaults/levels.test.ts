@@ -1,5 +1,6 @@
 // Levels of defaults in memory: how an agent selects one, what it changes, and which work keeps it.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
+import fc from 'fast-check';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import {
   agent,
@@ -138,28 +139,50 @@ describe.each([
   });
 });
 
-it('neither continues nor hides a shared thread, until it is copied to its tenant', async () => {
+describe('the threads of MusterSaver', () => {
   const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => a.concat(b), default: () => [] }) });
   const builder = new StateGraph(State).addNode('listen', () => ({})).addEdge(START, 'listen');
-  const thread = { configurable: { thread_id: 'ticket' } };
-  const chat = (options = {}) =>
-    capability('chat').handle((input, { client }) =>
-      builder.compile({ checkpointer: new MusterSaver(client, options) }).invoke(input as never, thread),
-    );
-  const say = async (word: string, tenant: string) => result(await start('chat', { said: [word] }, tenant));
-  await deploy('0.2', chat());
-  await say('old', 'acme');
-  await deploy('0.3', chat());
-  await expect(say('refused', 'acme')).rejects.toThrow('is shared by all tenants');
-  const { checkpoint, metadata } = (await new MusterSaver(world.client).getTuple(thread))!;
-  await new MusterSaver(world.client, { tenant: 'acme' }).put(
-    thread,
-    checkpoint,
-    metadata!,
-    checkpoint.channel_versions,
-  );
-  expect(await say('new', 'acme')).toEqual({ said: ['old', 'new'] });
-  await expect(say('refused', 'bits')).rejects.toThrow('is shared by all tenants');
-  await deploy('0.3', chat({ perTenant: true }));
-  expect(await say('own', 'bits')).toEqual({ said: ['own'] });
+
+  /** Resolves to all words of the thread, or to the code of the error. */
+  async function say(word: string, { level = '0.2', tenant = 'acme', thread_id = 'ticket' }, options = {}) {
+    const chat = capability('chat').handle(async (_, { client }) => {
+      const graph = builder.compile({ checkpointer: new MusterSaver(client, options) });
+      return (await graph.invoke({ said: [word] }, { configurable: { thread_id } })).said;
+    });
+    await deploy(level as DefaultsLevel, chat);
+    const { output, error } = await world.until(world.client.outcome(await start('chat', {}, tenant)));
+    return output ?? error!.code;
+  }
+
+  it('are continued at the level that began them, and refused at the other', async () => {
+    const turn = fc.record({ level: fc.constantFrom('0.2', '0.3'), tenant: fc.constantFrom('acme', 'bits') });
+    let count = 0;
+    const property = fc.asyncProperty(fc.array(turn, { minLength: 3, maxLength: 6 }), async (turns) => {
+      const thread_id = `ticket-${++count}`;
+      const threads: Record<string, string[]> = {};
+      for (const [i, { level, tenant }] of turns.entries()) {
+        const wanted = level === '0.3' ? tenant : 'shared';
+        const begun = [tenant, 'shared'].find((owner) => owner in threads) ?? wanted;
+        if (begun === wanted) threads[wanted] = [...(threads[wanted] ?? []), `word ${i}`];
+        expect(await say(`word ${i}`, { level, tenant, thread_id })).toEqual(
+          begun === wanted ? threads[wanted] : 'NOT_SUPPORTED',
+        );
+      }
+    });
+    await fc.assert(property, { numRuns: 15 });
+  });
+
+  it.each([
+    ['0.2', '0.3', false, ['old', 'new']],
+    ['0.2', '0.3', true, ['new']],
+    ['0.3', '0.2', true, ['old', 'new']],
+  ])('of level %s are usable at level %s with perTenant: %s', async (first, later, perTenant, words) => {
+    await say('old', { level: first });
+    expect(await say('new', { level: later }, { perTenant })).toEqual(words);
+  });
+
+  it('may have one name in a shared saver and in a saver with perTenant', async () => {
+    await say('own', {}, { perTenant: true });
+    expect(await say('shared', {})).toEqual(['shared']);
+  });
 });

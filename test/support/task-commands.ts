@@ -336,7 +336,7 @@ function randomOpenings(chance: Chance): Command {
   const capabilities = chance
     .some(CAPABILITIES, 2)
     .map((name) => ({ name, slots: chance.below(4), urgent: chance.below(5), prefetch: chance.one([0, 0, 2]) }));
-  return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities };
+  return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities, ...levelOf(agent) };
 }
 
 function randomGates(chance: Chance, { now }: TaskModel): Command {
@@ -354,13 +354,18 @@ function randomGates(chance: Chance, { now }: TaskModel): Command {
   return { do: 'setGates', paused: chance.hit(0.25) ? [chance.one(CAPABILITIES)] : [], breakers };
 }
 
+/** The agents have different levels of defaults. */
+const levelOf = (agent = '') => (agent.startsWith('ann') ? ({ defaults: '0.3' } as const) : {});
+
 function randomClaim(chance: Chance, model: TaskModel): Command {
   const id = anyTask(chance, model, 'ready', ...(chance.hit(0.2) ? (['running', 'retrying', 'limited'] as const) : []));
   const isForAll = model.tasks.get(id)?.task.capability !== 'build' || chance.hit(0.05);
+  const holder = chance.one(isForAll ? HOLDERS : HOLDERS.slice(0, 2));
   return {
     do: 'claim',
     id,
-    holder: chance.one(isForAll ? HOLDERS : HOLDERS.slice(0, 2)),
+    holder,
+    ...levelOf(holder),
     redelivered: chance.hit(0.5),
     ...maybe(chance, 'deaths', chance.below(2), 0.3),
     ...maybe(chance, 'attempt', 1 + chance.below(2), 0.5),
@@ -375,6 +380,7 @@ function randomSettle(chance: Chance, model: TaskModel): CurrentSettle {
       id,
       token: chance.hit(0.9) ? ('current' as const) : 1 + chance.below(9),
       holder: model.tasks.get(id)?.holder ?? chance.one(HOLDERS),
+      ...levelOf(model.tasks.get(id)?.holder),
       verdict: randomVerdict(chance, model, id),
       ...maybe(chance, 'takeNext', chance.some(CAPABILITIES, 2), 0.4),
       ...maybe(chance, 'assigns', true, 0.4),

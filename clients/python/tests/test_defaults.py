@@ -26,6 +26,7 @@ def shop(level: Any, step: str, ran: list[str], **options: Any) -> Agent:
         ("", None, "0.3", {}, False),
         ("", "0.3", "0.2", {}, True),
         ("0.3", None, None, {}, True),
+        ('"0.3"\r', None, None, {}, True),
         ("0.3", "0.2", None, {}, False),
         ("", "0.3", "0.3", {"strict": False}, False),
         ("", "0.2", "0.2", {"strict": True}, True),

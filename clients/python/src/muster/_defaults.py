@@ -22,7 +22,9 @@ def is_default(behaviour: str, level: str) -> bool:
 
 
 def level_of_agent(given: str | None) -> str:
-    level = (os.environ.get("MUSTER_DEFAULTS", "").strip() or BASE_LEVEL) if given is None else given
+    # `docker --env-file` keeps quotes.
+    variable = os.environ.get("MUSTER_DEFAULTS", "").strip().strip("\"'")
+    level = (variable or BASE_LEVEL) if given is None else given
     if level not in _LEVELS:
         name = "MUSTER_DEFAULTS" if given is None else "defaults"
         raise InvalidConfig(f"{name} must be the string {' or '.join(map(repr, _LEVELS))}, but is {level!r}.")
