@@ -15,8 +15,11 @@ function newlyRequired(before: Api, now: Api): string[] {
   });
 }
 
-it('the Python package keeps its names, signatures and defaults', async () => {
-  const now = JSON.parse(await runPython(['describe_api.py'])) as Api;
+it.each([
+  ['python', []],
+  ['python-subpackages', ['langgraph', 'pydantic_ai', 'testing']],
+])('the recorded names, signatures and defaults remain: %s', async (kind, subpackages) => {
+  const now = JSON.parse(await runPython(['describe_api.py', ...subpackages])) as Api;
   const changes = (before: Api) => [...lost(before, now), ...newlyRequired(before, now)];
-  expect(changesSinceReleases('python', now, changes)).toEqual([]);
+  expect(changesSinceReleases(kind, now, changes)).toEqual([]);
 });

@@ -1,7 +1,11 @@
-"""Prints the public API of the package as JSON, by qualified name. Private modules and base classes may be renamed."""
+"""Prints the public API of the package as JSON, by qualified name. Private modules and base classes may be renamed.
+
+With arguments, it describes these subpackages instead.
+"""
 
 import ast
 import dataclasses
+import importlib
 import inspect
 import json
 import re
@@ -12,8 +16,11 @@ from typing import is_typeddict
 import muster
 import muster.errors
 
+SUBPACKAGES = {name: importlib.import_module(f"muster.{name}") for name in sys.argv[1:]}
 # Programs also construct exceptions and the exported dataclasses. They only receive instances of the other classes.
-CONSTRUCTED = {"Agent", "Client", "AsyncClient"}
+CONSTRUCTED = {"Agent", "Client", "AsyncClient", "MusterSaver", "MusterDurability", "Server", "World", "AsyncWorld"}
+# Programs only construct these. Their members are hooks that a framework defines and calls.
+PLUGINS = {"MusterSaver", "MusterDurability"}
 CLASSES = {
     name: value
     for module in list(sys.modules.values())
@@ -79,24 +86,27 @@ def describe_members(name, cls):
 def describe_class(name, cls):
     bases = [base.__name__ for base in cls.__mro__[1:] if base.__name__ in exported or base.__module__ == "builtins"]
     api[name] = {"bases": dict.fromkeys(bases, True)}
-    describe_members(name, cls)
+    if cls.__name__ not in PLUGINS:
+        describe_members(name, cls)
     if is_typeddict(cls):
         keys = {key: {"default": "absent"} if key in cls.__optional_keys__ else {} for key in cls.__annotations__}
         api[name]["parameters"] = keys
-    is_constructed = name in CONSTRUCTED or issubclass(cls, BaseException) or dataclasses.is_dataclass(cls)
+    is_constructed = cls.__name__ in CONSTRUCTED or issubclass(cls, BaseException) or dataclasses.is_dataclass(cls)
     if is_constructed and inspect.isfunction(cls.__init__):
         describe_function(f"{name}.__init__", cls.__init__)
 
 
 errors = {name: cls for name, cls in inspect.getmembers(muster.errors, inspect.isclass) if is_own(cls)}
-exported = {*muster.__all__, *errors}
-for name in muster.__all__:
-    value = getattr(muster, name)
+exported = {*muster.__all__, *errors, *(name for package in SUBPACKAGES.values() for name in package.__all__)}
+if SUBPACKAGES:
+    values = {f"{at}.{name}": getattr(package, name) for at, package in SUBPACKAGES.items() for name in package.__all__}
+else:
+    values = {name: getattr(muster, name) for name in muster.__all__}
+    values |= {f"errors.{name}": cls for name, cls in errors.items()}
+for name, value in values.items():
     api[name] = {}
     if inspect.isclass(value):
         describe_class(name, value)
     elif inspect.isfunction(value):
         describe_function(name, value)
-for name, cls in errors.items():
-    describe_class(f"errors.{name}", cls)
 print(json.dumps(api, sort_keys=True))
