@@ -7,6 +7,9 @@
 -- How long an invitation counts against other routes. Four times as long after each refused claim, so that a task
 -- eventually finds a free agent and room at the same time.
 local HOLD_MS, MAX_REFUSALS = 250, 4
+-- How long after its rescue a task keeps its slots from other routes. HOLD_MS would not do: the dispatcher looks for a
+-- free agent for over a second before it queues such a task, and all tasks of the lost agent arrive together.
+local RESCUE_HOLD_MS = 4000
 -- The invitations per route are twice the agents' slots, within these bounds. Later tasks stay in the wait queue, where
 -- another tenant's task can overtake them.
 local MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW = 4, 16, 64
@@ -159,13 +162,14 @@ local function ms_until_shared_room(key, id, task) return ms_until_room_on(nil, 
 local function invite(id, task)
   local takers = agents_of(task.capability)
   local ends = now + HOLD_MS * 4 ^ math.min(tonumber(task.refusals) or 0, MAX_REFUSALS)
+  local slot_ends = task.rescued_at and math.max(ends, task.rescued_at + RESCUE_HOLD_MS) or ends
   for _, use in ipairs(uses_of(task.limit)) do
     local limit = read_limit(use.key)
     if lender_at(use.key, task) then withdraw_invitation(use.key, task.lender) end
     if takers.has_bus_only or takers.has_earlier then
       take_slot(use.key, id, weight_at(task, use.key))
     elseif limit.concurrency or limit.tokens then
-      add_invitation(use.key, id, weight_at(task, use.key), ends, route_of(task))
+      add_invitation(use.key, id, weight_at(task, use.key), limit.concurrency and slot_ends or ends, route_of(task))
     end
     -- Starts the polling of poll_side_lines.
     if takers.has_earlier and redis.call('EXISTS', side_queues_key(use.key)) == 1 then check_limit_at(use.key, now + 1) end

@@ -196,6 +196,7 @@ export const TASK = defineHash('TASK', {
     'its age in wait queues, if later than its submission: ms when it first could have started',
   ),
   resumes: number('llr', '1 if it continues after a suspension, and needs no tokens'),
+  rescued_at: number('llx', 'when a task with limits was last reclaimed from a lost agent'),
   refusals: number('llf', 'claims that its limits refused since it last started'),
   lends: text('lls', 'keys of its limits that its descendants or awaited tasks need too'),
   lender: text('llb', 'running task that shares a limit with it and may wait for it'),

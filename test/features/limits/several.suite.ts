@@ -34,6 +34,34 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
   const inUse = async (key: string) => (await world.limits.find(key))?.inUse ?? 0;
   const perSecond = (tokens: number) => ({ rate: { tokens, perMs: 1000 } });
 
+  describe.each(['disk', 'disk,network'])('a rescued task with the limits %s', (limit) => {
+    const readyAfter = async (ms: number): Promise<string[]> => {
+      world.pass(ms);
+      return (await world.store.release(250)).ready.map(({ id }) => id);
+    };
+    beforeEach(async () => {
+      for (const key of limit.split(',')) await world.limits.set(key, { concurrency: 1 });
+      await submit('holder', limit);
+      await submit('waiter', limit, { capability: 'other' });
+      await world.store.rescue('ann-1', 5, 100);
+    });
+
+    it('starts before a younger task of another capability, although its message is late', async () => {
+      expect(await readyAfter(3999)).toEqual([]);
+      await stage.claim('holder');
+      expect(await finish('holder')).toEqual(['waiter']);
+    });
+
+    it('lets other capabilities pass if no agent takes it', async () => {
+      expect(await readyAfter(4000)).toEqual(['waiter']);
+    });
+
+    it('does not delay an urgent task for longer than other queued tasks do', async () => {
+      await stage.submit('urgent', { limit, capability: 'other', priority: 0 });
+      expect(await readyAfter(250)).toEqual(['urgent']);
+    });
+  });
+
   describe('several limits', () => {
     beforeEach(async () => {
       await world.limits.set('customer:*', { concurrency: 1 });

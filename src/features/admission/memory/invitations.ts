@@ -10,6 +10,7 @@ import { freeSlotsOf, keysOf, msUntilSlot, msUntilTokens, takeSlot, termsOf, wei
 export const HOLD_MS = 250;
 /** The routes under which a limit holds a slot for a handler that has lent it. */
 export const [ASKED, KEPT] = ['#back', '#lent'];
+const RESCUE_HOLD_MS = 4000;
 const MAX_REFUSALS = 4;
 const [MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW] = [4, 16, 64];
 const [MIN_RECHECK_MS, MAX_RECHECK_MS] = [1000, 60_000];
@@ -117,9 +118,10 @@ export function dropLapsedLoans(model: TaskModel, key: string): void {
 
 /** Called for a task that has room at all its limits, and is about to become ready. */
 export function invite(model: TaskModel, record: TaskRecord): void {
-  const { task, refusals = 0 } = record;
+  const { task, refusals = 0, rescuedAt } = record;
   const isStart = hasBusOnlyAgent(model, task.capability);
   const ends = model.now + HOLD_MS * 4 ** Math.min(refusals, MAX_REFUSALS);
+  const slotEnds = rescuedAt === undefined ? ends : Math.max(ends, rescuedAt + RESCUE_HOLD_MS);
   for (const key of keysOf(record)) {
     const { concurrency, rate } = termsOf(model, key);
     const weight = weightAt(record, key);
@@ -127,6 +129,10 @@ export function invite(model: TaskModel, record: TaskRecord): void {
     if (lender !== undefined) withdrawInvitation(model, key, lender);
     if (isStart) takeSlot(model, key, task.id, weight);
     else if ((concurrency ?? rate) !== undefined)
-      addInvitation(model, key, task.id, { weight, ends, route: routeOf(task) });
+      addInvitation(model, key, task.id, {
+        weight,
+        ends: concurrency === undefined ? ends : slotEnds,
+        route: routeOf(task),
+      });
   }
 }

@@ -337,6 +337,7 @@ export function rescue(
     } else {
       endAttempt(model, record);
       leaveAttemptLocks(model, record);
+      if (record.task.limit !== undefined) record.rescuedAt = model.now;
       makeReady(model, record, changes);
     }
   }

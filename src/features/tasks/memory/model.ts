@@ -44,6 +44,8 @@ export interface TaskRecord {
   resumes?: boolean;
   /** The number of claims that its limits refused since it last started. */
   refusals?: number;
+  /** When a task with limits was last reclaimed from a lost agent. */
+  rescuedAt?: number;
   /** Its limits that its descendants need too, and the token of the attempt that has lent their slots. */
   lends?: readonly string[];
   lendsIn?: number;

@@ -22,7 +22,7 @@ table.sort(ids)
 for _, id in ipairs(ids) do
   local key = key_of('task', id)
   local task = HMGET(key, TASK.state, TASK.holder, TASK.capability, TASK.timeout, TASK.deadline_at, TASK.attempt,
-    TASK.started_at, TASK.locks, TASK.owns_tickets)
+    TASK.started_at, TASK.locks, TASK.owns_tickets, TASK.limit)
   if task.state == 'running' and task.holder == holder then
     local lost = redis.call('HINCRBY', key, TASK.lost_attempts, 1)
     add_to_history(id, task.attempt, holder, task.started_at,
@@ -35,6 +35,7 @@ for _, id in ipairs(ids) do
     else
       drop_timeout(id, task.timeout, task.deadline_at)
       if task.owns_tickets then task_locks().end_attempt(id, task) end
+      if task.limit then redis.call('HSET', key, TASK.rescued_at, NOW) end
       make_ready(id, ready)
     end
   end
