@@ -2,19 +2,20 @@
 // checkout of the release, with the name of a suite as its argument.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, mkdtempSync } from 'node:fs';
+import { resolve as absolute, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
 import { inTurns } from '../support/in-turns.js';
 import { postgresUrl } from '../support/postgres.js';
 import type { World } from '../support/world.js';
 import type { RecordedScenario, ScenarioRecording } from './recording.js';
 import { BeforeUpgrade } from './scenarios/before-upgrade.js';
-import { SCENARIOS, type Suite } from './scenarios/index.js';
+import { SCENARIOS, type Suite, usesPostgres } from './scenarios/index.js';
 import { type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
-import { BLOB_THRESHOLD, LAST_PHASE_MS, type Scenario } from './scenarios/scenario.js';
+import { BLOB_THRESHOLD, LAST_PHASE_MS, type Scenario, UNOFFERED } from './scenarios/scenario.js';
 import { startService } from './scenarios/service.js';
 import { HEALTHY_BEFORE_UPGRADE } from './scenarios/triggers.js';
 import { emptyWorld, takeSnapshot, topologyOf } from './snapshot.js';
@@ -36,6 +37,23 @@ async function spawnAgent(w: World, onEffect: (effect: Effect) => void): Promise
   };
 }
 
+/** A task takes its slots while it is queued only if its agent is bus-only. */
+async function registerUnoffered(w: World): Promise<void> {
+  const type = 'agent.register';
+  const agent = { agent_id: 'idle', agent_name: 'Idle', capabilities: [{ name: UNOFFERED }] };
+  const channel = await (await w.amqp()).createConfirmChannel();
+  channel.publish(`${w.prefix}.result`, type, Buffer.from(JSON.stringify({ type, agent })), { type });
+  await w.until('agent.joined', { agent: 'idle' });
+  await channel.close();
+}
+
+const untilAllArchived = (w: World): Promise<unknown> =>
+  eventually(
+    () => w.redis.keys(`${w.prefix}:task:*`),
+    (keys) => keys.length === 0,
+    { withinMs: 90_000 },
+  );
+
 async function observe({ client, notes, effects }: BeforeUpgrade): Promise<RecordedScenario> {
   const state = notes.id === undefined ? undefined : await client.workflows.getState(notes.id);
   if (state === undefined) return { notes, effects };
@@ -44,13 +62,17 @@ async function observe({ client, notes, effects }: BeforeUpgrade): Promise<Recor
 
 async function record(w: World, suite: Suite, service: string): Promise<Omit<ScenarioRecording, 'commit'>> {
   const all = SCENARIOS[suite];
+  const directory = String(w.settings.WORKSPACE_DIR);
   const http = await serving(w.client);
   const effects = new Map(all.map(({ name }) => [name, [] as string[]]));
   const onEffect = ({ scenario, name }: Effect): void => void effects.get(scenario)!.push(name);
   const connectAs = (actor: string) => w.connect(actor, { MUSTER_ACTOR: actor });
   const stages = all.map(
     ({ name }) =>
-      new BeforeUpgrade({ scenario: name, client: w.client, http, connectAs, service, effects: effects.get(name)! }, w),
+      new BeforeUpgrade(
+        { scenario: name, client: w.client, http, connectAs, service, directory, effects: effects.get(name)! },
+        w,
+      ),
   );
   const runPhase = (phase: 'arrange' | 'whileDown', some: readonly Scenario[]) =>
     inTurns(
@@ -62,16 +84,18 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
       CONCURRENCY,
     );
 
-  const offers = offersOf('release', onEffect);
+  const offers = offersOf('release', onEffect, directory);
   const manager = await w.spawnManager();
   // These agents only declare their queues.
   for (const id of ['meanwhile', 'queued'] as const) await (await w.join(id, offers[id])).stop();
   const killAgent = await spawnAgent(w, onEffect);
   const killPython = suite === 'python' ? await spawnPythonAgent('release', http.api.url, onEffect) : undefined;
+  if (suite === 'redis') await registerUnoffered(w);
   await runPhase(
     'arrange',
     all.filter(({ isLast }) => !isLast),
   );
+  if (suite === 'archive') await untilAllArchived(w);
   const lastPhaseAt = Date.now();
   await runPhase(
     'arrange',
@@ -89,7 +113,7 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
   const snapshot = await takeSnapshot(w, await topologyOf(w));
   if (snapshot.at - lastPhaseAt > LAST_PHASE_MS)
     throw new Error('The machine is too busy: waits that must end after the upgrade would end before it.');
-  return { service, scenarios: Object.fromEntries(scenarios), ...snapshot };
+  return { service, directory, scenarios: Object.fromEntries(scenarios), ...snapshot };
 }
 
 async function main(suite: Suite): Promise<void> {
@@ -99,7 +123,9 @@ async function main(suite: Suite): Promise<void> {
     ...SETTINGS,
     MUSTER_BLOBS: pathToFileURL('blobs').href,
     MUSTER_BLOB_THRESHOLD: BLOB_THRESHOLD,
-    ...(suite === 'postgres' && { MUSTER_POSTGRES_URL: await postgresUrl() }),
+    WORKSPACE_DIR: absolute(mkdtempSync('workspaces-')),
+    ...(suite === 'archive' && { MUSTER_ARCHIVE_AFTER_MS: 1000 }),
+    ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
   };
   const w = await emptyWorld(settings);
   const service = await startService(HEALTHY_BEFORE_UPGRADE);

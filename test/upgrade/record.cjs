@@ -16,6 +16,7 @@ const RECORDERS = {
   'scenarios-redis': (release) => run(release, 'record-scenarios.ts', 'redis'),
   'scenarios-postgres': (release) => run(release, 'record-scenarios.ts', 'postgres'),
   'scenarios-python': (release) => run(release, 'record-scenarios.ts', 'python'),
+  'scenarios-archive': (release) => run(release, 'record-scenarios.ts', 'archive'),
 };
 
 async function main() {

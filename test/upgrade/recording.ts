@@ -66,6 +66,8 @@ export interface ScenarioRecording extends Snapshot {
   readonly commit: string;
   /** The address of the service that triggers watch. */
   readonly service: string;
+  /** The agents' WORKSPACE_DIR. */
+  readonly directory?: string;
   /** By name. */
   readonly scenarios: Readonly<Record<string, RecordedScenario>>;
 }

@@ -1,8 +1,9 @@
 // The recorded releases. Each is a folder in fixtures/, named after its commit, which record.cjs writes.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Suite } from './scenarios/index.js';
 
-export type Fixture = 'schemas' | 'tasks' | 'scenarios-redis' | 'scenarios-postgres' | 'scenarios-python';
+export type Fixture = 'schemas' | 'tasks' | `scenarios-${Suite}`;
 
 const FIXTURES = join(__dirname, 'fixtures');
 const fileOf = (release: string, fixture: Fixture): string => join(FIXTURES, release, `${fixture}.json`);

@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { Client as Postgres } from 'pg';
 import type { World } from '../support/world.js';
 import type { RedisValue, Snapshot } from './recording.js';
@@ -50,11 +51,18 @@ async function redisIdentity(w: World, { prefix, redis }: Snapshot): Promise<Rec
   };
 }
 
-function withReplaced<T>(value: T, replacements: Readonly<Record<string, string>>): T {
-  let text = JSON.stringify(value);
-  for (const [from, to] of Object.entries(replacements)) text = text.replaceAll(from, to);
-  return JSON.parse(text) as T;
+/** Changes the JSON of a snapshot, and the records of the archive, which its SQL holds as gzip in hexadecimal. */
+function rewritten<T>(snapshot: T, change: (text: string) => string): T {
+  const changePacked = (hex: string): string =>
+    gzipSync(change(gunzipSync(Buffer.from(hex, 'hex')).toString())).toString('hex');
+  const parts = JSON.stringify(snapshot).split(/(?<='\\\\x)(1f8b[0-9a-f]+)/);
+  return JSON.parse(parts.map((part, i) => (i % 2 === 0 ? change(part) : changePacked(part))).join('')) as T;
 }
+
+const withReplaced = <T>(snapshot: T, replacements: Readonly<Record<string, string>>): T =>
+  rewritten(snapshot, (text) =>
+    Object.entries(replacements).reduce((all, [from, to]) => all.replaceAll(from, to), text),
+  );
 
 /**
  * Moves times in ms, tokens in microseconds and ISO 8601 strings, wherever they are: in keys, scores, nested JSON,
@@ -65,14 +73,18 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
   const isTime = (ms: number): boolean => Math.abs(ms - snapshot.at) < SPAN_MS;
   // Costs are summed by day.
   const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
-  const text = JSON.stringify(snapshot)
-    .replace(/(?<!\d)\d{13}(?!\d)/g, (ms) => (isTime(Number(ms)) ? String(Number(ms) + byMs) : ms))
-    .replace(/(?<!\d)\d{16}(?!\d)/g, (us) => (isTime(Number(us) / 1000) ? String(Number(us) + byMs * 1000) : us))
-    .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (iso) =>
-      isTime(Date.parse(iso)) ? new Date(Date.parse(iso) + byMs).toISOString() : iso,
-    )
-    .replace(new RegExp(`${dayOf(snapshot.at)}(?![T ]\\d)`, 'g'), dayOf(snapshot.at + byMs));
-  const moved = JSON.parse(text) as T;
+  // A tenant's spending stays in the current month, even if a month began during the downtime.
+  const usageIn = (ms: number): string => `used:${dayOf(ms).slice(0, 7)}:`;
+  const moved = rewritten(snapshot, (text) =>
+    text
+      .replace(/(?<!\d)\d{13}(?!\d)/g, (ms) => (isTime(Number(ms)) ? String(Number(ms) + byMs) : ms))
+      .replace(/(?<!\d)\d{16}(?!\d)/g, (us) => (isTime(Number(us) / 1000) ? String(Number(us) + byMs * 1000) : us))
+      .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (iso) =>
+        isTime(Date.parse(iso)) ? new Date(Date.parse(iso) + byMs).toISOString() : iso,
+      )
+      .replace(new RegExp(`${dayOf(snapshot.at)}(?![T ]\\d)`, 'g'), dayOf(snapshot.at + byMs))
+      .replaceAll(usageIn(snapshot.at), usageIn(Date.now())),
+  );
   const journal = Object.entries(snapshot.redis).filter(([key]) => key.startsWith(`${snapshot.prefix}:journal`));
   return { ...moved, redis: { ...moved.redis, ...Object.fromEntries(journal) } };
 }

@@ -3,7 +3,8 @@ import { agent } from 'muster';
 import { AGENT_OPTIONS, offersOf } from './scenarios/offers.js';
 
 process.on('disconnect', () => process.exit(0));
-const { main } = offersOf('release', (effect) => process.send!(effect));
+const settings = JSON.parse(process.argv[2]!);
+const { main } = offersOf('release', (effect) => process.send!(effect), settings.WORKSPACE_DIR);
 void agent('main', main, AGENT_OPTIONS)
-  .start({ settings: JSON.parse(process.argv[2]!) })
+  .start({ settings })
   .then(() => process.send!('ready'));

@@ -20,7 +20,7 @@ import type { ScenarioRecording } from './recording.js';
 import { readFixture, releasesWith } from './releases.js';
 import { restore } from './restore.js';
 import { AfterUpgrade } from './scenarios/after-upgrade.js';
-import { type Suite, scenarioNamed } from './scenarios/index.js';
+import { type Suite, scenarioNamed, usesPostgres } from './scenarios/index.js';
 import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
 import { DOWNTIME_MS, type Job, UNOFFERED } from './scenarios/scenario.js';
@@ -49,10 +49,23 @@ const entryOf = ({ kind, name, names, at, task, output, error, state }: Workflow
   state,
 });
 
-function testRecording(release: string, suite: Suite): void {
-  const fixture = readFixture<ScenarioRecording>(release, `scenarios-${suite}`);
-  const names = Object.keys(fixture.scenarios);
+/** These workflows wait for approval, and must finish from what PostgreSQL alone has stored. */
+const RECOVERED = [
+  'a workflow that waits for an approval, which is given',
+  'an AI loop in a workflow that waits for approval',
+  'a chat whose user writes instead of approving',
+  'a workflow that has taken a patch',
+  'a fork that waits for approval',
+  'a workflow with a small and a large file in its workspace',
+  'a coding agent whose second turn waits for approval',
+];
+
+function testRecording(release: string, suite: Suite, { isRedisLost = false } = {}): void {
+  const whole = readFixture<ScenarioRecording>(release, `scenarios-${suite}`);
+  const fixture = isRedisLost ? { ...whole, redis: {} } : whole;
+  const names = isRedisLost ? RECOVERED : Object.keys(fixture.scenarios);
   let blobs: string;
+  let directory: string;
   let w: World;
   let service: Service;
   let recording: ScenarioRecording;
@@ -60,46 +73,51 @@ function testRecording(release: string, suite: Suite): void {
 
   beforeAll(async () => {
     blobs = mkdtempSync(join(tmpdir(), 'muster-blobs-'));
+    directory = mkdtempSync(join(tmpdir(), 'muster-workspaces-'));
     const settings = {
       ...SETTINGS,
+      WORKSPACE_DIR: directory,
       ...(fixture.blobs && { MUSTER_BLOBS: pathToFileURL(blobs).href }),
-      ...(suite === 'postgres' && { MUSTER_POSTGRES_URL: await postgresUrl() }),
+      ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
     };
     w = await world({ settings });
     service = await startService([]);
-    recording = await restore(w, fixture, { downtimeMs: DOWNTIME_MS, replace: { [fixture.service]: service.url } });
+    const replace = { [fixture.service]: service.url, ...(fixture.directory && { [fixture.directory]: directory }) };
+    recording = await restore(w, fixture, { downtimeMs: DOWNTIME_MS, replace });
     // Connects after the data is there, as a process of an upgraded installation does.
     client = await w.connect();
   });
   afterAll(async () => {
     await w?.close();
     service?.stop();
-    rmSync(blobs, { recursive: true, force: true });
+    for (const folder of [blobs, directory]) rmSync(folder, { recursive: true, force: true });
   });
 
-  describe('before an agent or a manager runs, shows the recorded state and timeline of', () => {
-    it.each(names.filter((name) => fixture.scenarios[name]!.workflow !== undefined))('%s', async (name) => {
-      const { state, timeline } = recording.scenarios[name]!.workflow!;
-      expect(summaryOf((await client.workflows.getState(state.workflow_id))!)).toEqual(summaryOf(state));
-      // Later entries may follow: completions that the release had not added to the timeline yet.
-      const shown = await client.workflows.steps(state.workflow_id);
-      expect(shown.slice(0, timeline.length).map(entryOf)).toEqual(timeline.map(entryOf));
+  if (!isRedisLost) {
+    describe('before an agent or a manager runs, shows the recorded state and timeline of', () => {
+      it.each(names.filter((name) => fixture.scenarios[name]!.workflow !== undefined))('%s', async (name) => {
+        const { state, timeline } = recording.scenarios[name]!.workflow!;
+        expect(summaryOf((await client.workflows.getState(state.workflow_id))!)).toEqual(summaryOf(state));
+        // Later entries may follow: completions that the release had not added to the timeline yet.
+        const shown = await client.workflows.steps(state.workflow_id);
+        expect(shown.slice(0, timeline.length).map(entryOf)).toEqual(timeline.map(entryOf));
+      });
     });
-  });
 
-  it('exports the recorded workflows whole, in a form that it reads again', async () => {
-    const { ports, config } = client.instance;
-    const records = await recordsOf(storedRecords(ports, { config }));
-    const chunks = Readable.from(records.map((record) => Buffer.from(`${JSON.stringify(record)}\n`)));
-    const recorded = Object.values(recording.scenarios).flatMap(({ workflow }) => workflow?.state.workflow_id ?? []);
-    const withTask = (await ports.workflows.findMany(recorded)).filter(({ hasTask }) => hasTask).map(({ id }) => id);
-    expect(records.map(({ id }) => id)).toEqual(expect.arrayContaining(withTask));
-    expect(records.filter((record) => 'unreadable' in record)).toEqual([]);
-    expect(await recordsOf(exportedRecords(() => [{ name: release, chunks }]))).toEqual(records);
-  });
+    it('exports the recorded workflows whole, in a form that it reads again', async () => {
+      const { ports, config } = client.instance;
+      const records = await recordsOf(storedRecords(ports, { config }));
+      const chunks = Readable.from(records.map((record) => Buffer.from(`${JSON.stringify(record)}\n`)));
+      const recorded = Object.values(recording.scenarios).flatMap(({ workflow }) => workflow?.state.workflow_id ?? []);
+      const withTask = (await ports.workflows.findMany(recorded)).filter(({ hasTask }) => hasTask).map(({ id }) => id);
+      expect(records.map(({ id }) => id)).toEqual(expect.arrayContaining(withTask));
+      expect(records.filter((record) => 'unreadable' in record)).toEqual([]);
+      expect(await recordsOf(exportedRecords(() => [{ name: release, chunks }]))).toEqual(records);
+    });
+  }
 
   describe('finishes', () => {
-    const effects = new Map(names.map((name) => [name, [] as string[]]));
+    const effects = new Map(Object.keys(fixture.scenarios).map((name) => [name, [] as string[]]));
     /** The effects of each scenario when its test passed. */
     const checked = new Map<string, readonly string[]>();
     let http: Caller;
@@ -107,7 +125,7 @@ function testRecording(release: string, suite: Suite): void {
 
     beforeAll(async () => {
       const onEffect = ({ scenario, name }: Effect): void => void effects.get(scenario)!.push(name);
-      const offers = offersOf('current', onEffect);
+      const offers = offersOf('current', onEffect, directory);
       await w.manager();
       for (const [id, some] of Object.entries(offers)) await w.join(id, some, AGENT_OPTIONS);
       http = await serving(client);
@@ -121,15 +139,28 @@ function testRecording(release: string, suite: Suite): void {
     it.each(names)('%s', async (name) => {
       expect.hasAssertions();
       const connectAs = (actor: string) => w.connect(actor, { MUSTER_ACTOR: actor });
-      const deps = { scenario: name, client, http, connectAs, service: service.url, effects: effects.get(name)! };
-      await scenarioNamed(name).check(new AfterUpgrade(deps, recording.scenarios[name]!));
+      const deps = {
+        scenario: name,
+        client,
+        http,
+        connectAs,
+        service: service.url,
+        directory,
+        effects: effects.get(name)!,
+      };
+      const stage = new AfterUpgrade(deps, recording.scenarios[name]!);
+      if (isRedisLost) await stage.untilStatus('suspended');
+      await scenarioNamed(name).check(stage);
       checked.set(name, [...deps.effects]);
     });
+
+    // The remaining tests concern all scenarios, including those that only Redis stores.
+    if (isRedisLost) return;
 
     it('with no late effect, no unreadable message and no finding of the audit', async () => {
       // These wait for the check of their scenario, which may have failed or been skipped.
       const isHeld = ({ capability, parameters }: Task): boolean =>
-        [UNOFFERED, 'guarded'].includes(capability) && !checked.has((parameters as unknown as Job).scenario);
+        [UNOFFERED, 'guarded', 'paused'].includes(capability) && !checked.has((parameters as unknown as Job).scenario);
       const unfinished = async () =>
         (await client.tasks({ states: ['ready', 'dispatched', 'running', 'retrying'] }))
           .filter((task) => !isHeld(task))
@@ -170,6 +201,13 @@ for (const release of releasesWith('scenarios-redis'))
 
 for (const release of releasesWith('scenarios-postgres'))
   describeWithPostgres(`release ${release}, in PostgreSQL`, () => testRecording(release, 'postgres'));
+
+describeWithPostgres('release 86961799, after the loss of Redis', () =>
+  testRecording('86961799', 'postgres', { isRedisLost: true }),
+);
+
+for (const release of releasesWith('scenarios-archive'))
+  describeWithPostgres(`release ${release}, in the archive`, () => testRecording(release, 'archive'));
 
 for (const release of releasesWith('scenarios-python'))
   describe(`release ${release}, in Python`, () => testRecording(release, 'python'));

@@ -13,6 +13,11 @@ export class AfterUpgrade extends Stage {
     this.recorded = recorded;
   }
 
+  /** The effect that names the idempotency key of an interrupted call. Its repetition must have the same key. */
+  get recordedKey(): string {
+    return this.recorded.effects.find((name) => name.startsWith('key '))!;
+  }
+
   result(id = this.id): Promise<unknown> {
     return this.client.result(id, { timeoutMs: RESULT_MS });
   }

@@ -1,59 +1,11 @@
 // Loops of `muster/ai`. Each request to a model and each execution of a tool is an effect.
-import { generateText, Output, simulateReadableStream, stepCountIs, streamText, tool } from 'ai';
-import { MockLanguageModelV3 } from 'ai/test';
+import { generateText, Output, stepCountIs, streamText, tool } from 'ai';
 import { type Context, capability, type Flow } from 'muster';
 import { durable, type ModelOptions } from 'muster/ai';
 import { z } from 'zod';
 import type { AfterUpgrade } from './after-upgrade.js';
 import type { Scenario, Script } from './scenario.js';
-
-type Prompt = Parameters<MockLanguageModelV3['doGenerate']>[0]['prompt'];
-type Reply = string | readonly [tool: string, input: object];
-
-const price = { input: 100, output: 100 };
-const prices = { clerk: price, lead: price, small: price, large: price, oracle: price };
-const usage = {
-  inputTokens: { total: 80, noCache: 80, cacheRead: 0, cacheWrite: 0 },
-  outputTokens: { total: 20, text: 20, reasoning: 0 },
-};
-
-/** Each call uses 100 tokens. `reply` receives the results of all tools so far. */
-function scripted(modelId: string, reply: (results: unknown[]) => Reply | Promise<Reply>) {
-  async function answer(prompt: Prompt) {
-    const results = prompt
-      .flatMap((message) => (message.role === 'tool' ? message.content : []))
-      .map((part) => (part as { output: { value?: unknown } }).output.value);
-    const said = await reply(results);
-    const toolCallId = `call_${results.length}`;
-    const part =
-      typeof said === 'string'
-        ? ({ type: 'text', text: said } as const)
-        : ({ type: 'tool-call', toolCallId, toolName: said[0], input: JSON.stringify(said[1]) } as const);
-    return { part, finishReason: { unified: part.type === 'text' ? 'stop' : 'tool-calls', raw: undefined } as const };
-  }
-  return new MockLanguageModelV3({
-    provider: 'scripted',
-    modelId,
-    async doGenerate({ prompt }) {
-      const { part, finishReason } = await answer(prompt);
-      return { content: [part], finishReason, usage, warnings: [] };
-    },
-    async doStream({ prompt }) {
-      const { part, finishReason } = await answer(prompt);
-      const parts =
-        part.type === 'text'
-          ? ([
-              { type: 'text-start', id: 't' },
-              { type: 'text-delta', id: 't', delta: part.text },
-              { type: 'text-end', id: 't' },
-            ] as const)
-          : [part];
-      return {
-        stream: simulateReadableStream({ chunks: [...parts, { type: 'finish' as const, finishReason, usage }] }),
-      };
-    },
-  });
-}
+import { prices, scripted } from './scripted-model.js';
 
 interface LoopOptions {
   /** Begins the prompt and the names of the effects. */

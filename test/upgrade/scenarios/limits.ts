@@ -205,7 +205,8 @@ export const limits: Scenario[] = [
     name: "a task behind its tenant's open breaker",
     async arrange(s) {
       await s.http.ask('POST /api/v1/breakers/tenant:guarded:Acme/open', { body: { reason: 'revoked key' } });
-      await s.untilStatus('dispatched', await submit(s, 'deferred', { tenant: 'Acme' }, 'guarded'));
+      // The breaker withholds the message. In the recording of 566a41e1, the task is dispatched.
+      await s.untilStatus('ready', await submit(s, 'deferred', { tenant: 'Acme' }, 'guarded'));
     },
     async check(s) {
       const path = '/api/v1/breakers/tenant:guarded:Acme';
@@ -239,6 +240,47 @@ export const limits: Scenario[] = [
     async check(s) {
       expect(await submit(s, 'third', { unique: { key: 'pr-42', debounceMs: DAY_MS } })).toBe(s.notes.first);
       expect(await s.client.task(s.notes.first!)).toMatchObject({ merged: 2, parameters: s.job('third') });
+    },
+  },
+  {
+    name: "a backlog that waits for an agent, under its tenant's limit",
+    async arrange(s) {
+      await s.client.tenants.create({ name: 'stark', concurrency: 1 });
+      for (const name of ['first', 'second', 'third']) await submit(s, name, { tenant: 'stark' }, 'queued');
+      await s.untilStatus('dispatched', s.notes.first);
+      await s.untilStatus('limited', s.notes.third);
+    },
+    async check(s) {
+      await untilCompleted(s, 'third');
+      expect(s.effects).toEqual(['first', 'second', 'third']);
+      expect(await s.client.limits.get('tenant:stark')).toMatchObject({ concurrency: 1, in_use: 0, waiting: 0 });
+    },
+  },
+  {
+    name: 'tasks with a limit that a paused queue withholds',
+    async arrange(s) {
+      await s.client.limits.set('printer', { concurrency: 1 });
+      await s.http.ask('POST /api/v1/queues/paused/pause', { body: {} });
+      for (const name of ['first', 'second']) await submit(s, name, { limits: ['printer'] }, 'paused');
+    },
+    async check(s) {
+      await submitCompleted(s, 'other', { limits: ['printer'] });
+      await s.http.ask('POST /api/v1/queues/paused/resume', { body: {} });
+      await untilCompleted(s, 'first', 'second');
+      expect(s.effects).toEqual(['other', 'first', 'second']);
+    },
+  },
+  {
+    name: 'the idempotency key of a merged submission',
+    async arrange(s) {
+      await submit(s, 'first', { unique: { key: 'pr-43' }, requiresApproval: true });
+      await submit(s, 'merged', { unique: { key: 'pr-43' }, idempotencyKey: 'push 2' });
+    },
+    async check(s) {
+      await s.client.approve(s.notes.first!);
+      await untilCompleted(s, 'first');
+      const again = await submit(s, 'merged', { unique: { key: 'pr-43' }, idempotencyKey: 'push 2' });
+      expect([await s.result(again), s.effects]).toEqual(['first done', ['first']]);
     },
   },
 ];

@@ -1,8 +1,10 @@
 // The capabilities that run the scenarios. Few are shared by all scenarios, because each capability has its own queues.
 import { type Context, capability, type Offer, patterns, workflow } from 'muster';
+import { chatOffer } from './chats.js';
 import { graphOffers } from './graphs.js';
 import { scenarioNamed } from './index.js';
 import type { Job, Script } from './scenario.js';
+import { codingOffer } from './workspaces.js';
 
 export interface Effect {
   readonly scenario: string;
@@ -26,7 +28,11 @@ export const SETTINGS = { MUSTER_PACK: 'packed' };
 /** Each step that hangs holds a slot. */
 export const AGENT_OPTIONS = { concurrency: 50 };
 
-export function offersOf(version: 'release' | 'current', onEffect: (effect: Effect) => void): Offers {
+export function offersOf(
+  version: 'release' | 'current',
+  onEffect: (effect: Effect) => void,
+  directory: string,
+): Offers {
   const scriptOf = (scenario: string): Script => {
     const effect = (name: string): string => {
       onEffect({ scenario, name });
@@ -64,7 +70,16 @@ export function offersOf(version: 'release' | 'current', onEffect: (effect: Effe
     return scriptOf(scenario).effect(name);
   });
   return {
-    main: [flows, handlers, worker('work'), patterns(), ...graphOffers(scriptOf)],
+    main: [
+      flows,
+      handlers,
+      worker('work'),
+      worker('paused'),
+      patterns(),
+      ...graphOffers(scriptOf),
+      chatOffer(scriptOf),
+      codingOffer(directory),
+    ],
     meanwhile: [worker('meanwhile')],
     queued: [worker('queued'), worker('packed'), guarded],
   };

@@ -1,7 +1,6 @@
 """The code of the scenarios in python.ts. Its argument is 'release' or 'current', and it prints each effect as JSON."""
 
 import asyncio
-import json
 import os
 import sys
 from dataclasses import dataclass
@@ -12,15 +11,15 @@ from typing import Any
 from uuid import UUID
 
 from pydantic import BaseModel, Field
+from python_ai import offer_assistant
+from python_effects import effect
+from python_graphs import offer_graphs
 
 from muster import Agent, Flow, NonRetryable, SyncContext
 
 agent = Agent("python")
-
-
-def effect(scenario: str, name: str) -> str:
-    os.write(1, f"{json.dumps({'scenario': scenario, 'name': name})}\n".encode())
-    return f"{name} done"
+offer_graphs(agent)
+offer_assistant(agent)
 
 
 class Size(Enum):

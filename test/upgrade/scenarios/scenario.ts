@@ -14,7 +14,7 @@ export const ENDS_AFTER_UPGRADE_MS = DOWNTIME_MS + LAST_PHASE_MS;
 export const MONTH_MS = 30 * 86_400_000;
 /** Results of more bytes are in the blob store. */
 export const BLOB_THRESHOLD = 8192;
-/** No agent offers this capability, so its tasks keep their slots of limits until they are cancelled. */
+/** No agent takes the tasks of this capability. It is bus-only, so they hold their slots until they are cancelled. */
 export const UNOFFERED = 'unoffered';
 
 /** The input of a task: it records the effect `name` for its scenario, and returns `<name> done`. */

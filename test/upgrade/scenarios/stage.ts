@@ -15,6 +15,8 @@ export interface StageDeps {
   readonly connectAs: (actor: string) => Promise<Client>;
   /** The address of the service that triggers watch. */
   readonly service: string;
+  /** The agents' WORKSPACE_DIR, which also holds the files of scenarios. The upgrade empties it. */
+  readonly directory: string;
   /** The effects of the scenario in this version; the agent appends to it. */
   readonly effects: readonly string[];
   readonly notes: Record<string, string>;
@@ -26,6 +28,7 @@ export class Stage {
   readonly http: Caller;
   readonly connectAs: StageDeps['connectAs'];
   readonly service: string;
+  readonly directory: string;
   readonly effects: readonly string[];
   /** Stored in the recording. */
   readonly notes: Record<string, string>;
@@ -36,6 +39,7 @@ export class Stage {
     this.http = deps.http;
     this.connectAs = deps.connectAs;
     this.service = deps.service;
+    this.directory = deps.directory;
     this.effects = deps.effects;
     this.notes = deps.notes;
   }
