@@ -82,6 +82,10 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
       .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (iso) =>
         isTime(Date.parse(iso)) ? new Date(Date.parse(iso) + byMs).toISOString() : iso,
       )
+      // PostgreSQL's timestamps keep their microseconds and their offset.
+      .replace(/(?<=')(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{1,3})?)(?=\d*[+-]\d\d)/g, (_, day, time) =>
+        new Date(Date.parse(`${day}T${time}Z`) + byMs).toISOString().slice(0, -1),
+      )
       .replace(new RegExp(`${dayOf(snapshot.at)}(?![T ]\\d)`, 'g'), dayOf(snapshot.at + byMs))
       .replaceAll(usageIn(snapshot.at), usageIn(Date.now())),
   );

@@ -53,6 +53,7 @@ const entryOf = ({ kind, name, names, at, task, output, error, state }: Workflow
 const RECOVERED = [
   'a workflow that waits for an approval, which is given',
   'an AI loop in a workflow that waits for approval',
+  'a chat whose second turn waits for approval',
   'a chat whose user writes instead of approving',
   'a workflow that has taken a patch',
   'a fork that waits for approval',
@@ -182,7 +183,10 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
         const unfinished = new Set(all.filter((task) => task.finished_at === undefined).map(rootOfTask));
         const roots = [...new Set(all.map(rootOfTask))].filter((root) => !unfinished.has(root));
         const expected = await answers(client, roots);
-        expect(await archiveAll(w)).toBeGreaterThanOrEqual(0.9 * roots.length);
+        // The manager has already archived the trees that ended before the downtime.
+        await archiveAll(w);
+        const inRedis = await w.redis.keys(`${w.keyPrefix}:task:*`);
+        expect(roots.filter((root) => inRedis.some((key) => key.includes(`{${root}}`)))).toEqual([]);
         expect(await answers(client, roots)).toEqual(expected);
         expect((await http.ask('GET /api/v1/audit')).body.findings).toEqual([]);
       });

@@ -47,7 +47,7 @@ export const workflowChanges: Scenario[] = [
     },
     async check(s) {
       const { id } = await s.client.submit('handler', { scenario: s.scenario }, { tenant: 'learner' });
-      expect(await s.result(id)).toMatchObject([{ outcome: 'refused', question: 'Send it?', comment: 'Too long' }]);
+      expect(await s.result(id)).toMatchObject([{ kind: 'refused', question: 'Send it?', text: 'Too long' }]);
     },
   },
 ];
