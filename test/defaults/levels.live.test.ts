@@ -52,16 +52,16 @@ describeWithPostgres('with PostgreSQL', () => {
     const { client } = await open({ MUSTER_POSTGRES_URL: await postgresUrl(), MUSTER_ARCHIVE_AFTER_MS: 1000 });
     await w.join('worker', plain, { defaults: '0.3' });
     const { id } = await client.submit('plain', {}, { tenant: 'acme' });
-    expect(await w.redis.exists(`${w.keyPrefix}:task:${id}`)).toBe(1);
+    expect(await w.redis.exists(`${w.keyPrefix}:task:{${id}}`)).toBe(1);
     expect((await json(['doctor'], w.settings as never)).document).toMatchObject({
       defaults: '0.2',
       findings: expect.arrayContaining([{ check: 'defaults', level: 'note', cause: '0.3 on 1 of 1 agents: worker' }]),
     });
     await eventually(
-      () => w.redis.exists(`${w.keyPrefix}:task:${id}`),
+      () => w.redis.exists(`${w.keyPrefix}:task:{${id}}`),
       (count) => count === 0,
     );
-    expect((await muster(['task', 'show', id], w.settings as never)).stdout).toMatch(/defaults\W+0\.3/);
+    expect((await muster(['task', 'show', id], w.settings as never)).out).toMatch(/defaults\W+0\.3/);
   });
 
   it('a workflow keeps its level after a loss of Redis', async () => {

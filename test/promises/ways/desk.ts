@@ -11,14 +11,14 @@ export interface Setup {
   readonly modelTimeoutMs: number;
 }
 
-export interface Ticket {
+export type Ticket = {
   readonly request: string;
-}
-export interface ToolInput {
+};
+export type ToolInput = {
   readonly customer: string;
   readonly account?: string;
   readonly by?: 'cheque';
-}
+};
 export interface Message {
   readonly role: string;
   readonly content: string;

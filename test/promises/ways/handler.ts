@@ -18,7 +18,7 @@ export const handler: Way = {
       }),
     ),
     capability('track').handle(async (_, { client, id }) =>
-      callBank(setup, 'track', { customer: (await client.task(id)).tenant }),
+      callBank(setup, 'track', { customer: (await client.task(id))!.tenant }),
     ),
   ]),
 };

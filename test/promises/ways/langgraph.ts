@@ -61,7 +61,7 @@ const build = (setup: Setup) =>
     .addNode('tool', async ({ id, name, input }: ReturnType<typeof callsOf>[number], runtime) => {
       const args = name === 'refund' ? payout(setup, input) : input;
       if (name === 'refund' && !interrupt(questionFor(args))) return { messages: [toolMessage(id, REFUSED)] };
-      const result = await contextOf(runtime).once(id, (key) => callBank(setup, name, args, key));
+      const result = await contextOf(runtime)!.once(id, (key) => callBank(setup, name, args, key));
       return { messages: [toolMessage(id, result)] };
     })
     .addEdge(START, 'model')
