@@ -24,7 +24,7 @@ const plans = [
 ];
 
 const testAll = (some: readonly Plan[]) => () =>
-  it.each(some.map(planText))('%s', async (text) => {
+  it.each([...new Set(some.map(planText))])('%s', async (text) => {
     const result = await runPlan(parsePlan(text));
     expect(result.failures.map((failure) => `${failure}\n${story(result)}`)).toEqual([]);
   });
