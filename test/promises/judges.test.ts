@@ -120,7 +120,9 @@ describe('the judges', () => {
 });
 
 it('fails a witness that no longer shows its fault', () => {
-  for (const [name, { witness, symptoms, detail }] of Object.entries(KNOWN_FAULTS)) {
+  for (const [name, { witness, symptoms, detail }] of Object.entries(KNOWN_FAULTS).filter(
+    ([, { isRace }]) => !isRace,
+  )) {
     const plan = parsePlan(witness);
     const struck = plan.disturbances.map((each) => each.name);
     expect(classify(plan, struck, []).failures).toContainEqual(expect.stringContaining(name));

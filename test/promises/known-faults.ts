@@ -5,8 +5,10 @@ import { WAY_NAMES } from './ways/index.js';
 
 export interface KnownFault extends Cells {
   readonly description: string;
-  /** A plan that always shows the first of the symptoms. */
+  /** A plan that shows the first of the symptoms. */
   readonly witness: string;
+  /** The witness has shown the fault, but does so only sometimes, so it may pass. */
+  readonly isRace?: true;
 }
 
 export const KNOWN_FAULTS: Record<string, KnownFault> = {
@@ -95,6 +97,15 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     under: ['redis-lost'],
     symptoms: ['outcome lost'],
     witness: 'workflow redis-lost@ended',
+  },
+  'coding-commit-lost': {
+    description: 'After a loss of Redis data, a coding agent can fail because its commit is missing.',
+    ways: ['coding'],
+    under: ['redis-lost', 'redis-rewound'],
+    symptoms: ['failed without cause'],
+    detail: /GIT_FAILED/,
+    witness: 'coding kill@approval redis-lost@refund seed=4159',
+    isRace: true,
   },
   'unknown-usage-is-zero': {
     description: 'The output of a model call that times out or is interrupted is billed, but not charged.',

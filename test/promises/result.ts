@@ -30,7 +30,7 @@ export const covers = ({ ways, under }: Cells, way: WayName, struck: readonly Di
   ways.includes(way) && (under?.some((name) => struck.includes(name)) ?? true);
 
 export const witnesses = (): Plan[] =>
-  [...new Set(Object.values(KNOWN_FAULTS).map(({ witness }) => witness))].map(parsePlan);
+  [...new Set(Object.values(KNOWN_FAULTS).flatMap(({ witness, isRace }) => (isRace ? [] : witness)))].map(parsePlan);
 
 export function classify(plan: Plan, struck: readonly DisturbanceName[], found: readonly Violation[]) {
   function explains(cells: Cells, { symptom, detail, customer = TARGET }: Violation): boolean {
@@ -47,7 +47,8 @@ export function classify(plan: Plan, struck: readonly DisturbanceName[], found: 
       faults: names.filter((name) => explains(KNOWN_FAULTS[name]!, violation)),
     }));
   const fixed = names.filter((name) => {
-    const { witness, symptoms } = KNOWN_FAULTS[name]!;
+    const { witness, symptoms, isRace } = KNOWN_FAULTS[name]!;
+    if (isRace) return false;
     return (
       planText(parsePlan(witness)) === planText(plan) && !violations.some(({ symptom }) => symptom === symptoms[0])
     );

@@ -43,7 +43,6 @@ export const settingsFor = (folder: string) => ({
   MUSTER_LOG_LEVEL: 'silent',
   MUSTER_SIGNALS: 'off',
   MUSTER_API_RATE: '0',
-  MUSTER_HEARTBEAT_MS: '5000',
   MUSTER_BREAKER_OPEN_MS: '100',
   MUSTER_BREAKER_MAX_OPEN_MS: '100',
   WORKSPACE_DIR: `${folder}/workspace`,

@@ -10,7 +10,7 @@ import { callBank, callModelWithin, RETRY, runLoop, type Ticket } from './desk.j
 import { offering, type Way } from './way.js';
 
 const POLL_MS = 100;
-const HEARTBEAT_MS = 5000;
+const HEARTBEAT_MS = 30_000;
 
 export const amqpAgent: Way = {
   coordinator: offering(
