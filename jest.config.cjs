@@ -107,6 +107,7 @@ module.exports = {
   testTimeout: 120_000,
   // Tests often wait for servers, so three workers keep two cores busy. With more, leases and timeouts expire for lack of CPU time.
   maxWorkers: 3,
+  testSequencer: '<rootDir>/test/support/sequencer.cjs',
   // After a connection has closed, timers of the Redis client run for up to five more seconds. What outlives this time is a leak.
   workerGracefulExitTimeout: 6000,
   // A worker becomes slower with each file: Jest does not free all modules, and before Node 24 every new promise visits

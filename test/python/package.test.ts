@@ -14,8 +14,8 @@ const OFFLINE = ['--no-index', '--no-build-isolation', '--no-deps', '--disable-p
 afterAll(killPythons);
 
 test.each([
-  'ruff check . ../../examples/python --config pyproject.toml',
-  'ruff format --check . ../../examples/python --config pyproject.toml',
+  'ruff check . ../../examples/python ../../test/promises --config pyproject.toml',
+  'ruff format --check . ../../examples/python ../../test/promises --config pyproject.toml',
   'ruff check --no-cache ../../templates/python',
   'ruff format --no-cache --check ../../templates/python',
   'mypy --strict src tests ../../examples/python',
