@@ -60,7 +60,7 @@ it('ignores options meant for other components, and warns once', async () => {
     agent('a', [], whole);
     capability('a', { title: 'A' } as never);
     expect(warn.mock.calls.map(([text]) => text)).toEqual([
-      'muster: connect ignores unknown options: database, logger. Valid options are settings, memory, name, signals',
+      'muster: connect ignores unknown options: database, logger. Valid options are settings, memory, name, signals, defaults',
       expect.stringMatching(
         /^muster: agent ignores unknown options: memory, database, logger. Valid options are name,/,
       ),

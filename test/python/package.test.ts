@@ -8,6 +8,9 @@ import { aFolder, printed, run } from '../support/muster-program.js';
 import { world } from '../support/world.js';
 import { killPythons, PACKAGE, ROOT, runPython, spawnPython } from './support.js';
 
+// One test is a whole run of mypy or pytest, which takes minutes on a share of a slow core.
+jest.setTimeout(600_000);
+
 const HELLO = join(ROOT, 'examples/python/hello.py');
 const OFFLINE = ['--no-index', '--no-build-isolation', '--no-deps', '--disable-pip-version-check'];
 
