@@ -44,7 +44,7 @@ const SEED = '<rootDir>/test/support/seed.cjs';
 
 const common = {
   setupFiles: [SEED, '<rootDir>/test/support/omit-certificates.cjs'],
-  setupFilesAfterEnv: ['<rootDir>/test/support/log-start.cjs'],
+  setupFilesAfterEnv: ['<rootDir>/test/support/log-start.cjs', '<rootDir>/test/support/context-storage.ts'],
   testEnvironment: '<rootDir>/test/support/environment.cjs',
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
@@ -111,6 +111,6 @@ module.exports = {
   // After a connection has closed, timers of the Redis client run for up to five more seconds. What outlives this time is a leak.
   workerGracefulExitTimeout: 6000,
   // A worker becomes slower with each file: Jest does not free all modules, and before Node 24 every new promise visits
-  // every AsyncLocalStorage that an earlier file used. With this limit, a worker is replaced after about ten files.
+  // every AsyncLocalStorage that a library used in an earlier file. This limit replaces a worker after about ten files.
   workerIdleMemoryLimit: '300MB',
 };

@@ -3,8 +3,9 @@
 // Invariants: a replay stops a loop where the signal has stopped it, although the replay has a new signal. And
 // neither a task nor a step completes with what a streamed loop had written when it timed out, which streamText()
 // returns as its result.
-import { AsyncLocalStorage } from 'node:async_hooks';
+
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { ContextVariable } from '../base/async/context-variable.js';
 import { onAbort } from '../base/async/on-abort.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { NonRetryableError } from '../base/errors/retry-errors.js';
@@ -44,7 +45,7 @@ const loops = new WeakMap<Steps, Loops>();
 /** The loop whose timeout the code of a step has met, if that code has begun no step since. */
 const unhandledIn = new WeakMap<StepRun, Loop>();
 /** The loops whose calls enclose the calling code. */
-const enclosing = new AsyncLocalStorage<readonly Loop[]>();
+const enclosing = new ContextVariable<readonly Loop[]>();
 
 const inside = <T>(loop: Loop, call: () => T): T => enclosing.run([...(enclosing.getStore() ?? []), loop], call);
 

@@ -1,8 +1,9 @@
 // Finds the tool call in which the calling code runs, so that the chunks of a sub-agent can name it.
-import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Context } from '../agent/attempt/context.js';
 
-const current = new AsyncLocalStorage<{ readonly context: Context; readonly call: string | undefined }>();
+import type { Context } from '../agent/attempt/context.js';
+import { ContextVariable } from '../base/async/context-variable.js';
+
+const current = new ContextVariable<{ readonly context: Context; readonly call: string | undefined }>();
 
 /** The id in the task's stream of the innermost tool call that the stream shows. */
 export function enclosingCall(context: Context): string | undefined {

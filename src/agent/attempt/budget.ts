@@ -1,5 +1,5 @@
 // The reports and reservations of an SDK attempt. BudgetPolicy decides which of them stop the handler.
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { ContextVariable } from '../../base/async/context-variable.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
@@ -51,7 +51,7 @@ interface Section {
   sawBudgetSpent: boolean;
 }
 
-const current = new AsyncLocalStorage<Section>();
+const current = new ContextVariable<Section>();
 
 /** The reservation of a model call, which makes its own charge. */
 export interface CallReservation extends Reservation {

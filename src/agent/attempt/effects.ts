@@ -1,7 +1,7 @@
 // Implements context.once(): runs a side effect once across the attempts of a task, and stores its result with the
 // task.
 
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { ContextVariable } from '../../base/async/context-variable.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { exceeds } from '../../base/json/encode.js';
@@ -37,7 +37,7 @@ export interface EffectsDeps {
 }
 
 /** The effects whose code is calling, as `<task id>/<key>`. */
-const enclosing = new AsyncLocalStorage<readonly string[]>();
+const enclosing = new ContextVariable<readonly string[]>();
 
 export class Effects {
   readonly #deps: EffectsDeps;

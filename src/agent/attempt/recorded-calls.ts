@@ -5,7 +5,7 @@
 // any agent can repeat an interrupted write in a form that the feature's store recognizes. The second holds the result,
 // so that later attempts skip the write, even when the feature's store has forgotten it.
 
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { ContextVariable } from '../../base/async/context-variable.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import type { Call, CallSpec, Calls } from '../../base/calls.js';
 import { NotSupported } from '../../base/errors/errors.js';
@@ -56,7 +56,7 @@ interface Scope {
   occurrences?: Map<string, { next: number; readonly free: number[] }>;
 }
 
-const currentScope = new AsyncLocalStorage<Scope>();
+const currentScope = new ContextVariable<Scope>();
 
 export class RecordedCalls implements Calls {
   /** Set by an engine whose steps cannot be wrapped in withRun(), such as LangGraph. */

@@ -1,6 +1,6 @@
 // The sections that a workflow runs under locks. A section begins and ends with a step in the history, so a replay
 // takes no lock for a section that has ended. lock-tickets.ts holds the locks of the others.
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { ContextVariable } from '../../base/async/context-variable.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { checkAcquireOptions, type LockOptions } from '../../features/locks/client.js';
 import type { HeldLock, WorkflowLocks } from '../../features/locks/keeper.js';
@@ -26,7 +26,7 @@ interface Scope {
   readonly step?: string;
 }
 
-const scopes = new AsyncLocalStorage<Scope>();
+const scopes = new ContextVariable<Scope>();
 
 export class LockSections implements WorkflowLocks {
   readonly #engine: Engine;

@@ -1,5 +1,5 @@
 // client.locks: distributed locks on named resources, such as an environment, a file or an account.
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { ContextVariable } from '../../base/async/context-variable.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
@@ -37,7 +37,7 @@ const OPTIONS: NamesOf<LockOptions> = { mode: true, waitMs: true, ttlMs: true, s
 const QUERY: NamesOf<LockQuery> = { type: true, agent: true, task: true, limit: true };
 
 /** The tickets held by the enclosing acquire() calls. */
-const around = new AsyncLocalStorage<readonly string[]>();
+const around = new ContextVariable<readonly string[]>();
 
 /** Throws INVALID_INPUT for an invalid name or option. */
 export function checkAcquireOptions(lock: string, options: LockOptions = {}): Omit<AcquireOptions, 'within'> {

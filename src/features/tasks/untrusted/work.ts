@@ -3,7 +3,7 @@
 //
 // Only clients read it. A timer or socket of Muster that a handler starts by chance inherits the context, and stays
 // unaffected because Muster sets the context again wherever it calls a program's code.
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { ContextVariable } from '../../../base/async/context-variable.js';
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { Untrusted } from './contract.js';
 
@@ -24,7 +24,7 @@ export interface Work {
   onUntrusted(mark: Untrusted): Promise<void>;
 }
 
-const current = new AsyncLocalStorage<Work | undefined>();
+const current = new ContextVariable<Work | undefined>();
 
 export const currentWork = (): Work | undefined => current.getStore();
 
