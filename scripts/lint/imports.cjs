@@ -87,6 +87,8 @@ const FEATURES = [
 
 /** Imports against the order of the features, each with its reason. */
 const FEATURE_EXCEPTIONS = {
+  'features/tasks/replay/ancestry.ts -> features/workflows/history-summary.ts':
+    'only the workflow history shows whether a dead task is still wanted',
   'features/dead-letters/plan.ts -> features/workflows/forgotten-steps.ts':
     'only the workflow history shows which steps a late replay repeats',
 };

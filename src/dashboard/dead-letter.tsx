@@ -11,6 +11,7 @@ import { useLoad } from './load.js';
 import { Attempts, ErrorBox } from './panel/failure.js';
 import { requireReplayed } from './replayed.js';
 import { at } from './router.js';
+import { SupersededNote } from './superseded.js';
 import type { ResponseOf } from './types.js';
 
 type OpenLetter = ResponseOf<typeof showDeadLetter>;
@@ -23,15 +24,18 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
     <WithData of={letter}>
       {(found) => (
         <div class="letter">
+          {found.superseded && <SupersededNote superseded={found.superseded} />}
           <Input letter={found} path={path} reload={letter.reload} text={text} setText={setText} />
           <ErrorBox error={found.error} />
           <p class="actions left">
             <Action
-              label="Replay only this one"
+              label={found.superseded ? 'Replay anyway…' : 'Replay only this one'}
               run={async () => {
                 if (text !== undefined) throw new Problem(0, 'NOT_SAVED', 'Save the input first, or cancel the edit.');
                 const select = { ids: [found.id], tenant: found.tenant, capability: found.capability };
-                requireReplayed(await call('POST', '/api/v1/dead-letters/replay', { select }));
+                const force = found.superseded && (await ask('Reason for replaying a superseded task'));
+                if (found.superseded && force === undefined) return;
+                requireReplayed(await call('POST', '/api/v1/dead-letters/replay', { select, force }));
                 reload();
               }}
             />

@@ -77,6 +77,7 @@ export function Failures() {
                         <span class="gist">{withoutStepIds(group.message)}</span>
                         <span class="soft">
                           {group.capabilities.join(', ')}, <Ago at={group.last_seen} />
+                          {group.superseded !== undefined && `, ${group.superseded.toLocaleString('en')} superseded`}
                         </span>
                       </span>
                     </a>
@@ -176,11 +177,12 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
           return (
             <div class="letters">
               <ul class="rows" aria-label="Dead letters">
-                {items.map(({ id, task, path, capability, died_at: at }) => (
+                {items.map(({ id, task, path, capability, died_at: at, superseded }) => (
                   <li key={id} class={id === chosen || task === chosen ? 'chosen' : ''}>
                     <button type="button" class="link" title={id} data-row onClick={() => choose(id)}>
                       <span>{path ?? capability}</span> <Ago at={at} />
                       <span class="mono soft">{shortId(id)}</span>
+                      {superseded && <span class="soft">superseded</span>}
                     </button>
                   </li>
                 ))}

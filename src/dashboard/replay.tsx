@@ -22,10 +22,11 @@ interface ReplayProps {
 }
 
 export function Replay({
-  group: { fingerprint, count: all, capabilities, last_seen: until },
+  group: { fingerprint, count: total, superseded = 0, capabilities, last_seen: until },
   reload,
   onReplayed,
 }: ReplayProps) {
+  const all = total - superseded;
   const [first, setFirst] = useState(1);
   const [rate, setRate] = useState(50);
   const [to, setTo] = useState('');
@@ -50,9 +51,18 @@ export function Replay({
     setQuery({ replay: id });
   };
   const discard = async (): Promise<void> => {
-    const reason = await ask(`Reason for permanently discarding ${count(all, 'task')}`);
+    const reason = await ask(`Reason for permanently discarding ${count(total, 'task')}`);
     if (reason !== undefined) await post('/api/v1/dead-letters/discard', { select, reason }).then(reload);
   };
+  if (all === 0)
+    return (
+      <div class="replay">
+        <p class="sentence">Nothing to replay: {total === 1 ? 'this task is' : 'these tasks are'} superseded.</p>
+        <p class="actions left">
+          <Action label="Discard…" run={discard} />
+        </p>
+      </div>
+    );
   return (
     <div class="replay">
       <p class="sentence">
@@ -74,7 +84,7 @@ export function Replay({
           value={to}
           onInput={(event) => setTo(event.currentTarget.value)}
         />
-        .
+        .{superseded > 0 && ` Skip ${count(superseded, 'superseded task')}.`}
       </p>
       <p class="actions left">
         <Action

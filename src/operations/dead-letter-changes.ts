@@ -50,7 +50,10 @@ const replay = takes(
       .strictObject({ capability: name.optional(), agent: agentName.optional() })
       .optional()
       .meta({ description: 'Redirects the tasks to a different capability or agent.' }),
-    force: forced,
+    force: why.optional().meta({
+      description:
+        'Also replays payloads that do not match the schema, and superseded tasks that `select` names. The value is the reason, which is recorded.',
+    }),
   }),
 );
 const replayRequest = takes(
@@ -68,7 +71,12 @@ const replayed = gives(
   'ReplayReport',
   z.strictObject({
     selected: z.int(),
+    superseded: z
+      .int()
+      .optional()
+      .meta({ description: 'Superseded dead letters that were skipped. Not in `selected`.' }),
     redriven: z.int(),
+    awaiting_approval: z.int().optional().meta({ description: 'Replayed tasks that wait for a new approval.' }),
     refused,
     left: z.int().meta({ description: 'Number of dead letters that were not attempted, including those in `coming`.' }),
     coming: z.int().meta({

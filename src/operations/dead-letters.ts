@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { fromCursor, pageByKey, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page } from '../base/validation/named-schemas.js';
-import { deadLetter, letterEdit, letterGroup } from '../features/dead-letters/contract.js';
+import { deadLetter, letterEdit, letterGroup, superseded } from '../features/dead-letters/contract.js';
 import { DeadLetters } from '../features/dead-letters/dead-letters.js';
 import { filterQuery, letterParams, toFilter } from '../features/dead-letters/selection.js';
 import { lastLogLines } from '../features/output/logs/contract.js';
@@ -12,11 +12,12 @@ import { taskPath } from '../features/tasks/contract.js';
 import { withPaths } from '../features/tasks/tree-view/paths.js';
 import { type Caller, operation } from './operation.js';
 
-const letter = gives('DeadLetter', deadLetter.extend({ path: taskPath }));
+const letter = gives('DeadLetter', deadLetter.extend({ path: taskPath, superseded: superseded.optional() }));
 const openLetter = gives(
   'OpenDeadLetter',
   deadLetter.extend({
     path: taskPath,
+    superseded: superseded.optional(),
     edits: z.array(letterEdit),
     logs: lastLogLines,
     body: z.string().optional().meta({ description: 'The body after the last edit, if it is text.' }),
@@ -53,14 +54,15 @@ export const listDeadLetters = operation({
   errors: [],
   async run(caller, { limit, cursor, ...given }) {
     const after = fromCursor('letters', z.tuple([z.string(), z.string()]), cursor);
-    const found = (await (await deadLettersOf(caller)).select(toFilter(given))).reverse();
+    const deadLetters = await deadLettersOf(caller);
+    const found = (await deadLetters.select(toFilter(given))).reverse();
     // Dead letters can share a timestamp, so resume after the cursor's id. If that dead letter is gone, use its time.
     const at = after === undefined ? -1 : found.findIndex(({ id }) => id === after[1]);
     const rest =
       after === undefined ? found : at >= 0 ? found.slice(at + 1) : found.filter(({ died_at }) => died_at < after[0]);
     const items = await withPaths(
       caller.client.instance.ports.tasks,
-      rest.slice(0, limit),
+      await deadLetters.judge(rest.slice(0, limit)),
       ({ task }) => task,
       given.tenant,
     );
@@ -119,10 +121,12 @@ export const showDeadLetter = operation({
   answer: 'The dead letter.',
   errors: ['LETTER_NOT_FOUND', 'LETTER_BUSY', 'BROKER_UNAVAILABLE'],
   async run(caller, { letter_id: id, max_bytes }) {
-    const { letter: found, body, edits } = await (await deadLettersOf(caller)).show(id, max_bytes);
+    const deadLetters = await deadLettersOf(caller);
+    const { letter: found, body, edits } = await deadLetters.show(id, max_bytes);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
-    const [named = found] = await withPaths(caller.client.instance.ports.tasks, [found], ({ task }) => task);
+    const judged = await deadLetters.judge([found]);
+    const [named = found] = await withPaths(caller.client.instance.ports.tasks, judged, ({ task }) => task);
     const logs = await logsOfFailure(caller.client.instance.ports, found.task);
     return { ...named, edits, ...logs, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
   },

@@ -26,13 +26,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['effect after cancellation'],
     witness: 'amqp queue@approval cancel@approved',
   },
-  'replay-of-superseded-task': {
-    description: 'A replay runs a dead task although its workflow or conversation has continued without it.',
-    ways: ['workflow', 'sub-agent', 'chat'],
-    under: ['replay'],
-    symptoms: ['effect repeated with a new key', 'effect without approval', 'answer differs from the bank'],
-    witness: 'workflow replay@refund',
-  },
   'sub-agent-effects-forgotten': {
     description: 'The model is not told what a sub-agent did before it failed or was stopped, so a chat pays again.',
     ways: ['sub-agent', 'chat'],

@@ -3,10 +3,12 @@
 
 import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground } from '../../base/async/service.js';
+import { propertyOf } from '../../base/errors/record.js';
 import { toPriority } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../../features/emitter.js';
+import { failureSeenKey } from '../../features/tasks/rules/reserved-keys.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
@@ -23,6 +25,9 @@ export interface WaitDeps extends LimitLoanDeps {
   readonly maxWaiting: number;
   readonly waiting: () => number;
 }
+
+/** The states of a task or run that has ended without its result. */
+const FAILED = new Set<unknown>(['dead', 'cancelled', 'failed']);
 
 export class AttemptWaits {
   /** The last report of the handler, which is restored after a wait. */
@@ -51,7 +56,9 @@ export class AttemptWaits {
   async withClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#clientWaits += 1;
     try {
-      return await this.lend(id, this.#unlessBehind(id, wait), signal);
+      const outcome = await this.lend(id, this.#unlessBehind(id, wait), signal);
+      if (FAILED.has(propertyOf(outcome, 'status'))) await this.#recordFailure(id);
+      return outcome;
     } finally {
       this.#clientWaits -= 1;
     }
@@ -74,6 +81,14 @@ export class AttemptWaits {
   /** The attempt has ended. */
   stop(): void {
     this.#lender?.stop();
+  }
+
+  /** The handler may now do the work in another way, which a replay of the dead letter must know. */
+  async #recordFailure(target: string): Promise<void> {
+    const { tasks, clock, emitter } = this.#deps;
+    const { id, token } = this.#offered.task.grant;
+    const retrying = { what: 'record a failed wait', clock, emitter, isOver: () => this.#lifetime.signal.aborted };
+    await untilStored(retrying, () => tasks.once(id, token, failureSeenKey(target), 'true'));
   }
 
   #unlessBehind<T>(target: string, wait: (signal: AbortSignal | undefined) => Promise<T>): typeof wait {

@@ -1,4 +1,6 @@
 // A selected task: why it waits or failed, what can be done, its input and result, and what it wrote.
+
+import type { Superseded } from '../../features/dead-letters/contract.js';
 import type { TaskDetails } from '../../features/details/contract.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { countedAttempt } from '../../features/tasks/rules/attempt-count.js';
@@ -8,6 +10,7 @@ import { ApprovalForm } from '../approvals/form.js';
 import { Ago } from '../components.js';
 import { markOf, patternOf, titleOf } from '../format.js';
 import { at } from '../router.js';
+import { SupersededNote } from '../superseded.js';
 import { Actions, Commands } from './actions.js';
 import { Artifacts } from './artifacts.js';
 import type { Context } from './context.js';
@@ -95,6 +98,7 @@ function Why({ details, isPassedOn }: { readonly details: TaskDetails; readonly 
         <a href={at(['runs', task.retired_by])}>Its workflow</a> retried this step with a new task.
       </p>
     );
+  if (why.facts.superseded !== undefined) return <SupersededNote superseded={why.facts.superseded as Superseded} />;
   if (why.reason === 'completed' || questions.some(({ kind }) => kind !== 'start')) return null;
   if (isPassedOn && why.reason === 'not_retryable') return null;
   const short: Partial<Record<typeof why.reason, string>> = {

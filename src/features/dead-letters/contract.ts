@@ -29,6 +29,23 @@ export const letterEdit = z.strictObject({
 });
 export type LetterEdit = z.infer<typeof letterEdit>;
 
+const treePosition = z.strictObject({
+  ancestors: z.array(taskId).meta({ description: 'From the top of the tree down to the parent.' }),
+  step: z.string().optional(),
+  detached_at: taskId.optional().meta({ description: 'The nearest detached task: this one, or an ancestor.' }),
+  conversation: z.string().optional().meta({ description: 'The conversation of which the tree is a turn.' }),
+});
+export type TreePosition = z.infer<typeof treePosition>;
+
+export const superseded = z
+  .strictObject({
+    by: taskId.meta({ description: 'The task that no longer needs this work, or the turn of the conversation.' }),
+    cause: z.enum(['continued', 'resubmits', 'cancelled', 'deleted', 'conversation']),
+    why: z.string(),
+  })
+  .meta({ description: 'Set if the work is no longer wanted. A replay must then name the task, and needs `force`.' });
+export type Superseded = z.infer<typeof superseded>;
+
 export const deadLetter = z.strictObject({
   id: z.string().meta({ description: "'<task>:<death>', or another unique name if no task is known." }),
   task: taskId
@@ -36,6 +53,7 @@ export const deadLetter = z.strictObject({
     .meta({ description: 'Absent if the message could not be read, or belongs to no known task.' }),
   run: runId.optional(),
   root: runId.optional().meta({ description: 'The root of its tree, if a handler submitted the task.' }),
+  position: treePosition.optional().meta({ description: 'Set if the task has a parent or a conversation.' }),
   tenant: z.string().optional().meta({ description: 'The tenant of its task.' }),
   capability: z.string().meta({ description: "'unknown' if the message names none." }),
   priority: z.enum(['P0', 'P1', 'P2', 'P3']).optional(),
@@ -113,6 +131,7 @@ export const letterGroup = gives(
   z.strictObject({
     fingerprint: z.string(),
     count: z.int(),
+    superseded: z.int().optional().meta({ description: 'How many of them a replay skips, if any.' }),
     reason: z.string(),
     code: z.string(),
     message: z.string(),

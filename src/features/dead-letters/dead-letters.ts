@@ -22,6 +22,7 @@ import { Replay, type ReplayOptions, type ReplayReport } from './replay.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { LetterGroup } from './rules/groups.js';
 import { type ScanResult, scanQueue } from './scan-queue.js';
+import { type Judged, withSuperseded } from './superseded.js';
 import { IndexSync } from './sync-index.js';
 import { exportLetters, type Imported, importLetters } from './transfer.js';
 
@@ -61,7 +62,7 @@ export class DeadLetters {
     const reports = await reportsOf(instance);
     const maxPayload = config.MUSTER_MAX_PAYLOAD;
     const deps = { ...common, workflows, letters, names, journal, outcomes, reports, maxPayload, values, actor };
-    return new DeadLetters(instance, { ...deps, schedules });
+    return new DeadLetters(instance, { ...deps, schedules, conversations: ports.conversations });
   }
 
   /** Number of dead tasks that the last selection missed because no manager published or indexed their dead letters. */
@@ -75,9 +76,15 @@ export class DeadLetters {
     return selectLetters(this.#deps, filter, limit);
   }
 
+  /** Adds the field `superseded` to the dead letters whose work is no longer wanted. */
+  judge(letters: readonly DeadLetter[]): Promise<Judged<DeadLetter>[]> {
+    return withSuperseded(this.#deps, letters);
+  }
+
   async groups(filter: LetterFilter): Promise<LetterGroup[]> {
     const { ports } = this.#instance;
-    return groupsOf({ ...this.#deps, breakers: ports.breakers }, await this.select(filter), filter.tenant);
+    const letters = await this.judge(await this.select(filter));
+    return groupsOf({ ...this.#deps, breakers: ports.breakers }, letters, filter.tenant);
   }
 
   async stats(filter: LetterFilter): Promise<LetterStats> {

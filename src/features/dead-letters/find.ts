@@ -23,6 +23,7 @@ export interface LetterDeps {
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
   readonly workflows: Instance['ports']['workflows'];
+  readonly conversations: Instance['ports']['conversations'];
   readonly schedules: Instance['ports']['schedules'];
   readonly letters: DeadLetterStore;
   readonly journal: Journal;

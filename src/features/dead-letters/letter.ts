@@ -12,6 +12,7 @@ import { PRIORITIES } from '../../base/priority.js';
 import { innerErrorsOf } from '../tasks/attempts/dead-letter.js';
 import { type PastAttempt, pastAttempt } from '../tasks/contract.js';
 import { decodeTask } from '../tasks/dispatch/read-message.js';
+import { positionIn } from '../tasks/replay/position.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
 import { type Failure, fingerprintText } from './rules/fingerprint.js';
 
@@ -67,6 +68,7 @@ export function readLetter(message: IncomingMessage, queue: string): DeadLetter 
   const optional = {
     run: of.task === undefined ? undefined : splitTaskId(of.task).run,
     root: of.task !== undefined || body.length <= MAX_EXAMINED ? rootIn(body) : undefined,
+    position: of.task === undefined ? undefined : positionIn(of.task, body),
     tenant: of.task === undefined ? undefined : tenantIn(body),
     priority: priority === undefined ? undefined : PRIORITIES[Number(priority) as 0 | 1 | 2 | 3],
     agent: textHeader(headers, 'x-muster-agent'),

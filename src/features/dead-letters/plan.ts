@@ -5,13 +5,16 @@ import { Memoized } from '../../base/async/memoized.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import type { AgentRecord } from '../registry/contract.js';
 import { type Task, type TaskMessage, taskMessage } from '../tasks/contract.js';
+import { Ancestry } from '../tasks/replay/ancestry.js';
+import { positionIn } from '../tasks/replay/position.js';
+import { findSuperseded } from '../tasks/replay/superseded.js';
 import { GRAPH_TAG } from '../tasks/rules/of-workflow.js';
 import { digestOfKey } from '../tasks/unique.js';
 import { forgottenSteps } from '../workflows/forgotten-steps.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterDeps, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
-import { type PlanInput, type Planned, planLetter, refuse, revivedWith } from './rules/plan.js';
+import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
 
 /** The capability or agent to which a replay redirects tasks. */
@@ -25,6 +28,7 @@ export interface PlannedLetter extends Planned {
   readonly task: Task | undefined;
   readonly body: Buffer | undefined;
   readonly isEdited: boolean;
+  readonly needsApproval?: boolean;
   /** The queued message. Set only for dead letters without a task. */
   readonly message?: IncomingMessage | undefined;
 }
@@ -44,6 +48,8 @@ export interface PlanOptions {
   readonly to?: Destination;
   /** Also replay payloads that violate their schema, tasks without their run, and workflows that may repeat steps. */
   readonly force?: boolean;
+  /** Also replay superseded tasks. */
+  readonly forcesSuperseded?: boolean;
   /** Also predict what the store decides in a replay: the dependents that it revives, and conflicts of unique keys. */
   readonly isDryRun?: boolean;
   /** Count only the dependents that belong to the tenant of the dead letter. */
@@ -58,6 +64,7 @@ const MAX_RUN_TASKS = 5000;
 /** Returns a function that plans dead letters. `agents` is one registry snapshot for all of them. */
 export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], options: PlanOptions = {}) {
   const check = schemaChecks(agents);
+  const ancestry = new Ancestry(deps);
   const offering = (capability: string): number =>
     agents.filter(
       (agent) =>
@@ -131,7 +138,9 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         const isUnchanged = !isEdited && capability === letter.capability;
         // Agents register only the schema of the newest version, and a workflow continues on the one that accepted its input.
         const isAccepted = problems.length > 0 && isUnchanged && (await hasBegunWorkflow(deps, letter.task!));
+        const needsApproval = !isUnchanged && (await restsOnApproval(ancestry, letter, body, isEdited));
         const plan = planLetter({
+          needsApproval,
           letter: { ...letter, capability },
           task,
           expiredResults,
@@ -144,7 +153,8 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           revives: options.isDryRun === true && task !== undefined ? await revived(task) : undefined,
           now: deps.clock.now(),
         });
-        return { ...plan, letter, task, body, isEdited, message };
+        const planned = { ...plan, letter, task, body, isEdited, needsApproval, message };
+        return options.isDryRun === true ? unlessSuperseded(ancestry, planned, options) : planned;
       }),
     );
     if (options.isDryRun === true)
@@ -152,6 +162,36 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         plans[i] = await withUniqueKey(plan, opened.get(plan.letter.id)!.uniqueKey);
     return plans;
   };
+}
+
+/** Call it immediately before the replay: a workflow can continue while a planned batch waits for its rate. */
+export async function unlessSuperseded(
+  ancestry: Ancestry,
+  planned: PlannedLetter,
+  { forcesSuperseded = false }: PlanOptions,
+): Promise<PlannedLetter> {
+  const id = planned.letter.task;
+  if (id === undefined || planned.isObsolete) return planned;
+  const superseded = await findSuperseded(ancestry, id, positionIn(id, planned.body));
+  return superseded ? { ...planned, ...planSuperseded(planned, superseded, forcesSuperseded) } : planned;
+}
+
+/**
+ * Whether an approval may have covered what a replay changes. That of a handler or workflow above the task may have
+ * shown its input, but never its capability.
+ */
+async function restsOnApproval(
+  ancestry: Ancestry,
+  { task: id }: DeadLetter,
+  body: Buffer | undefined,
+  isEdited: boolean,
+): Promise<boolean> {
+  if (id === undefined) return false;
+  if (parametersOf(body)?.constraints?.requires_approval === true) return true;
+  if (!isEdited) return false;
+  const line = [id, ...(positionIn(id, body)?.ancestors ?? [])];
+  const members = await Promise.all(line.map((each) => ancestry.member(each)));
+  return members.some(({ task, history }) => task?.constraints?.requires_approval || history?.hasApprovals);
 }
 
 /** Names the task that holds the unique key of a dead letter, unless that would reveal it to another tenant. */

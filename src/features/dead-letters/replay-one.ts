@@ -15,8 +15,10 @@ import { decodeTask, eventHeaders, parseBody } from '../tasks/dispatch/read-mess
 import { placeOf } from '../tasks/lineage.js';
 import { prepareForeign, validateRunSpec } from '../tasks/prepare.js';
 import { retiredText } from '../tasks/rules/of-workflow.js';
+import { APPROVAL } from '../tasks/rules/reserved-keys.js';
 import type { RedriveAnswer, UniqueClaim } from '../tasks/store-types.js';
 import { claimOf } from '../tasks/unique.js';
+import { UNTRUSTED_APPROVAL } from '../tasks/untrusted/rules.js';
 import type { DeadLetter } from './contract.js';
 import type { LetterDeps } from './find.js';
 import { parametersOf } from './large-input.js';
@@ -42,7 +44,7 @@ const refused = (code: string, why: string, isObsolete = false): ReplayResult =>
 export async function replayOne(deps: LetterDeps, planned: PlannedLetter, to: Destination = {}): Promise<ReplayResult> {
   const { deed, says, refusal } = planned;
   try {
-    if (deed === 'refuse') return refused((refusal ?? 'refused').toUpperCase(), says, refusal === 'superseded');
+    if (deed === 'refuse') return refused((refusal ?? 'refused').toUpperCase(), says, planned.isObsolete);
     const body = planned.body!;
     if (deed === 'resend') return await resend(deps, planned, body, to);
     const result = await (deed === 'redrive' ? redrive(deps, planned, to) : resubmit(deps, planned, body, to));
@@ -61,17 +63,20 @@ export async function replayOne(deps: LetterDeps, planned: PlannedLetter, to: De
 }
 
 async function redrive(deps: LetterDeps, planned: PlannedLetter, to: Destination): Promise<ReplayResult> {
-  const { letter, body, isEdited, liftsDeadline } = planned;
+  const { letter, body, isEdited, liftsDeadline, needsApproval } = planned;
   const task = letter.task!;
   const isMoved = to.capability !== undefined || to.agent !== undefined;
   const message = messageOf(letter, body!, task);
-  const changed = isEdited || isMoved || liftsDeadline ? rewriteMessage(message, to, liftsDeadline).body : undefined;
+  const changed = isEdited || isMoved || liftsDeadline ? rewriteMessage(message, to, planned).body : undefined;
   const unique = uniqueKeyOf(changed ?? body);
+  // The guard of untrusted work asks again when the task starts.
+  if (isEdited) await deps.tasks.forget(task, [`${APPROVAL}:${UNTRUSTED_APPROVAL}${letter.capability}`]);
   const answer = await deps.taskCommands.redrive({
     id: task,
     death: letter.death,
     ...(changed === undefined ? {} : { body: changed.toString() }),
     capability: to.capability,
+    needsApproval,
     ...(unique === undefined ? {} : { unique }),
     // A task that is moved to another capability is no longer bound to an agent of the old one.
     ...(to.agent !== undefined ? { assignedTo: to.agent } : to.capability !== undefined ? { assignedTo: null } : {}),
@@ -114,9 +119,15 @@ export function resultOfRedrive(
 }
 
 /** A task's message with the changes of a replay, and without a CloudEvents envelope. Throws MALFORMED. */
-function rewriteMessage(from: IncomingMessage, to: Destination, liftsDeadline: boolean): IncomingMessage {
+function rewriteMessage(
+  from: IncomingMessage,
+  to: Destination,
+  { liftsDeadline, needsApproval }: Partial<PlannedLetter> = {},
+): IncomingMessage {
   const message = fieldsOf(from);
   if (liftsDeadline) delete message.deadline_at;
+  // The risk was stated for the original task, and an autonomy rule would approve by it.
+  if (needsApproval) message.constraints = { ...Object(message.constraints), requires_approval: true, risk: undefined };
   if (to.capability !== undefined) {
     message.capability = to.capability;
     delete message.assigned_to;
@@ -136,14 +147,17 @@ function fieldsOf(message: IncomingMessage): Record<string, unknown> {
 
 async function resubmit(
   deps: LetterDeps,
-  { letter, message: original, liftsDeadline }: PlannedLetter,
+  { letter, message: original, liftsDeadline, needsApproval }: PlannedLetter,
   body: Buffer,
   to: Destination,
 ): Promise<ReplayResult> {
   const message = messageOf(letter, body, letter.task!, original);
   const isLate = isPast(message, deps.clock.now()) || liftsDeadline;
   // `appId`: Muster, possibly a newer version, wrote this message, so unknown fields are accepted.
-  const decoded = decodeTask({ ...rewriteMessage(message, to, isLate), appId: 'muster' }, deps);
+  const decoded = decodeTask(
+    { ...rewriteMessage(message, to, { liftsDeadline: isLate, needsApproval }), appId: 'muster' },
+    deps,
+  );
   // A failed workflow's history is kept for its dead letter. Any other task with this id would start a new history.
   const history = await deps.workflows.find(decoded.id);
   const continues = history?.status === 'failed';
@@ -220,7 +234,7 @@ async function resend(
     case 'unrouted':
     case 'unknown': {
       const isMoved = to.capability !== undefined || to.agent !== undefined;
-      const moved = isMoved ? rewriteMessage(message, to, false) : message;
+      const moved = isMoved ? rewriteMessage(message, to) : message;
       const messageId = letter.message_id ?? idInBody(moved) ?? letter.id;
       const decoded = decodeTask({ ...moved, messageId }, deps);
       return storeAgain(deps, decoded.id, decoded.task, letter);

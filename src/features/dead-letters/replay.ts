@@ -5,6 +5,7 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
+import { Ancestry, type AncestryStores } from '../tasks/replay/ancestry.js';
 import { retiredText } from '../tasks/rules/of-workflow.js';
 import { judgeCanary, type ReplayedLetter, waitForEnd } from './canary.js';
 import type { DeadLetter } from './contract.js';
@@ -14,13 +15,15 @@ import {
   type LetterDeps,
   type MessageKey,
   messageKeyOf,
+  pagesOf,
   removeMessages,
   selectLetters,
 } from './find.js';
-import { createPlanner, type Destination, type PlannedLetter } from './plan.js';
+import { createPlanner, type Destination, type PlannedLetter, type PlanOptions, unlessSuperseded } from './plan.js';
 import { type ReplayResult, replayOne } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
 import { keyOf } from './store.js';
+import { type Judged, withSuperseded } from './superseded.js';
 
 export interface ReplayOptions {
   readonly filter: LetterFilter;
@@ -32,8 +35,10 @@ export interface ReplayOptions {
   readonly canary?: number;
   readonly canaryTimeoutMs?: number;
   readonly to?: Destination;
-  /** The reason for replaying payloads that violate their schema. */
+  /** The reason for replaying despite a refusal. It covers a superseded task only if the filter names it. */
   readonly force?: string;
+  /** The ids in the filter are the result of another filter, so they do not count as named. */
+  readonly isPreselected?: boolean;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: ReplayProgress) => void;
 }
@@ -53,8 +58,12 @@ export interface RefusedLetter {
 }
 
 export interface ReplayReport {
-  /** Dead letters that matched. */
+  /** Dead letters that matched, without `superseded`. */
   readonly selected: number;
+  /** Superseded dead letters that were skipped, if any. One that the filter names is refused instead. */
+  readonly superseded?: number;
+  /** Replayed tasks that wait for a new approval, if any. */
+  readonly awaiting_approval?: number;
   readonly redriven: number;
   readonly refused: readonly RefusedLetter[];
   /** Dead letters that were not attempted. */
@@ -80,6 +89,9 @@ export class Replay {
   readonly #options: ReplayOptions;
   readonly #refused: RefusedLetter[] = [];
   readonly #settled: MessageKey[] = [];
+  readonly #ancestry: Ancestry;
+  #skipped = 0;
+  #awaitingApproval = 0;
   #done = 0;
   #of = 0;
   #nextAt = 0;
@@ -89,11 +101,12 @@ export class Replay {
   private constructor(deps: LetterDeps, options: ReplayOptions) {
     this.#deps = deps;
     this.#options = options;
+    this.#ancestry = new Ancestry(deps);
   }
 
   /** What a replay would currently do with each dead letter. Changes nothing. */
   static async plan(deps: LetterDeps, options: ReplayOptions): Promise<PlannedLetter[]> {
-    const chosen = await selectLetters(deps, options.filter, options.limit);
+    const chosen = await selectForReplay(deps, options);
     const plan = createPlanner(deps, await deps.agents.all(), { ...planning(options), isDryRun: true });
     const planned: PlannedLetter[] = [];
     for (let from = 0; from < chosen.length; from += PLAN_BATCH_SIZE)
@@ -115,11 +128,13 @@ export class Replay {
   }
 
   async #run(): Promise<ReplayReport> {
-    const { limit, canary = 0, force, to } = this.#options;
+    const { canary = 0, force, to } = this.#options;
     if (force?.trim() === '')
       throw InvalidInput('--force', 'it is empty; give a reason for replaying payloads that do not match their schema');
     const began = this.#deps.clock.monotonic();
-    const chosen = await selectLetters(this.#deps, this.#options.filter, limit);
+    const matching = await selectForReplay(this.#deps, this.#options);
+    const chosen = matching.filter(({ superseded }) => superseded === undefined);
+    this.#skipped = matching.length - chosen.length;
     this.#refused.push(...(await retiredAmong(this.#deps, this.#options.filter, chosen)));
     this.#of = chosen.length + this.#refused.length;
     if (chosen.length === 0) return this.#report(this.#of, began);
@@ -141,6 +156,8 @@ export class Replay {
   #report(selected: number, began: number): ReplayReport {
     return {
       selected,
+      ...(this.#skipped > 0 && { superseded: this.#skipped }),
+      ...(this.#awaitingApproval > 0 && { awaiting_approval: this.#awaitingApproval }),
       redriven: this.#done,
       refused: this.#refused,
       left: selected - this.#done - this.#refused.length,
@@ -238,9 +255,11 @@ export class Replay {
         await this.#pace();
         if (this.#aborted) return;
         const { letter } = one;
-        const answer: ReplayResult = await replayOne(this.#deps, one, this.#options.to);
+        const current = await unlessSuperseded(this.#ancestry, one, planning(this.#options));
+        const answer: ReplayResult = await replayOne(this.#deps, current, this.#options.to);
         if (answer.outcome === 'done') {
           this.#done += 1;
+          if (one.needsApproval) this.#awaitingApproval += 1;
           replayed.push({ letter, task: answer.task });
           over.push(letter);
           emitter.emit('letter.redriven', { letter: letter.id, capability: letter.capability });
@@ -294,8 +313,31 @@ export class Replay {
   }
 }
 
-function planning({ to, force, filter }: ReplayOptions) {
-  return { to, force: force !== undefined, isOfTenant: filter.tenant !== undefined };
+export const namesTasks = ({ filter, isPreselected }: ReplayOptions): boolean =>
+  isPreselected !== true && (filter.ids ?? filter.task) !== undefined;
+
+function planning(options: ReplayOptions): PlanOptions {
+  const force = options.force !== undefined;
+  return {
+    to: options.to,
+    force,
+    forcesSuperseded: force && namesTasks(options),
+    isOfTenant: options.filter.tenant !== undefined,
+  };
+}
+
+/** The matching dead letters, oldest first. Those to skip have `superseded`, and do not count towards the limit. */
+async function selectForReplay(stores: AncestryStores, options: ReplayOptions): Promise<Judged<DeadLetter>[]> {
+  if (namesTasks(options)) return selectLetters(stores, options.filter, options.limit);
+  const found: Judged<DeadLetter>[] = [];
+  let left = options.limit ?? Number.POSITIVE_INFINITY;
+  for await (const page of pagesOf(stores, options.filter))
+    for (const letter of await withSuperseded(stores, page)) {
+      if (left <= 0) return found;
+      found.push(letter);
+      if (letter.superseded === undefined) left -= 1;
+    }
+  return found;
 }
 
 /**

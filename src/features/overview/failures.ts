@@ -1,6 +1,9 @@
-// Groups dead letters by fingerprint. Caches the dead letters it has read, since few change between calls.
+// Groups the dead letters that are not superseded by fingerprint. Caches what it has read, since few change between
+// calls.
 import type { DeadLetter } from '../dead-letters/contract.js';
 import type { DeadLetterStore } from '../dead-letters/store.js';
+import { type Positioned, withSuperseded } from '../dead-letters/superseded.js';
+import type { AncestryStores } from '../tasks/replay/ancestry.js';
 import type { FailureGroup } from './rules.js';
 import type { LetterAt, OverviewStore } from './store.js';
 
@@ -15,34 +18,44 @@ interface Seen {
   readonly failuresAreMore: boolean;
 }
 
-type Known = Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at'> & {
-  readonly code: string;
-  readonly message: string;
-  readonly isTask: boolean;
-};
+type Known = Positioned &
+  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at'> & {
+    readonly code: string;
+    readonly message: string;
+    readonly isTask: boolean;
+    isWanted?: boolean;
+  };
 
 export class Failures {
   /** Keyed by nameOf(). undefined marks an index entry whose dead letter is no longer valid. */
   #known = new Map<string, Known | undefined>();
   #last: { readonly mark: string; readonly atMs: number; readonly seen: Seen } | undefined;
 
+  #judgedAtMs = Number.NEGATIVE_INFINITY;
+
   /** `nowMs` is a monotonic time. */
-  async read(letters: DeadLetterStore, overviews: OverviewStore, nowMs: number): Promise<Seen> {
-    const [count, [newest]] = await Promise.all([letters.count(), overviews.newestLetters(1)]);
+  async read(stores: AncestryStores, overviews: OverviewStore, nowMs: number): Promise<Seen> {
+    const [count, [newest]] = await Promise.all([stores.letters.count(), overviews.newestLetters(1)]);
     const mark = `${count} ${newest === undefined ? '' : nameOf(newest)}`;
     if (this.#last?.mark !== mark || nowMs - this.#last.atMs > RESCAN_MS)
-      this.#last = { mark, atMs: nowMs, seen: await this.#readAll(letters, overviews) };
+      this.#last = { mark, atMs: nowMs, seen: await this.#readAll(stores, overviews, nowMs) };
     return this.#last.seen;
   }
 
-  async #readAll(letters: DeadLetterStore, overviews: OverviewStore): Promise<Seen> {
+  async #readAll(stores: AncestryStores, overviews: OverviewStore, nowMs: number): Promise<Seen> {
     const listed = await overviews.newestLetters(MAX_LETTERS + 1);
     const newest = listed.slice(0, MAX_LETTERS);
     const missing = newest.filter((letter) => !this.#known.has(nameOf(letter)));
-    const found = missing.length === 0 ? this.#known : await this.#load(letters, missing);
+    const found = missing.length === 0 ? this.#known : await this.#load(stores.letters, missing);
     this.#known = new Map(newest.map((letter) => [nameOf(letter), found.get(nameOf(letter))]));
     const valid = [...this.#known.values()].filter((letter) => letter !== undefined);
-    return { failures: group(valid), failuresAreMore: listed.length > MAX_LETTERS };
+    const isRescan = nowMs - this.#judgedAtMs > RESCAN_MS;
+    if (isRescan) this.#judgedAtMs = nowMs;
+    // A step looks superseded for an instant before its workflow fails too, so only `true` is kept until a rescan.
+    const unsure = valid.filter(({ isWanted }) => isRescan || !isWanted);
+    for (const [i, { superseded }] of (await withSuperseded(stores, unsure)).entries())
+      unsure[i]!.isWanted = superseded === undefined;
+    return { failures: group(valid.filter(({ isWanted }) => isWanted)), failuresAreMore: listed.length > MAX_LETTERS };
   }
 
   async #load(letters: DeadLetterStore, missing: readonly LetterAt[]): Promise<Map<string, Known | undefined>> {
@@ -50,9 +63,15 @@ export class Failures {
     // New index entries are usually among the newest dead letters, so the range is short.
     const range = { since: missing.at(-1)!.diedAt, until: missing[0]!.diedAt };
     for await (const page of letters.all(range)) {
-      for (const { id, task, fingerprint, capability, died_at, error } of page) {
+      for (const { id, task, root, position, fingerprint, capability, died_at, error } of page) {
         const known = { fingerprint, capability, died_at, code: error.code, message: error.message };
-        found.set(nameOf({ id, diedAt: Date.parse(died_at) }), { ...known, isTask: task !== undefined });
+        found.set(nameOf({ id, diedAt: Date.parse(died_at) }), {
+          ...known,
+          task,
+          root,
+          position,
+          isTask: task !== undefined,
+        });
       }
     }
     return found;

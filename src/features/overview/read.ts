@@ -75,7 +75,7 @@ export class FleetReader {
       agents.pauses(),
       breakers.list(),
       this.#ready.next(overviews, systemClock.monotonic()),
-      this.#failures.read(letters, overviews, systemClock.monotonic()),
+      this.#failures.read(stores, overviews, systemClock.monotonic()),
       letters.successes(),
       tasks.approvals(MAX_NEEDS),
       overviews.countApprovals(),

@@ -268,6 +268,8 @@ export function idOfKey(idempotencyKey: string, caller?: string): string {
   return `key-${hash('sha256', named, 'hex').slice(0, 40)}`;
 }
 
+export const isIdOfKey = (id: string): boolean => /key-[0-9a-f]{40}/.test(id);
+
 /** Like idOfKey(), but also chooses the run's partition. */
 export function runIdOfKey(idempotencyKey: string, caller?: string): string {
   // Keys generated for a handler start with its task id. That task waits for this run, so both share a partition.

@@ -523,6 +523,8 @@ export interface Redrive {
   /** Replaces the message body. JSON with the same id. */
   readonly body?: string;
   readonly capability?: string;
+  /** The task waits for an approval before it starts, and loses its risk. */
+  readonly needsApproval?: boolean | undefined;
   /** The only agent that may run the task from now on, or null for any agent. */
   readonly assignedTo?: string | null;
   /** The unique key that the task must acquire. Default: the one that it held until it started or finished. */

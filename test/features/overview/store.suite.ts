@@ -121,14 +121,15 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     await world.letters.keep(letters);
     const ids = (found: readonly { id: string }[]) => found.map(({ id }) => id);
     expect(ids(await store.newestLetters(2))).toEqual(['c', 'b']);
+    // These dead letters have no tasks, so no other store is read.
+    const stores = { letters: world.letters } as Parameters<Failures['read']>[0];
     const failures = new Failures();
-    const seen = async () =>
-      (await failures.read(world.letters, store, 0)).failures.map(({ code, count }) => [code, count]);
+    const seen = async () => (await failures.read(stores, store, 0)).failures.map(({ code, count }) => [code, count]);
     expect(await seen()).toEqual([
       ['TOO_HOT', 1],
       ['DISK_FULL', 2],
     ]);
-    expect((await failures.read(world.letters, store, 0)).failures[1]).toMatchObject({
+    expect((await failures.read(stores, store, 0)).failures[1]).toMatchObject({
       capabilities: ['build', 'docs'],
       isOfTasks: false,
       firstAt: at(1),
@@ -142,7 +143,7 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     // The count and the newest dead letter are unchanged.
     await world.letters.keep([aLetter('d', { died_at: at(0), error: other })]);
     await world.letters.settle([{ id: 'b', diedAt: Date.parse(at(2)), death: 0 }], 'discarded');
-    expect((await failures.read(world.letters, store, 11_000)).failures).toMatchObject([{ code: 'TOO_HOT', count: 2 }]);
+    expect((await failures.read(stores, store, 11_000)).failures).toMatchObject([{ code: 'TOO_HOT', count: 2 }]);
   });
 
   it('counts a large backlog of ready tasks in batches', async () => {

@@ -156,6 +156,15 @@ function testRedriving(stage: () => Stage): void {
       expect(await store.redrive({ id: 's', death: 2 })).toMatchObject({ outcome: 'redriven' });
     });
 
+    it('can require an approval', async () => {
+      const { store } = stage();
+      await stage().submit('s');
+      await stage().run('s', DIE);
+      expect(await store.redrive({ id: 's', needsApproval: true })).toEqual({ outcome: 'redriven', ready: [] });
+      expect(await store.find('s')).toMatchObject({ status: 'blocked', waiting_for: ['#approval'] });
+      expect(await store.approve('s')).toMatchObject({ outcome: 'approved', ready: [{ id: 's' }] });
+    });
+
     it('can change the body, the capability and the agent', async () => {
       const { store } = stage();
       await stage().submit('s', { assignedTo: 'ann' });

@@ -110,8 +110,14 @@ function printPlan(output: Output, plan: readonly PlannedLetter[], filter: Lette
   return lines.length === 0 ? exitOfNone(filter) : EXITS.ok.code;
 }
 
-function replayText({ selected, redriven, refused, left, stopped, why, canary, duration_ms }: ReplayReport): string[] {
-  if (selected === 0) return ['No dead letters match: nothing was done.'];
+function replayText(report: ReplayReport): string[] {
+  const { selected, superseded, awaiting_approval, redriven, refused, left, stopped, why, canary, duration_ms } =
+    report;
+  const skipped = superseded ? [`${count(superseded, 'superseded dead letter')} skipped: see 'muster dlq list'`] : [];
+  if (selected === 0) return superseded ? skipped : ['No dead letters match: nothing was done.'];
+  const waiting = awaiting_approval
+    ? [`${count(awaiting_approval, 'changed task')} must be approved again with 'muster task approve ID'`]
+    : [];
   const shown = refused
     .slice(0, MAX_SHOWN)
     .map(({ letter, code, why: because }) => `${paint.yellow('refused')} ${letter} (${code}): ${because}`);
@@ -125,7 +131,7 @@ function replayText({ selected, redriven, refused, left, stopped, why, canary, d
       ? []
       : [`${paint.red('stopped')} (${stopped})${why === undefined ? '' : `: ${why}`}. Next: run it again for the rest`];
   const summary = `${count(redriven, 'dead letter')} redriven, ${refused.length} refused, ${left} left, in ${formatDuration(duration_ms)}`;
-  return [...shown, ...rest, ...canaries, ...interrupted, summary];
+  return [...shown, ...rest, ...skipped, ...waiting, ...canaries, ...interrupted, summary];
 }
 
 export async function dlqDiscard(output: Output, words: Args, options: Options): Promise<number> {

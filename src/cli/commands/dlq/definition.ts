@@ -53,7 +53,7 @@ export function registerDeadLetters(program: Command): void {
       .option('--to-agent <id>', 'let only this agent run them')
       .option(
         '--force <reason>',
-        'also replay payloads that do not match the schema, and tasks whose run is lost; the reason is for the journal',
+        'also replay payloads that do not match the schema, tasks whose run is lost, and superseded tasks named by id; the reason is for the journal',
       ),
     async () => (await change()).dlqReplay,
   );

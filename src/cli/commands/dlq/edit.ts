@@ -38,9 +38,10 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
       return EXITS.ok.code;
     }
     const report = await deadLetters.replay({ filter: { ids: [edited.letter] }, force });
+    const next = report.awaiting_approval ? `. It needs a new approval: muster task approve ${letter.letter.task}` : '';
     output.result({ ...edited, replay: report }, () =>
       report.redriven === 1
-        ? `${id} was changed and replayed`
+        ? `${id} was changed and replayed${next}`
         : `${id} was changed, but not replayed: ${report.refused[0]?.why ?? 'it no longer exists'}`,
     );
     return (report.redriven === 1 ? EXITS.ok : EXITS.conflict).code;

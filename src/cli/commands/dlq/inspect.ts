@@ -4,6 +4,7 @@ import { describeError } from '../../../base/errors/describe.js';
 import { indentedJson } from '../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../base/telemetry/redact.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../features/dead-letters/dead-letters.js';
+import type { Judged } from '../../../features/dead-letters/superseded.js';
 import { logsOfFailure } from '../../../features/output/logs/read.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
@@ -25,12 +26,13 @@ export async function dlqList(output: Output, _: Args, options: Options): Promis
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
   return withLetters(output, options, async (deadLetters, filter, now, tasks) => {
     const found = (await deadLetters.select(filter)).reverse();
-    output.redactedResult(await withPaths(tasks, found.slice(0, limit), ({ task }) => task), (shown) => {
+    const judged = await deadLetters.judge(found.slice(0, limit));
+    output.redactedResult(await withPaths(tasks, judged, ({ task }) => task), (shown) => {
       if (found.length === 0) return 'No dead letters.';
       const rows = shown.map((letter) => [
         letter.id,
         letter.capability,
-        letter.reason,
+        letter.superseded ? `${letter.reason} (superseded)` : letter.reason,
         ago(letter.died_at, now),
         String(letter.attempts),
         letter.fingerprint,
@@ -64,8 +66,10 @@ function groupText(group: LetterGroup, now: number): string[] {
   const { fingerprint, reason, code, message, first_seen, last_seen, capabilities, agents, versions, sample, changed } =
     group;
   const head = `${paint.bold(count(group.count, 'dead letter'))}  ${fingerprint}  ${paint.red(code)}: ${oneLine(message)}`;
+  const isWanted = group.superseded !== group.count;
   const facts = pairs([
     ['  reason', reason],
+    ['  superseded', group.superseded === undefined ? undefined : `${group.superseded}, which a replay skips`],
     ['  seen', `first ${ago(first_seen, now)} ago, last ${ago(last_seen, now)} ago`],
     ['  capabilities', capabilities.join(', ')],
     [
@@ -75,8 +79,10 @@ function groupText(group: LetterGroup, now: number): string[] {
         : `${agents.join(', ')}${versions.length === 0 ? '' : ` (version ${versions.join(', ')})`}`,
     ],
     ['  show', `muster dlq show ${sample}`],
-    ['  correct', isInputError(reason) ? `muster dlq edit ${sample} --replay` : undefined],
-    ['  replay', `muster dlq replay --fingerprint ${fingerprint} --canary 3`],
+    ['  correct', isWanted && isInputError(reason) ? `muster dlq edit ${sample} --replay` : undefined],
+    isWanted
+      ? ['  replay', `muster dlq replay --fingerprint ${fingerprint} --canary 3`]
+      : ['  discard', `muster dlq discard --fingerprint ${fingerprint} --because superseded`],
   ]);
   return [fitted(head), ...changed.map((what) => `  ${paint.yellow('changed')}  ${what}`), ...facts, ''];
 }
@@ -115,7 +121,11 @@ export async function dlqShow(output: Output, [id = '']: Args): Promise<number> 
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
     const { letter: stored, body, edits: made } = await deadLetters.show(id);
-    const [letter = stored] = await withPaths(instance.ports.tasks, [stored], ({ task }) => task);
+    const [letter = stored] = await withPaths(
+      instance.ports.tasks,
+      await deadLetters.judge([stored]),
+      ({ task }) => task,
+    );
     const edits = made.map((edit) => ({ ...edit, before: redactBody(edit.before), after: redactBody(edit.after) }));
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
@@ -136,7 +146,7 @@ export async function dlqShow(output: Output, [id = '']: Args): Promise<number> 
 }
 
 function showText(
-  letter: DeadLetter & { readonly path?: string },
+  letter: Judged<DeadLetter> & { readonly path?: string },
   edits: readonly { by: string; at: string; before: string; after: string }[],
   body: string,
 ): string[] {
@@ -148,6 +158,7 @@ function showText(
       ['name', letter.path],
       ['capability', letter.capability],
       ['reason', letter.reason],
+      ['superseded', letter.superseded?.why],
       ...errorPairs(error),
       ['fingerprint', letter.fingerprint],
       ['died', letter.died_at],
@@ -183,7 +194,9 @@ function showText(
     '',
     indentedJson(body),
     '',
-    `next: muster dlq replay ${letter.id} | muster dlq edit ${letter.id} --replay | muster dlq discard ${letter.id} --because WHY`,
+    letter.superseded
+      ? `next: muster dlq discard ${letter.id} --because superseded`
+      : `next: muster dlq replay ${letter.id} | muster dlq edit ${letter.id} --replay | muster dlq discard ${letter.id} --because WHY`,
   ];
 }
 

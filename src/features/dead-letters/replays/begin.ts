@@ -2,6 +2,7 @@
 import { InvalidInput } from '../../../base/errors/errors.js';
 import type { Instance } from '../../instance.js';
 import { DeadLetters, type ReplayOptions } from '../dead-letters.js';
+import { namesTasks } from '../replay.js';
 
 /** Queues a replay for the managers and resolves to its id. `by`: the actor for the journal. */
 export async function beginReplay(
@@ -12,12 +13,12 @@ export async function beginReplay(
   if (request.force?.trim() === '')
     throw InvalidInput('force', 'it is empty; give a reason for replaying payloads that do not match their schema');
   const { ports } = instance;
-  const { filter, limit } = request;
+  const { filter } = request;
   // A manager of an earlier version ignores `tenant`, and would replay the dead letters of all tenants.
-  const own =
-    filter.tenant === undefined ? undefined : await (await DeadLetters.of(instance, by)).select(filter, limit);
+  const own = filter.tenant === undefined ? undefined : await (await DeadLetters.of(instance, by)).select(filter);
   const ids = own && { ids: own.map(({ id }) => id) };
   const id = ports.names.runId();
-  await ports.replays.begin({ id, request: { ...request, filter: { ...filter, ...ids } }, by });
+  const preselected = own && !namesTasks(request) && { isPreselected: true };
+  await ports.replays.begin({ id, request: { ...request, ...preselected, filter: { ...filter, ...ids } }, by });
   return id;
 }

@@ -15,6 +15,10 @@ export const backgroundReplay = gives(
     began_at: z.string(),
     ended_at: z.string().optional(),
     selected: z.int().meta({ description: 'Number of matching dead letters. 0 until the replay starts.' }),
+    superseded: z
+      .int()
+      .optional()
+      .meta({ description: 'Superseded dead letters that were skipped. Not in `selected`.' }),
     redriven: z.int(),
     refused: z.int(),
     refusals: z

@@ -64,13 +64,14 @@ async function runReplay(instance: Instance, replay: StoredReplay, stopped: Abor
     const report = await deadLetters.replay({ ...options, signal, onProgress });
     // Redis or RabbitMQ is unavailable. The replay resumes when the lease expires.
     if (report.stopped === 'unreachable') return;
-    const { selected, redriven, refused, why, canary } = report;
+    const { selected, redriven, refused, superseded, why, canary } = report;
     end = {
       selected: before.redriven + selected,
       redriven: before.redriven + redriven,
       refused: refused.length,
       refusals: refused.slice(0, MAX_REFUSALS),
       ...(report.stopped !== undefined && { stopped: report.stopped === 'canary' ? 'canary' : 'by_request' }),
+      ...(superseded !== undefined && { superseded }),
       ...(why !== undefined && { why }),
       ...(canary !== undefined && { canary }),
     };

@@ -12,6 +12,7 @@ export interface ReplayCounts {
 /** How a replay ended. */
 export interface ReplayEnd extends ReplayCounts {
   readonly refusals: readonly { readonly letter: string; readonly code: string; readonly why: string }[];
+  readonly superseded?: number;
   readonly stopped?: 'by_request' | 'canary' | 'error';
   readonly why?: string;
   readonly canary?: { readonly completed: number; readonly failed: number; readonly undecided: number };

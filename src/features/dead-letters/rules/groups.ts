@@ -2,6 +2,7 @@
 
 import { agentOf } from '../../../base/instances.js';
 import type { DeadLetter, LetterChange } from '../contract.js';
+import type { Judged } from '../superseded.js';
 
 /** What is known about a capability besides its dead letters. */
 export interface CapabilityFacts {
@@ -22,6 +23,8 @@ export interface CapabilityFacts {
 export interface LetterGroup {
   readonly fingerprint: string;
   readonly count: number;
+  /** How many of them are superseded, if any. */
+  readonly superseded?: number;
   readonly reason: string;
   readonly code: string;
   readonly message: string;
@@ -55,7 +58,7 @@ export function groupLetters(
 }
 
 function describe(
-  group: readonly DeadLetter[],
+  group: readonly Judged<DeadLetter>[],
   factsOf: (capability: string, fingerprint: string) => CapabilityFacts,
 ): LetterGroup {
   const newest = group.reduce((a, b) => (b.died_at > a.died_at ? b : a));
@@ -71,9 +74,11 @@ function describe(
       factsOf(capability, fingerprint),
     ),
   );
+  const superseded = group.filter((letter) => letter.superseded !== undefined).length;
   return {
     fingerprint,
     count: group.length,
+    ...(superseded > 0 && { superseded }),
     reason,
     code: error.code,
     message: error.message,

@@ -5,7 +5,7 @@ import { splitTaskId } from '../../../base/names.js';
 import type { Task } from '../../tasks/contract.js';
 import { isRunByManagers } from '../../tasks/rules/of-managers.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
-import type { DeadLetter } from '../contract.js';
+import type { DeadLetter, Superseded } from '../contract.js';
 
 export interface PlanInput {
   readonly letter: DeadLetter;
@@ -20,6 +20,8 @@ export interface PlanInput {
   readonly forgotten?: readonly string[];
   /** The completed tasks that it names as its dependencies, and whose results have expired. */
   readonly expiredResults?: readonly string[];
+  /** An approval was given for what the task was before its edit or its move to another capability. */
+  readonly needsApproval?: boolean;
   /** Replay it despite `problems`, `forgotten`, `expiredResults` and the loss of its run. */
   readonly isForced: boolean;
   /** Online agents that offer its capability. */
@@ -43,6 +45,8 @@ export interface Planned {
   readonly deed: PlannedAction;
   /** Why it is refused. A closed set. */
   readonly refusal?: 'superseded' | 'fell' | 'no_body' | 'schema' | 'forgotten' | 'run_expired' | 'deduplicated';
+  /** The dead letter was replayed already, and can leave the index. */
+  readonly isObsolete?: true;
   readonly says: string;
   readonly notes: readonly string[];
   readonly revives: number;
@@ -58,7 +62,10 @@ export function planLetter(seen: PlanInput): Planned {
   const deadline = task?.deadline_at;
   const liftsDeadline = deadline !== undefined && Date.parse(deadline) <= now;
   if (task !== undefined && (task.status !== 'dead' || (task.deaths ?? 0) !== letter.death))
-    return refuse('superseded', `its task is now ${task.status}, so there is nothing to replay`);
+    return {
+      ...refuse('superseded', `its task is now ${task.status}, so there is nothing to replay`),
+      isObsolete: true,
+    };
   if (!hasBody)
     return refuse('no_body', 'its message is not currently in the queue; another consumer may be holding it');
   if (problems.length > 0 && !isForced)
@@ -77,6 +84,7 @@ export function planLetter(seen: PlanInput): Planned {
     ...(forgotten.length > 0 ? [repeats] : []),
     ...(task === undefined && letter.task !== undefined ? ['its once() records have expired'] : []),
     ...(isEdited ? ['with the edited payload'] : []),
+    ...(seen.needsApproval ? ['it waits for a new approval'] : []),
     ...(problems.length > 0 ? [`although it does not match the schema: ${problems.join('; ')}`] : []),
     ...(liftsDeadline ? ['its deadline has passed and is removed'] : []),
     ...(revives > 0
@@ -94,6 +102,12 @@ export function planLetter(seen: PlanInput): Planned {
   if (letter.task !== undefined)
     return { deed: 'resubmit', says: 'is resubmitted under the same id, because its record was deleted', ...plan };
   return { deed: 'resend', says: `is reprocessed as a message from '${letter.source ?? 'unknown'}'`, ...plan };
+}
+
+/** The plan for a task whose work is no longer wanted. */
+export function planSuperseded(plan: Planned, { why }: Superseded, isForced: boolean): Planned {
+  if (isForced) return { ...plan, notes: [`although ${why}`, ...plan.notes] };
+  return refuse('superseded', `it is superseded: ${why}. Discard it, or replay it by its id with --force`);
 }
 
 /** What the task would run without, if anything. A compensation task has a key, but depends on no task. */

@@ -15,6 +15,8 @@ import { decisionAbout } from '../approvals/decision.js';
 import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
 import { TaskNotFound } from '../errors.js';
+import { Ancestry } from '../replay/ancestry.js';
+import { findSupersededTask } from '../replay/superseded.js';
 
 export interface RaiseOptions {
   /** Also replay the tasks of the tree that died because the budget was spent. */
@@ -89,9 +91,11 @@ export class Budgets {
     );
     const cancelled = new Set(covered.map(({ id }) => id));
     const dead = allDead.filter(({ id }) => !cancelled.has(id));
+    const ancestry = new Ancestry(ports);
     const replayOne = async (id: string): Promise<boolean> => {
       const task = await ports.tasks.find(id);
       if (task?.error === undefined || !isCausedByBudget(task.error as ErrorRecord)) return false;
+      if ((await findSupersededTask(ancestry, id)) !== undefined) return false;
       return (await taskCommands.redrive({ id, death: task.deaths })).outcome === 'redriven';
     };
     let replayed = 0;

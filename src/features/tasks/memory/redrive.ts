@@ -3,7 +3,7 @@
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
-import { WAIT_CYCLES } from '../rules/reserved-keys.js';
+import { APPROVAL, WAIT_CYCLES } from '../rules/reserved-keys.js';
 import type { Redrive, RedriveAnswer, RetireAnswer, TaskDeath, UniqueClaim } from '../store-types.js';
 import { exempt } from './cancel-marks.js';
 import { appendTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel, type TaskRecord } from './model.js';
@@ -55,6 +55,11 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   }
   rejoinOrder(model, record);
   reopen(model, record);
+  if (request.needsApproval === true) {
+    const { risk: _, ...unrated } = record.task;
+    record.task = { ...unrated, requiresApproval: true };
+    record.open.add(APPROVAL);
+  }
   const changes = newChanges();
   // A task that died while blocked (at its deadline, for example) resumes waiting for the same tasks and approval.
   if (record.open.size > 0) askIfLast(model, record);

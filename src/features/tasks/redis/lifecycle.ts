@@ -354,10 +354,18 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return { rescued: ready, ended, more };
     },
 
-    async redrive({ id, death, body, capability, assignedTo, unique }: Redrive): Promise<RedriveAnswer> {
+    async redrive({ id, death, body, capability, assignedTo, unique, needsApproval }: Redrive): Promise<RedriveAnswer> {
       const agent = assignedTo === null ? '-' : (assignedTo ?? '');
       const key = unique === undefined ? ['', ''] : [unique.digest, span(unique)];
-      const reply = await call('redrive', [id, death ?? '', body ?? '', capability ?? '', agent, ...key]);
+      const reply = await call('redrive', [
+        id,
+        death ?? '',
+        body ?? '',
+        capability ?? '',
+        agent,
+        ...key,
+        needsApproval ? 1 : '',
+      ]);
       return redriveAnswer(unlessArchived(reply) as Reply[]);
     },
 

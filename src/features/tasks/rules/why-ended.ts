@@ -31,6 +31,7 @@ export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
     agent: task.agent,
     error: task.error,
     origin: snapshot.origin,
+    ...(snapshot.superseded && { superseded: snapshot.superseded }),
   };
   if (task.status === 'completed') return { reason: 'completed', sentence: completed(snapshot), facts };
   const known = TASK_REASONS.find((reason) => reason === task.reason);
@@ -38,9 +39,10 @@ export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
   const word = state === 'dead' ? 'Failed' : 'Cancelled';
   const text = known === undefined ? 'no reason was recorded' : REASONS[known](snapshot);
   const retired = task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.retired_by)}`;
+  const superseded = snapshot.superseded ? `. It is superseded: ${snapshot.superseded.why}` : '';
   return {
     reason: known ?? state,
-    sentence: `${word} ${durationSince(task.finished_at, nowMs)} ago: ${text}${retired}`,
+    sentence: `${word} ${durationSince(task.finished_at, nowMs)} ago: ${text}${retired}${superseded}`,
     facts,
   };
 }

@@ -18,6 +18,7 @@ interface Help {
 export function helpFor(reason: WhyReason, snapshot: WhySnapshot): Help {
   const { task } = snapshot;
   if (task?.retired_by !== undefined) return { hint: `muster workflow show ${task.retired_by}` };
+  if (snapshot.superseded !== undefined) return { hint: `muster task tree ${snapshot.id}` };
   if (snapshot.mark !== undefined) return reason === 'cancelling' && snapshot.managers === 0 ? startManager() : {};
   const help = task === undefined ? {} : (HELP[reason]?.({ ...snapshot, task }) ?? {});
   return help.hint === undefined ? helpOpenApproval(snapshot) : help;

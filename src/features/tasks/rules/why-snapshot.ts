@@ -5,6 +5,7 @@ import { clip } from '../../../base/clip.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import type { BreakerState } from '../../breakers/store.js';
 import type { StoredBudget } from '../../budgets/store.js';
+import type { Superseded } from '../../dead-letters/contract.js';
 import type { LimitPlace, LimitState } from '../../limits/store.js';
 import type { LockState } from '../../locks/store.js';
 import type { AgentRecord } from '../../registry/contract.js';
@@ -74,6 +75,8 @@ export interface WhySnapshot {
   readonly threshold?: number;
   /** The mark of the cancelled tree that the task is in. */
   readonly mark?: CancelMark | undefined;
+  /** Set for a dead task whose work is no longer wanted. */
+  readonly superseded?: Superseded | undefined;
   /** The handler's question for the approver. */
   readonly question?: string | undefined;
   /** An approval that the task's state does not show: its own, or else that of a descendant. */

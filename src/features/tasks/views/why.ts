@@ -1,5 +1,6 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
+import { errorRecord } from '../../../base/errors/record.js';
 import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
 import type { LockState } from '../../locks/store.js';
 import type { StoreReader } from '../../stores.js';
@@ -9,6 +10,8 @@ import { markOver } from '../cancellation/members.js';
 import { isFinal, type Task } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';
 import { rootOfTask } from '../records.js';
+import { Ancestry } from '../replay/ancestry.js';
+import { findSupersededTask } from '../replay/superseded.js';
 import { countAhead } from '../rules/ahead.js';
 import { quotedFailure } from '../rules/error-line.js';
 import { isCompensation } from '../rules/of-workflow.js';
@@ -108,11 +111,21 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
     locks,
     threshold: rule?.threshold,
     mark,
+    superseded: await supersededOf(stores, task),
     openApproval: isExplained ? undefined : await openApprovalOf(stores, task, fleet.nowMs),
     question,
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
     ...budget,
   };
+}
+
+/** The task is explained even while PostgreSQL is unavailable. A replay checks for itself. */
+async function supersededOf(stores: StoreReader, task: Task): Promise<WhySnapshot['superseded']> {
+  if (task.status !== 'dead' || task.retired_by !== undefined) return undefined;
+  return findSupersededTask(new Ancestry(stores), task.id).catch((error) => {
+    if (errorRecord(error).code === 'STORE_UNAVAILABLE') return undefined;
+    throw error;
+  });
 }
 
 async function openApprovalOf({ tasks }: StoreReader, task: Task, now: number): Promise<WhySnapshot['openApproval']> {

@@ -8,6 +8,7 @@
 --   capability: a new capability | '' unchanged
 --   agent: the only agent that may run it | '' unchanged | '-' any
 --   unique, span: as in accept.lua | '' the key in its record, if any
+--   needs_approval: 1 if it must be approved before it starts | ''
 -- Reply:
 --   {"redriven", {the task, if it is now ready}}
 --   {"more"}: call again, because some dependents are not revived yet
@@ -19,7 +20,7 @@
 --   {"not_dead", state}
 --   {"archived", id}
 --   {"unknown"}
-local id, death, body, capability, agent, unique, span = unpack(ARGV, 4, 10)
+local id, death, body, capability, agent, unique, span, needs_approval = unpack(ARGV, 4, 11)
 if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
@@ -149,6 +150,12 @@ if unique ~= '' then
   end
 end
 if task.order_key then order().rejoin(id) end
+if needs_approval == '1' then
+  task.approval = '0'
+  redis.call('HSET', key, TASK.approval, task.approval)
+  redis.call('HDEL', key, TASK.risk)
+  redis.call('SADD', key_of('open', id), '#approval')
+end
 local ready = {}
 -- A task that died while blocked (at its deadline, for example) resumes waiting for its dependencies or approval.
 if redis.call('EXISTS', key_of('open', id)) == 1 then

@@ -1,0 +1,36 @@
+// Finds the superseded ones among indexed dead letters, without reading their queues.
+import { errorRecord } from '../../base/errors/record.js';
+import { Ancestry, type AncestryStores } from '../tasks/replay/ancestry.js';
+import { findSuperseded, findSupersededTask } from '../tasks/replay/superseded.js';
+import type { DeadLetter, Superseded } from './contract.js';
+
+const BATCH_SIZE = 100;
+
+export type Positioned = Pick<DeadLetter, 'task' | 'root' | 'position'>;
+export type Judged<Letter> = Letter & { readonly superseded?: Superseded };
+
+/**
+ * Adds the field `superseded` where it applies. Lists must work while PostgreSQL is unavailable, so they then lack the
+ * field. That is safe, because a replay checks each dead letter itself, and stops if it cannot.
+ */
+export async function withSuperseded<Letter extends Positioned>(
+  stores: AncestryStores,
+  letters: readonly Letter[],
+): Promise<Judged<Letter>[]> {
+  const ancestry = new Ancestry(stores);
+  const judge = async (letter: Letter): Promise<Judged<Letter>> => {
+    const { task, root, position } = letter;
+    if (task === undefined || (position ?? root) === undefined) return letter;
+    // Earlier releases index no position.
+    const superseded = await (position ? findSuperseded(ancestry, task, position) : findSupersededTask(ancestry, task));
+    return superseded === undefined ? letter : { ...letter, superseded };
+  };
+  const judged: Judged<Letter>[] = [];
+  try {
+    for (let from = 0; from < letters.length; from += BATCH_SIZE)
+      judged.push(...(await Promise.all(letters.slice(from, from + BATCH_SIZE).map(judge))));
+  } catch (error) {
+    if (errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
+  }
+  return [...judged, ...letters.slice(judged.length)];
+}

@@ -1,0 +1,170 @@
+// Invariant: after an outage, replaying all dead letters pays each order exactly once, and only what was approved.
+import fc from 'fast-check';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import type { ReplayOptions } from '../../src/features/dead-letters/replay.js';
+import { Failures } from '../../src/features/overview/failures.js';
+import { storeReader } from '../../src/features/stores.js';
+import { explain } from '../../src/features/tasks/views/why.js';
+import type { Context } from '../../src/index.js';
+import { agent, capability, workflow } from '../../src/index.js';
+import { ManualWorld } from '../../src/testing/index.js';
+import { caseCount } from '../support/seeds.js';
+
+const DAY = 86_400_000;
+const ONCE = { retry: { max_attempts: 1 } };
+
+/** One task on the way from an order down to its card payment: how it calls the next, and what it does on a failure. */
+interface Link {
+  readonly calls: 'flow' | 'subtask' | 'client';
+  readonly does: 'throws' | 'falls back' | 'falls back and waits' | 'does not wait' | 'asks first';
+}
+interface Order {
+  readonly links: readonly Link[];
+  readonly usd: number;
+}
+const capabilityOf = ({ links: [link] }: Order): string => link?.calls ?? 'card';
+
+async function withShop(use: (shop: Awaited<ReturnType<typeof openShop>>) => Promise<void>): Promise<void> {
+  const shop = await openShop();
+  try {
+    await use(shop);
+  } finally {
+    await shop.world.until(shop.worker.stop());
+    await shop.world.close();
+  }
+}
+
+async function openShop() {
+  const world = await ManualWorld.open();
+  const paid: string[] = [];
+  let isDown = true;
+  const follow = async (input: unknown, context: Context, call: (name: string, next: Order) => Promise<unknown>) => {
+    const { links, usd } = input as Order;
+    const { does } = links[0]!;
+    const next = { links: links.slice(1), usd };
+    if (does === 'asks first') await context.approval('pay', { question: 'Pay?' });
+    if (does === 'does not wait') return void (await context.client.submit(capabilityOf(next), next, ONCE));
+    await call(capabilityOf(next), next).catch(async (error) => {
+      if (!does.startsWith('falls back') || error.code === 'SUSPENDED') throw error;
+      await context.subtask('debit', 'debit', next);
+      if (does === 'falls back and waits') await context.sleep('delivery', 30 * DAY);
+    });
+  };
+  const worker = await agent('shop', [
+    capability('card').handle((input) => {
+      if (isDown) throw new Error('the bank is down');
+      paid.push(`card ${(input as Order).usd}`);
+    }),
+    capability('debit').handle((input) => void paid.push(`debit ${(input as Order).usd}`)),
+    workflow('flow', (input, flow) => follow(input, flow.context, (name, next) => flow.task('pay', name, next, ONCE))),
+    capability('subtask').handle((input, context) =>
+      follow(input, context, (name, next) => context.subtask('pay', name, next, ONCE)),
+    ),
+    capability('client').handle((input, context) =>
+      follow(input, context, async (name, next) =>
+        context.client.result(await context.client.submit(name, next, ONCE)),
+      ),
+    ),
+  ]).start(world.client);
+  const letters = await DeadLetters.of(world.client.instance, 'ann');
+  return {
+    world,
+    worker,
+    letters,
+    paid,
+    /** Places an order during an outage. Resolves to the id of its dead card payment. */
+    async fail(links: readonly Link[], options = {}): Promise<string> {
+      isDown = true;
+      const order = { links, usd: 10 };
+      const task = await world.client.submit(capabilityOf(order), order, { ...ONCE, ...options });
+      await world.advance(2000);
+      await world.client.approve(task);
+      await world.advance(3000);
+      isDown = false;
+      return (await world.until(letters.select({ capability: 'card' }))).at(-1)!.task!;
+    },
+    async replay(options: Partial<ReplayOptions> = {}) {
+      const report = await world.until(letters.replay({ filter: {}, ...options }));
+      await world.advance(3000);
+      return report;
+    },
+  };
+}
+
+const FALLS_BACK: Link = { calls: 'flow', does: 'falls back' };
+const THROWS: Link = { calls: 'flow', does: 'throws' };
+
+it('pays once, whichever task of a tree handles the failure', async () => {
+  const link = fc.record<Link>({
+    calls: fc.constantFrom('flow', 'subtask', 'client'),
+    does: fc.constantFrom('throws', 'throws', 'throws', 'falls back', 'falls back and waits', 'does not wait'),
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(link, { minLength: 1, maxLength: 4 }), (links) =>
+      withShop(async ({ world, fail, replay, paid }) => {
+        const card = await fail(links);
+        const isUnpaid = paid.length === 0;
+        const { instance } = world.client;
+        const { failures } = await new Failures().read(instance.ports, instance.ports.overviews, 0);
+        expect(failures.length > 0).toBe(isUnpaid);
+        if (!isUnpaid) expect((await explain(storeReader(instance), card)).action).toBeUndefined();
+        await replay();
+        await replay();
+        expect(paid).toEqual([isUnpaid ? 'card 10' : 'debit 10']);
+      }),
+    ),
+    { numRuns: caseCount(90) },
+  );
+});
+
+it.each<[string, Link[], string]>([
+  ['skips a step that was replaced', [FALLS_BACK, THROWS], 'debit 10'],
+  ['runs a task that nothing waited for', [{ calls: 'flow', does: 'does not wait' }], 'card 10'],
+  ['runs the step of a dead workflow', [THROWS], 'card 10'],
+])('%s, after the tree has expired', (_, links, payment) =>
+  withShop(async ({ world, fail, replay, paid }) => {
+    const card = await fail(links);
+    await world.advance(3 * DAY);
+    expect(await world.client.task(card)).toBeUndefined();
+    await replay();
+    expect(paid).toEqual([payment]);
+  }),
+);
+
+it('replays a superseded task only by id and by force', () =>
+  withShop(async ({ world, letters, fail, replay, paid }) => {
+    const filter = { ids: [await fail([FALLS_BACK])] };
+    await fail([]);
+    expect(await world.until(letters.groups({}))).toMatchObject([{ count: 2, superseded: 1 }]);
+    const plan = await world.until(letters.plan({ filter: {} }));
+    expect(plan).toMatchObject([{ refusal: 'superseded' }, { deed: 'redrive' }]);
+    expect(await replay({ limit: 1, force: 'new schema' })).toMatchObject({ redriven: 1, superseded: 1, refused: [] });
+    expect(await replay({ filter })).toMatchObject({ refused: [{ code: 'SUPERSEDED' }] });
+    expect(paid).toHaveLength(2);
+    await replay({ filter, force: 'the debit bounced' });
+    expect(paid).toHaveLength(3);
+  }));
+
+describe.each<[string, Link[], object]>([
+  ['its own approval', [], { requiresApproval: true, risk: 0.1 }],
+  ['the approval of its root', [THROWS], { requiresApproval: true }],
+  ['an approval in a workflow above it', [{ calls: 'flow', does: 'asks first' }, THROWS], {}],
+  ['an approval in a handler above it', [{ calls: 'subtask', does: 'asks first' }], {}],
+])('a task that ran on %s', (_, links, options) => {
+  it('needs none for a replay', () =>
+    withShop(async ({ fail, replay, paid }) => {
+      await replay({ filter: { task: await fail(links, options) } });
+      expect(paid).toEqual(['card 10']);
+    }));
+
+  it('needs a new one after an edit', () =>
+    withShop(async ({ world, letters, fail, replay, paid }) => {
+      const task = await fail(links, options);
+      await letters.edit(await world.until(letters.show(task)), { links: [], usd: 9000 });
+      expect(await replay({ filter: { task } })).toMatchObject({ awaiting_approval: 1 });
+      expect([paid, (await world.client.task(task))?.risk]).toEqual([[], undefined]);
+      await world.client.approve(task);
+      await world.advance(1000);
+      expect(paid).toEqual(['card 9000']);
+    }));
+});
