@@ -4,7 +4,7 @@
 import type { Cancel } from '../../base/time/clock.js';
 import type { StepRun } from '../../features/output/segments.js';
 import { isFinalState } from '../../features/tasks/rules/states.js';
-import { isInternal } from '../../features/workflows/history.js';
+import { isInternal, type WaitEntry } from '../../features/workflows/history.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import type { Activity } from './activity.js';
 import type { History } from './history.js';
@@ -79,16 +79,17 @@ export class CodeRunner {
     if (this.running.size === 0) this.#isOutrun = false;
     // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
     const undo = step.undo !== undefined || undefined;
+    const interrupted = step.beganAt === undefined ? history.progress.waits.get(name) : undefined;
     if ((undo || step.recordsStart) && step.beganAt === undefined) {
       if (undo) await this.#deps.beforeUndoable();
       const runner = host.runner ?? { target: host.client.instance.id };
       await history.append([{ kind: 'wait', step: name, for: 'step', at, ...runner, undo }]);
-      if (host.signal.aborted) return this.#withdraw(step);
+      if (host.signal.aborted) return this.#withdraw(step, interrupted);
     }
     const run = (): Promise<void> =>
       new Promise<void>((resolve, reject) => {
         this.#abandons.set(name, resolve);
-        this.#run(step, at).then(resolve, reject);
+        this.#run(step, at, interrupted).then(resolve, reject);
       }).finally(() => this.#abandons.delete(name));
     // The guard must not wait for abandoned code either.
     this.#deps.track(this.running, () => host.workGuard?.around(run) ?? run());
@@ -114,7 +115,7 @@ export class CodeRunner {
     cancel?.();
   }
 
-  async #run(step: CodeStep<unknown>, beganAt: number): Promise<void> {
+  async #run(step: CodeStep<unknown>, beganAt: number, interrupted: WaitEntry | undefined): Promise<void> {
     const { host, history, now } = this.#deps;
     const { instance } = host.client;
     const { name, retry } = step;
@@ -145,7 +146,7 @@ export class CodeRunner {
         else return;
       } else {
         // After the attempt has ended, an error is most likely caused by its signal.
-        if (host.signal.aborted) return this.#withdraw(step);
+        if (host.signal.aborted) return this.#withdraw(step, interrupted);
         const next = await planRetry(instance, error, retry, tries);
         if (next === undefined) return this.#finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
         await this.#deps.beforeRetry(name, error);
@@ -190,8 +191,15 @@ export class CodeRunner {
     return task === undefined || isFinalState(task.status);
   }
 
-  /** Records that a step with `undo` has not taken effect. */
-  async #withdraw({ name, undo }: CodeStep<unknown>): Promise<void> {
-    if (undo !== undefined) await this.#deps.history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
+  /**
+   * Records that this run of a step with `undo` has not taken effect. `interrupted`: the start of a run in an earlier
+   * attempt. That run may have taken effect, so the step then stays in progress, where compensation finds it.
+   */
+  async #withdraw({ name, undo }: CodeStep<unknown>, interrupted: WaitEntry | undefined): Promise<void> {
+    if (undo === undefined) return;
+    const { history } = this.#deps;
+    if (interrupted === undefined) return history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
+    const { at, target, attempt = history.workflow.token - 1 } = interrupted;
+    await history.append([{ kind: 'wait', step: name, for: 'step', at, target, attempt, undo: true }]);
   }
 }

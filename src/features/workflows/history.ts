@@ -91,7 +91,7 @@ export interface WaitEntry {
   readonly until?: number;
   /** The id of the task or vote, the key of the approval, or the instance that runs the code. */
   readonly target?: string;
-  /** For code that an HTTP agent runs: the token of the attempt. Its end is recorded only until another takes over. */
+  /** For code of an HTTP agent or a past attempt: its token. Its end is recorded only until another takes over. */
   readonly attempt?: number;
   /** For an event: it is the next message of this inbox. */
   readonly inbox?: string;

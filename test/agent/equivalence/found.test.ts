@@ -52,3 +52,14 @@ it('settles a failure although two agents in a row crash before the settlement',
   expect(violations).toEqual([]);
   expect(simulated.history.filter(({ kind }) => kind === 'reinstate')).toHaveLength(2);
 });
+
+it('undoes a step that a crash has interrupted, wherever a cancellation meets the next attempt', async () => {
+  const program = { runsAs: 'workflow', body: [{ kind: 'step', name: 'reserve', ms: 1000, undo: true }] } as const;
+  const crash: Fault = { kind: 'crash', when: { at: 500 } };
+  const { points } = (await check({ program, faults: [crash] })).simulated;
+  expect(points.filter((label) => label === 'before write(wait reserve)')).toHaveLength(2);
+  for (const [point, label] of points.entries()) {
+    const { violations } = await check({ program, faults: [crash, { kind: 'cancel', when: { point } }] });
+    expect({ label, violations }).toEqual({ label, violations: [] });
+  }
+});
