@@ -17,7 +17,7 @@ const refund = tool({ inputSchema: z.object({ usd: z.number() }), execute: ({ us
 const support = workflow('support', async ({ prompt }, flow) => {
   const ai = durable(flow);
   const { text } = await generateText({
-    model: ai.model(model),
+    model: ai.model(model, { key: 'answer' }),
     tools: ai.tools({ lookUp, refund }, { approve: ['refund'] }),
     stopWhen: stepCountIs(10),
     prompt,

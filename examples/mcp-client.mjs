@@ -17,7 +17,8 @@ const support = workflow('support', async ({ prompt }, flow) => {
   const ai = durable(flow);
   const { refund } = await ai.mcpTools('shop', shop);
   const tools = ai.tools({ refund }, { approve: ['refund'] });
-  return (await generateText({ model: ai.model(model), tools, stopWhen: stepCountIs(10), prompt })).text;
+  return (await generateText({ model: ai.model(model, { key: 'answer' }), tools, stopWhen: stepCountIs(10), prompt }))
+    .text;
 });
 
 const client = await connect();

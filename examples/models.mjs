@@ -11,7 +11,7 @@ const models = [scripted('small', 'Quite good.'), { model: scripted('large', '{"
 const prices = { small: { input: 0.2, output: 2 }, large: { input: 1, output: 10 } };
 
 const rate = workflow('rate', async ({ complexity }, flow) => {
-  const model = durable(flow).model(models, { complexity, prices, cache: true });
+  const model = durable(flow).model(models, { key: 'rating', complexity, prices, cache: true });
   const output = Output.object({ schema: z.object({ stars: z.number() }) });
   return (await generateText({ model, output, prompt: 'Rate this review.', maxOutputTokens: 500 })).output;
 });

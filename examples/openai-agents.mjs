@@ -35,7 +35,7 @@ const toAgentTool = ([name, { description, parameters, execute }]) =>
 const support = workflow('support', async ({ prompt }, flow) => {
   const ai = durable(flow);
   const tools = Object.entries(ai.tools({ lookUp, refund }, { approve: ['refund'] })).map(toAgentTool);
-  const assistant = new Agent({ name: 'Support', model: aisdk(ai.model(model)), tools });
+  const assistant = new Agent({ name: 'Support', model: aisdk(ai.model(model, { key: 'answer' })), tools });
   return (await run(assistant, prompt)).finalOutput;
 });
 

@@ -17,7 +17,9 @@ const supportWith = (system) =>
   workflow('support', async ({ prompt }, flow) => {
     const ai = durable(flow);
     const tools = ai.tools({ refund }, { approve: ['refund'] });
-    return (await generateText({ model: ai.model(model), tools, system, prompt, stopWhen: stepCountIs(5) })).text;
+    return (
+      await generateText({ model: ai.model(model, { key: 'answer' }), tools, system, prompt, stopWhen: stepCountIs(5) })
+    ).text;
   });
 
 // Production answers six requests. Ann approves two refunds, and refuses the third.

@@ -7,7 +7,7 @@ import muster
 from muster.pydantic_ai import MusterDurability
 
 # Replace TestModel with a real model, such as "openai:gpt-5".
-assistant = Agent(TestModel(custom_output_text="Refunded."), capabilities=[MusterDurability()])
+assistant = Agent(TestModel(custom_output_text="Refunded."), capabilities=[MusterDurability(key="answer")])
 
 
 @assistant.tool_plain(requires_approval=True)

@@ -1,8 +1,10 @@
 // durable(): makes the models and tools of the AI SDK record their calls as steps.
+
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { InvalidInput } from '../base/errors/errors.js';
+import { AnswerKey } from './answer-key.js';
 import type { Models } from './call.js';
 import { type DurableEmbeddingModel, durableEmbeddingModel, type EmbeddingOptions } from './embedding.js';
 import { explain } from './explain.js';
@@ -78,4 +80,17 @@ export function durable(target: Flow | Context): Durable {
     toolApproval: (policy) => durableApproval(steps, session.calls, policy) as never,
     stream: (make) => stream(steps, session.pipes, make),
   };
+}
+
+/** Durable.stream() for the turn of a chat. With defaults 0.3, the conversation that `make` returns has a key. */
+export function streamAnswer(flow: Flow, make: Parameters<Durable['stream']>[0]): Promise<string> {
+  const ai = durable(flow);
+  if (!flow.context.client.marks.defaults.exactConversations) return ai.stream(make);
+  const answerKey = new AnswerKey();
+  byContext.get(flow.context)!.answerKey = answerKey;
+  return ai.stream(async () => {
+    const source = await make();
+    answerKey.onReturned(source);
+    return source;
+  });
 }

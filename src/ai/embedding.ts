@@ -47,6 +47,7 @@ export function durableEmbeddingModel(steps: Steps, given: EmbeddingModel, optio
   const model = asModel(given);
   const { context } = steps;
   warnIfUncached(context, modelsOf(model, options), options);
+  steps.trial?.onModel?.(model, options.prices);
   const { specificationVersion, provider, modelId } = given;
 
   async function doEmbed({ values, ...settings }: EmbeddingRequest): Promise<Embeddings> {

@@ -19,6 +19,10 @@ export interface PromptDigests {
   readonly repeats?: number;
   /** How many began with the same request. */
   readonly copies?: number;
+  /** The digest of the conversation's `key`. */
+  readonly keyed?: string | undefined;
+  /** How many conversations began with that key before this one. */
+  readonly uses?: number | undefined;
   /** The capability whose code began the conversation. */
   readonly by?: string | undefined;
   /** The option `name` of its model. */
@@ -28,6 +32,16 @@ export interface PromptDigests {
 }
 
 export type Digests = Required<Pick<PromptDigests, 'all' | 'messages' | 'request' | 'instructions' | 'format'>>;
+
+export const keyDigest = (key: string | undefined): string | undefined =>
+  key === undefined ? undefined : digestOf({ key });
+
+/** What identifies a conversation among those with its name and scope. */
+export const conversationId = ({ keyed, uses, request, copies }: PromptDigests): string =>
+  keyed === undefined ? `${request} ${copies}` : `${keyed} ${uses}`;
+
+export const isSameRequest = (recorded: PromptDigests, { all, request }: PromptDigests): boolean =>
+  recorded.request === undefined ? recorded.all === all : recorded.request === request;
 
 /** Reads the prompt once. */
 export function digestsOf(request: ModelRequest, models: readonly Model[]): Digests {

@@ -1,6 +1,7 @@
 // Wraps a language model, so that each of its calls is a step.
 
 import type { Attempt } from '../agent/attempt/attempt.js';
+import type { AiRole } from '../agent/durable/step.js';
 import { type RetryPolicy, retryPolicy } from '../base/async/retry.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
@@ -16,10 +17,10 @@ import { questioner, warnIfUncached } from './cache.js';
 import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
 import { AnswerChunks } from './chunks.js';
 import { isControlError, isMusterError } from './control.js';
-import { modelStep, positionOf } from './conversations.js';
+import { promptDifference } from './difference.js';
 import { fromExact, toExact } from './exact.js';
 import { Feed } from './feed.js';
-import { digestsOf, type PromptDigests } from './identity.js';
+import { digestsOf, keyDigest, type PromptDigests } from './identity.js';
 import type { Pipe } from './pipe.js';
 import { type Answer, type Model, type ModelRequest, type Part, toolCallsIn } from './protocol.js';
 import { Receipts } from './receipts.js';
@@ -27,12 +28,18 @@ import type { Session } from './session.js';
 import type { Steps } from './steps.js';
 import type { Rejected } from './tool-calls.js';
 import { newMessages, type ShownMessage } from './transcript.js';
+import { modelStep, positionOf } from './turn.js';
 import { commonUrls } from './urls.js';
 import { isValid } from './validity.js';
 
 const MAX_NAME = 24;
 
 export interface ModelOptions extends CallOptions {
+  /**
+   * Identifies one conversation in its task, such as `refund ${order}`. Its prompt, model and tools may then change.
+   * Any string. Default: the conversation is identified by its first request.
+   */
+  readonly key?: string;
   /**
    * Numbers the conversations of this model separately: their steps are 'model <name> 1' and so on. At most 24
    * characters.
@@ -73,8 +80,9 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
   for (const model of all) checkModel(model);
   const { specificationVersion, provider, modelId } = all[0]!;
   const { context } = steps;
-  const { conversations, calls } = session;
+  const { conversations, records, calls } = session;
   warnIfUncached(context, all, options);
+  for (const model of all) steps.trial?.onModel?.(model, options.prices);
   const retry = { ...steps.policy, ...options.retry };
 
   /** `output`: receives the answer while it arrives. */
@@ -109,11 +117,13 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     const needsAnswer = isStreamed && !options.optional;
     throwIfAborted(steps, sent.abortSignal, needsAnswer);
     await steps.recorded();
-    const { request, previous, rejected } = await calls.receive(sent);
+    const { request, previous, rejected } = await calls.receive(sent, keyDigest(options.key));
     const digests = digestsOf(request, all);
+    const mayBeAnswer = previous === undefined && isStreamed && steps.pass() === undefined;
+    const supplied = mayBeAnswer && session.answerKey ? await steps.holding(session.answerKey.take()) : undefined;
     const turn = previous
       ? conversations.continue(previous.turn, request, digests, previous.isPast)
-      : await conversations.begin(request, digests, options);
+      : await conversations.begin(request, digests, { ...options, key: options.key ?? supplied });
     const position = positionOf(turn);
     feed?.place(position);
     const live = pipe?.isLive ? feed : undefined;
@@ -140,20 +150,29 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       if (needsAnswer && !isAbort(error)) session.failedStreams.set(step, { modelId, error });
       throw forCaller(steps, modelId, error);
     };
-    const begin = (guard: Guard) =>
-      steps.effect(step, () => act(guard), { of: 'model', request: digests.request }, retry);
+    const role: AiRole = {
+      of: 'model',
+      identity: turn.identity,
+      request: digests.request,
+      // Otherwise the attempt would keep the prompt of every round in memory.
+      call: steps.trial && { request, models: all },
+    };
+    const entry = steps.trial && turn.round === 1 ? steps.ended(step) : undefined;
+    const difference = entry && promptDifference(entry, request.prompt, digests);
+    if (difference !== undefined) steps.trial!.onReused?.(step, difference);
+    const begin = (guard: Guard) => steps.effect(step, () => act(guard), role, retry);
     const record = fromExact(await underSignal(steps, step, request, needsAnswer, begin).catch(failed));
     receipts?.discard();
     const { answer, prompt: recorded } = record;
     const callsTools = toolCallsIn(answer.content).length > 0;
     session.instructions = recorded.instructions;
-    conversations.answered(turn, callsTools);
+    conversations.answered(turn, request, callsTools);
     if (record.emitted) pipe?.skip(position);
     calls.answered(turn, sent, record, context.kind === 'task' && !record.emitted ? pipe : undefined);
     session.demands.answered(step, request, answer, forgetter(request));
     // The SDK will reject the recorded answer, which must not fail a workflow that has already used it.
     if (steps.isWorkflow && recorded.format !== digests.format && !callsTools && !isValid(request, answer))
-      conversations.verify(step);
+      records.verify(step);
     return answer;
   }
 
@@ -169,7 +188,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
   /** Older records of a list cover the downloaded files, and a replay must send the same. */
   async function urlsOfList(): Promise<Record<string, RegExp[]>> {
     await steps.recorded();
-    return conversations.hasOldRecords() ? {} : commonUrls(all);
+    return records.hasOldRecords() ? {} : commonUrls(all);
   }
 
   /** streamText() would turn a rejection into a part of its stream, and return the text so far as its result. */
@@ -231,9 +250,11 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
 }
 
 function checkModelOptions(options: ModelOptions): void {
-  const own = { name: true, retry: true, emit: true, changedPrompt: true, optional: true } as const;
+  const own = { key: true, name: true, retry: true, emit: true, changedPrompt: true, optional: true } as const;
   checkOptions('ai.model', options, { ...CALL_OPTIONS, ...own });
-  const { name, retry, changedPrompt } = options;
+  const { key, name, retry, changedPrompt } = options;
+  if (key !== undefined && typeof key !== 'string')
+    throw InvalidInput('The key of a conversation', `${show(key)} is not a string`);
   if (name !== undefined && (typeof name !== 'string' || name === '' || name.length > MAX_NAME))
     throw InvalidInput('The name of a model', `${show(name)} is not a string of 1 to ${MAX_NAME} characters`);
   if (![undefined, 'fail', 'reuse'].includes(changedPrompt))

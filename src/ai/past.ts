@@ -2,7 +2,7 @@
 import { decodeValue } from '../agent/durable/values.js';
 import { propertyOf } from '../base/errors/record.js';
 import type { Progress, StepEntry } from '../features/workflows/history.js';
-import { isBookkeeping, parseAiStep } from '../features/workflows/model-steps.js';
+import { parseAiStep } from '../features/workflows/model-steps.js';
 import type { PromptDigests } from './identity.js';
 import { type Answer, toolCallsIn } from './protocol.js';
 import type { ShownMessage } from './transcript.js';
@@ -12,7 +12,9 @@ export interface PastConversation {
   readonly name: string;
   readonly number: number;
   /** Of its first call. A step that the budget refused has none. */
-  readonly digests: PromptDigests | undefined;
+  digests: PromptDigests | undefined;
+  /** Its first call has an answer, and not an error. */
+  readonly isAnswered: boolean;
   /** Its first answer calls tools. */
   readonly callsTools: boolean;
   /** The text of its first instructions, which may be shortened. */
@@ -31,6 +33,8 @@ export interface PastConversation {
    * any other step, or an approval at any later time.
    */
   followedBy: 'action' | 'step' | undefined;
+  /** A person may have approved something because of its answer. */
+  precedesApproval: boolean;
   /** Nothing at all follows it. */
   isLast: boolean;
 }
@@ -50,10 +54,12 @@ export const callsTools = ({ output }: StepEntry): boolean =>
   );
 
 export function pastOf(progress: Progress): Past {
+  const parse = (name: string) =>
+    progress.roleOf(name) === 'application' ? undefined : parseAiStep(withoutPrefix(name));
   const entries = [...progress.steps, ...progress.waits]
-    .filter(([name]) => !isBookkeeping(name))
+    .filter(([name]) => progress.roleOf(name) !== 'bookkeeping')
     .sort(([, a], [, b]) => a.number - b.number)
-    .map(([name, entry]) => ({ name, entry, ai: parseAiStep(withoutPrefix(name)) }));
+    .map(([name, entry]) => ({ name, entry, ai: parse(name) }));
   const byName = new Map<string, PastConversation>();
   /** Positions in `entries`. */
   const [begins, ends] = [new Map<PastConversation, number>(), new Map<PastConversation, number>()];
@@ -72,12 +78,15 @@ export function pastOf(progress: Progress): Past {
     const conversation = byName.get(ai.conversation);
     if (conversation === undefined) continue;
     if (answer !== undefined) Object.assign(conversation, { rounds: ai.round, expectsMore: callsTools(answer) });
+    // A conversation that has gained a key has it only in its later rounds.
+    const { keyed, uses } = (answer && digestsIn(answer)) ?? {};
+    if (keyed !== undefined) conversation.digests &&= { ...conversation.digests, keyed, uses };
     if (ai.kind !== 'model' || ai.round > 1) conversation.hasActed = true;
     if (!begins.has(conversation)) begins.set(conversation, i);
     ends.set(conversation, i);
   }
   for (const name of progress.unfinished()) {
-    const ai = parseAiStep(withoutPrefix(name));
+    const ai = parse(name);
     const conversation = ai && byName.get(ai.conversation);
     if (conversation !== undefined && ai!.round >= conversation.rounds) conversation.isInterrupted = true;
   }
@@ -99,6 +108,7 @@ export function pastOf(progress: Progress): Past {
     const until = siblings.get(messages) ?? Number.POSITIVE_INFINITY;
     if (Math.min(approvals[next]!, tools[next]!) < until) conversation.followedBy = 'action';
     else if (steps[next]! < until || approvals[next]! < entries.length) conversation.followedBy = 'step';
+    conversation.precedesApproval = approvals[next]! < entries.length;
     conversation.isLast = next === entries.length;
     siblings.set(messages, begins.get(conversation)!);
     const prefix = conversation.name.replace(/\d+$/, '');
@@ -109,9 +119,15 @@ export function pastOf(progress: Progress): Past {
   return past;
 }
 
-function instructionsIn({ output }: StepEntry): string | undefined {
-  const messages = (propertyOf(output, 'messages') ?? []) as readonly ShownMessage[];
-  return messages.flatMap(({ role, text }) => (role === 'system' ? text : [])).join('\n') || undefined;
+export const messagesIn = (entry: StepEntry | undefined): readonly ShownMessage[] =>
+  (propertyOf(entry?.output, 'messages') ?? []) as readonly ShownMessage[];
+
+function instructionsIn(entry: StepEntry): string | undefined {
+  return (
+    messagesIn(entry)
+      .flatMap(({ role, text }) => (role === 'system' ? text : []))
+      .join('\n') || undefined
+  );
 }
 
 const begun = (
@@ -123,6 +139,7 @@ const begun = (
   name,
   number: Number(/\d+$/.exec(name)![0]),
   digests: digestsIn(first),
+  isAnswered: first.error === undefined,
   callsTools: callsTools(first),
   instructions,
   followsUndone,
@@ -131,5 +148,6 @@ const begun = (
   expectsMore: false,
   isInterrupted: false,
   followedBy: undefined,
+  precedesApproval: false,
   isLast: false,
 });

@@ -5,12 +5,11 @@ import type { Attempt, RunWatcher } from '../agent/attempt/attempt.js';
 import { afterMicrotasks } from '../agent/durable/deliveries.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { StepRun } from '../features/output/segments.js';
-import { isAiStep, isBookkeeping, parseAiStep } from '../features/workflows/model-steps.js';
 import { Chunks, streamIdOf } from './chunks.js';
-import { modelStep } from './conversations.js';
 import type { Part } from './protocol.js';
 import { type Segment, Shown, type Unit } from './shown.js';
 import type { Steps } from './steps.js';
+import { modelStep } from './turn.js';
 
 const TEXT = /^(text|reasoning)-(start|delta|end)$/;
 const INPUT = /^tool-input-(start|delta|available|error)$/;
@@ -125,14 +124,14 @@ export class Pipe implements RunWatcher {
 
   onBegun(run: StepRun): void {
     this.#running.add(run);
-    if (!isBookkeeping(run.step ?? '')) this.failure = undefined;
+    if (this.#steps.roleOf(run.step ?? '') !== 'bookkeeping') this.failure = undefined;
     // A step that had ended may be running again.
     this.#shown!.discardOutdated();
   }
 
   /** A replay will not run the step, so what its code has written must be stored before its result. */
   async onEnding(run: StepRun, failure?: { readonly error: unknown }): Promise<void> {
-    if (failure !== undefined && !isAiStep(run.step ?? '')) this.failure = failure;
+    if (failure !== undefined && this.#steps.roleOf(run.step ?? '') === 'application') this.failure = failure;
     await this.#drained();
     this.#running.delete(run);
     if (this.#wrote.delete(run.scope) && failure === undefined) this.#attempt.openChunks().claim(run);
@@ -292,7 +291,7 @@ export class Pipe implements RunWatcher {
   /** The scopes of the running steps whose code may have written a chunk. The SDK's own chunks come at most from a tool. */
   #writers(isAnyStep: boolean): string[] {
     return [...this.#running].flatMap(({ scope, step = '' }) =>
-      (isAiStep(step) ? parseAiStep(step)?.kind === 'tool' : isAnyStep) ? scope : [],
+      (isAnyStep ? ['tool', 'application'] : ['tool']).includes(this.#steps.roleOf(step)) ? scope : [],
     );
   }
 

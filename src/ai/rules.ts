@@ -8,22 +8,21 @@ import { onStepBegun, unhandledTimeout } from './aborts.js';
 import type { Session } from './session.js';
 import type { Steps } from './steps.js';
 
-const TOOL_STEP = /^tool .*\/\d+$/;
-const APPROVAL_STEP = /\bapprove .*\/\d+$/;
-
 export const toolStepRules = (steps: Steps, { calls, demands, failedStreams }: Session): LibraryRules => ({
   // Compensation replays the workflow to find each `undo`, and a replay does not run a finished tool.
   nested: ({ name, undo }, within) =>
-    undo !== undefined && TOOL_STEP.test(within)
+    undo !== undefined && steps.roleOf(within) === 'tool'
       ? NotSupported(
           `Step '${name}' has an 'undo', which cannot be called from within '${within}'`,
           'Register the undo in a step outside the tool',
         )
       : undefined,
   // The replay repeats the recorded call of the tool, so two loops would pass the task back and forth without a model.
-  handedBack: (within, { from, reason }) => (TOOL_STEP.test(within) ? HandedBack(from, reason) : undefined),
+  handedBack: (within, { from, reason }) => (steps.roleOf(within) === 'tool' ? HandedBack(from, reason) : undefined),
   unusable: (error) => demands.discard(error),
-  blocks: (wait, around) => APPROVAL_STEP.test(wait) || around.some((step) => TOOL_STEP.test(step)),
+  blocks: (wait, around) =>
+    (steps.roleOf(wait) === 'tool' && steps.progress().waits.get(wait)?.for === 'approval') ||
+    around.some((step) => steps.roleOf(step) === 'tool'),
   onBegun: () => onStepBegun(steps),
   completion() {
     // consumeStream() never rejects, and a model cannot tell it from code that has caught the error.

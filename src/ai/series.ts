@@ -1,11 +1,13 @@
 // Numbers the conversations that share a name and a scope, and tracks which of their records the code has claimed.
-import type { Turn } from './conversations.js';
+import { conversationId, type PromptDigests } from './identity.js';
 import type { PastConversation } from './past.js';
-import { Twins } from './twins.js';
+import type { Turn } from './turn.js';
 
 /** A conversation inside a step that has called tools, or preceded one that has. The retry of that step resumes it. */
-interface Loop {
+export interface Loop {
   readonly turn: Turn;
+  readonly instructions: string;
+  readonly callsTools: boolean;
   /** The execution of the step that had it last. */
   pass: object;
 }
@@ -18,21 +20,19 @@ export class Series {
   /** The recorded conversations that the code has not begun again, by number. */
   readonly unclaimed = new Map<number, PastConversation>();
   readonly onClaimed = new Map<PastConversation, (() => void)[]>();
-  /** How many calls with other prompts have wanted a record. */
-  readonly claimants = new Map<PastConversation, number>();
-  /** Resolves when the code has had time to claim the conversations with tool calls. */
-  claimed: Promise<unknown> | undefined;
   readonly loops = new Map<string, Loop>();
   #ordinal = 0;
-  /** By digest: how many calls have sent a prompt or a request. */
-  readonly #sent = new Map<string, number>();
+  /** The highest number that has been claimed. */
+  furthest = 0;
+  /** By execution of the calling code, and then by digest. */
+  readonly #sent = new WeakMap<object, Map<string, number>>();
+  readonly #byId = new Map<string, PastConversation[]>();
   readonly #taken = new Set<number>();
   /** The numbers of capabilities that had the task before it was handed off. */
   readonly #foreign = new Set<number>();
   readonly #byMessages = new Map<string | undefined, Set<PastConversation>>();
   /** The same, with those that have been claimed. */
-  readonly #recorded: ReadonlyMap<string | undefined, PastConversation[]>;
-  readonly #twins = new Map<string, Twins>();
+  readonly recorded: ReadonlyMap<string | undefined, PastConversation[]>;
   /** By the digest of messages: the highest number that has been claimed. */
   readonly #lastClaimed = new Map<string | undefined, number>();
 
@@ -44,10 +44,12 @@ export class Series {
       if ((digests?.by ?? capability) !== capability) this.#foreign.add(number);
       else {
         this.unclaimed.set(number, past);
+        const id = digests && conversationId(digests);
+        if (id !== undefined) this.#byId.set(id, [...(this.#byId.get(id) ?? []), past]);
         this.#byMessages.set(digests?.messages, (this.#byMessages.get(digests?.messages) ?? new Set()).add(past));
       }
     }
-    this.#recorded = new Map([...this.#byMessages].map(([messages, all]) => [messages, [...all]]));
+    this.recorded = new Map([...this.#byMessages].map(([messages, all]) => [messages, [...all]]));
   }
 
   /** The number that the next call has if the code has not changed. */
@@ -57,19 +59,17 @@ export class Series {
     return this.#ordinal;
   }
 
-  /** How many calls have sent this before. */
-  count(digest: string): number {
-    const before = this.#sent.get(digest) ?? 0;
-    this.#sent.set(digest, before + 1);
+  /** How many calls have sent this before: in one execution of a step, or by default in the attempt. */
+  count(digest: string, pass: object = this): number {
+    const sent = this.#sent.get(pass) ?? new Map<string, number>();
+    const before = sent.get(digest) ?? 0;
+    this.#sent.set(pass, sent.set(digest, before + 1));
     return before;
   }
 
-  /** See Twins.recognize. */
-  recognize(messages: string, instructions: string): string[] {
-    if (!this.#byMessages.has(messages)) return [];
-    const twins = this.#twins.get(messages) ?? new Twins(this.#recorded.get(messages)!);
-    this.#twins.set(messages, twins);
-    return twins.recognize(instructions);
+  /** The unclaimed records with this identity. There are several if the retries of a step have asked again. */
+  withId(prompt: PromptDigests): PastConversation[] {
+    return this.#byId.get(conversationId(prompt))?.filter(({ number }) => this.unclaimed.has(number)) ?? [];
   }
 
   withMessages(messages: string): PastConversation[] {
@@ -89,6 +89,7 @@ export class Series {
 
   claim(past: PastConversation): string {
     if (!this.hasPassed(past)) this.#lastClaimed.set(past.digests?.messages, past.number);
+    this.furthest = Math.max(this.furthest, past.number);
     this.unclaimed.delete(past.number);
     this.#byMessages.get(past.digests?.messages)!.delete(past);
     for (const notify of this.onClaimed.get(past) ?? []) notify();

@@ -1,12 +1,15 @@
 // What the models and tools of one attempt share, however often the code calls durable().
+import type { AnswerKey } from './answer-key.js';
 import { Conversations } from './conversations.js';
 import type { McpConnection } from './mcp-connection.js';
 import { Pipes } from './pipes.js';
+import { Records } from './records.js';
 import type { Steps } from './steps.js';
 import { ToolCalls } from './tool-calls.js';
 import { Demands } from './unusable.js';
 
 export class Session {
+  readonly records: Records;
   readonly conversations: Conversations;
   readonly calls: ToolCalls;
   readonly pipes: Pipes;
@@ -19,10 +22,13 @@ export class Session {
   readonly failedStreams = new Map<string, { readonly modelId: string; readonly error: unknown }>();
   /** The digest of the instructions of the last answer that the code has received. */
   instructions: string | undefined;
+  /** Set in the turn of a chat. */
+  answerKey: AnswerKey | undefined;
 
   constructor(steps: Steps) {
-    this.conversations = new Conversations(steps);
+    this.records = new Records(steps);
+    this.conversations = new Conversations(steps, this.records);
     this.pipes = new Pipes(steps);
-    this.calls = new ToolCalls(steps, this.conversations);
+    this.calls = new ToolCalls(steps, this.records);
   }
 }

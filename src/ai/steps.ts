@@ -1,4 +1,5 @@
 // The steps that `muster/ai` needs, in the three places where it can run: a workflow, a plain handler and a request.
+
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { OwnSubtaskOptions } from '../agent/durable/context-steps.js';
@@ -6,6 +7,7 @@ import type { Execution } from '../agent/durable/execution.js';
 import type { LibraryRules } from '../agent/durable/library-rules.js';
 import { runWithRetries } from '../agent/durable/run-code.js';
 import { type AiRole, beginExposed, pastStep } from '../agent/durable/step.js';
+import { type Trial, trialOf } from '../agent/durable/trial.js';
 import { decodeValue } from '../agent/durable/values.js';
 import type { Decision, DecisionOptions, Named } from '../agent/durable/waits.js';
 import type { Flow } from '../agent/workflow/flow.js';
@@ -17,6 +19,7 @@ import type { StepRun } from '../features/output/segments.js';
 import { toolErrorLine } from '../features/tasks/rules/tool-errors.js';
 import { policyOf } from '../features/tasks/rules/verdict.js';
 import { Progress, type StepEntry } from '../features/workflows/history.js';
+import type { StepRole } from '../features/workflows/model-steps.js';
 import { inSameCall } from './enclosing.js';
 
 export interface Steps {
@@ -24,6 +27,10 @@ export interface Steps {
   /** Unset in a request. */
   readonly capability?: string;
   readonly isWorkflow: boolean;
+  /** Set in a check or a rehearsal. */
+  readonly trial?: Trial | undefined;
+  /** Logs even during a replay. */
+  warn(line: string): void;
   /** The retry policy of the task. */
   readonly policy: RetryPolicy;
   /** The steps that have ended, by name. */
@@ -34,6 +41,8 @@ export interface Steps {
   progress(): Progress;
   /** The entry of a step that has ended. Call it after recorded(). */
   ended(name: string): StepEntry | undefined;
+  /** Of a step that has begun. Call it after recorded(). */
+  roleOf(name: string): StepRole;
   /** Whether a step has ever begun, even if it has been dropped since. Call it after recorded(). */
   knows(name: string): boolean;
   /** Replays a step that has ended, whatever its kind. Rejects with its error. */
@@ -99,11 +108,19 @@ export function stepsOf(target: Flow | Context): Steps {
   const progress = (): Progress => (isFlow(target) ? (target as RunningFlow).progress : execution!.progress);
   const ended = (name: string) =>
     namesOf(name).reduce<StepEntry | undefined>((found, each) => found ?? progress().steps.get(each), undefined);
+  /** The approval or the task of a tool call. */
+  const ofTool = (name: string): string => {
+    for (const each of namesOf(name)) execution?.roles.declare(each, 'tool');
+    return name;
+  };
   const common = {
     context,
+    trial: trialOf(attempt),
+    warn: (line: string) => execution?.warn(line),
     hasFailed: attempt.failedAttempts > 0,
     progress,
     ended,
+    roleOf: (name: string) => execution?.roles.of(name) ?? 'application',
     knows: (name: string) => namesOf(name).some((each) => progress().knows(each)),
     discard: async (name: string, keepsPlace?: true) =>
       execution?.repeat(
@@ -156,8 +173,8 @@ export function stepsOf(target: Flow | Context): Steps {
           recordsStart: true,
         }) as Promise<never>,
       recall: (name) => (target as RunningFlow).recall(ended(name)!),
-      decision: target.decision,
-      task: target.task as Steps['task'],
+      decision: (name, options) => target.decision(ofTool(name), options),
+      task: (name, ...rest) => (target.task as Steps['task'])(ofTool(name), ...rest),
     };
   const open = async (): Promise<Execution> => {
     execution = await attempt.steps.with(async (open) => open.execution);
@@ -167,7 +184,7 @@ export function stepsOf(target: Flow | Context): Steps {
   const effect: Steps['effect'] = async (name, given, role, retry) => {
     const act = inSameCall(context, given);
     const [read, recordsStart] = [decodeValue as () => never, role !== BOOKKEEPING];
-    return beginExposed(await open(), () => ({ kind: 'step', name, act, retry, recordsStart, read }));
+    return beginExposed(await open(), () => ({ kind: 'step', name, act, retry, role, recordsStart, read }));
   };
   return {
     ...common,
@@ -175,8 +192,8 @@ export function stepsOf(target: Flow | Context): Steps {
     code: (name, act) => effect(name, act, BOOKKEEPING),
     effect,
     recall: async (name) => beginExposed(await open(), () => pastStep(ended(name)!)),
-    decision: context.decision,
-    task: context.subtask as Steps['task'],
+    decision: (name, options) => context.decision(ofTool(name), options),
+    task: (name, ...rest) => (context.subtask as Steps['task'])(ofTool(name), ...rest),
   };
 }
 
@@ -192,11 +209,13 @@ function unrecorded(context: Context): Steps {
   return {
     context,
     isWorkflow: false,
+    warn: (line) => context.log.warn(line),
     policy: {},
     recorded: async () => new Map(),
     hasFailed: false,
     progress: () => new Progress(),
     ended: () => undefined,
+    roleOf: () => 'application',
     knows: () => false,
     recall: (name) => Promise.reject(NotSupported(`A request has no step '${name}'`, 'Submit a task instead')),
     discard: async () => undefined,

@@ -6,16 +6,17 @@ import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import { CLOSING_TEXTS } from '../features/output/web/closing.js';
 import { Chunks, reportRejected, streamIdOf, toolError } from './chunks.js';
-import { type Conversations, modelStep, positionOf, type Turn } from './conversations.js';
 import { Corrections } from './corrections.js';
 import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
 import type { ModelRecord } from './model.js';
 import type { Pipe } from './pipe.js';
 import { type Message, type ModelRequest, type Part, parsedInput, type ToolCallPart, toolCallsIn } from './protocol.js';
+import type { Records } from './records.js';
 import { type Offer, offerOf, StandIns } from './stand-ins.js';
 import type { Steps } from './steps.js';
 import { type Requested, ToolRun } from './tool-run.js';
+import { modelStep, positionOf, type Turn } from './turn.js';
 
 /** What the SDK passes to a tool about its call. */
 export interface Caller {
@@ -64,16 +65,16 @@ export class ToolCalls {
   readonly standIns = new StandIns();
   readonly corrections = new Corrections();
   readonly #steps: Steps;
-  readonly #conversations: Conversations;
+  readonly #records: Records;
   readonly #open = new Set<Open>();
   readonly #pending = new Set<Pending>();
   /** The ids of the calls that a prompt has reported as rejected. */
   readonly #invalid = new Set<string>();
   readonly #unrequested = new Map<string, { readonly count: number; readonly pass: object | undefined }>();
 
-  constructor(steps: Steps, conversations: Conversations) {
+  constructor(steps: Steps, records: Records) {
     this.#steps = steps;
-    this.#conversations = conversations;
+    this.#records = records;
   }
 
   /** `request`: as the SDK sent it. `pipe`: set if the application's stream shows the answer. */
@@ -108,8 +109,8 @@ export class ToolCalls {
   }
 
   /** Finds the answer that a request continues, and corrects its prompt. Call it after Steps.recorded(). */
-  async receive(sent: ModelRequest): Promise<Received> {
-    const previous = this.#answeredBy(sent.prompt);
+  async receive(sent: ModelRequest, keyed: string | undefined): Promise<Received> {
+    const previous = this.#answeredBy(sent.prompt, keyed);
     const rejected = previous && (await this.#close(previous, sent.prompt));
     const request = { ...this.standIns.withoutMarks(sent), prompt: this.corrections.applyTo(sent.prompt) };
     return { request, ...(previous && { previous, rejected }) };
@@ -182,7 +183,7 @@ export class ToolCalls {
     return { position: `${digest}/${count}`, streamId: undefined };
   }
 
-  #answeredBy(prompt: readonly Message[]): Open | undefined {
+  #answeredBy(prompt: readonly Message[], keyed: string | undefined): Open | undefined {
     if (prompt.at(-1)?.role !== 'tool') return undefined;
     const sent = lastCallsIn(prompt);
     const ids = (parts: readonly ToolCallPart[]): string => canonical(parts.map(({ toolCallId }) => toolCallId));
@@ -190,6 +191,7 @@ export class ToolCalls {
     const scope = this.#steps.scope();
     const open = best(
       [...this.#open].filter((each) => each.scope === scope && ids(each.calls.map(({ part }) => part)) === ids(sent)),
+      ({ turn }) => keyed !== undefined && turn.prompt.keyed === keyed,
       ({ promptLength, turn }) =>
         exactDigest(this.corrections.applyTo(prompt.slice(0, promptLength))) === turn.prompt.all,
       ({ calls }) => calls.every(({ part }, i) => hasInput(part, sent[i]!.input)),
@@ -212,7 +214,7 @@ export class ToolCalls {
       let output: Part;
       if (run.hasEnded) output = await run.retell(sent[place]!.input);
       // It may have taken effect, and the model would call it again.
-      else if (run.hasStarted) return this.#conversations.stop(run.step('tool'));
+      else if (run.hasStarted) return this.#records.stop(run.step('tool'));
       else {
         output = rejected[place + 1] = this.#rejectionOf(call) ?? derived;
         this.#invalid.add(toolCallId);

@@ -13,6 +13,8 @@ export const defaultsLevel = z.enum(LEVELS, { error: `must be the string '${LEVE
 
 /** The level from which each behaviour is the default. Python's table is in _defaults.py. */
 const SINCE = {
+  exactConversations: '0.3',
+  exactQuestions: '0.3',
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;

@@ -1,10 +1,14 @@
 // Checks one workflow: follows its code through a copy of its history, and starts no step.
 //
 // A step that would run behind the history gets a placeholder for its result, so that the check finds the later ones too.
+
 import type { Execution } from '../agent/durable/execution.js';
 import { recordedPauseMs } from '../agent/durable/frontier.js';
 import type { Step, StepEnd } from '../agent/durable/step.js';
+import { type Price, pricingOf } from '../ai/prices.js';
+import type { Model } from '../ai/protocol.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
+import { causesOf } from '../base/errors/retry-advice.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
 import { type Numbered, questionOf, type StepEntry } from '../features/workflows/history.js';
 import { type Mismatch, mismatchText, shownStep } from '../features/workflows/mismatch.js';
@@ -12,6 +16,7 @@ import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { CheckedWorkflow, Finding, FindingKind } from './contract.js';
 import { endOf, never, shortened } from './entries.js';
 import type { Case } from './sandbox.js';
+import { watched } from './watched-result.js';
 
 /** How long the code may await something that is not a step: beside an open step, and otherwise. */
 const AWAIT_MS = { beside: 1500, alone: 10_000 };
@@ -28,7 +33,15 @@ export class CheckTrial implements Case {
   readonly stallMs = 1000;
   readonly record: WorkflowRecord;
   readonly ended: Promise<CheckedWorkflow>;
+  /** The code has thrown the error of structuredClone(). */
+  hasFailedToClone = false;
+  readonly #watchesReads: boolean;
   readonly #findings: Finding[] = [];
+  /** By message. */
+  readonly #gaps = new Map<string, Finding>();
+  readonly #models = new Set<string>();
+  /** The code runs in an HTTP agent. */
+  #isRemote = false;
   readonly #starts: string[] = [];
   readonly #asked = new Set<string>();
   /** The recorded steps whose results have served as placeholders. */
@@ -47,7 +60,13 @@ export class CheckTrial implements Case {
   #cancelTimer: Cancel | undefined;
   #resolve: ((checked: CheckedWorkflow) => void) | undefined;
 
-  constructor(record: WorkflowRecord) {
+  constructor(record: WorkflowRecord, watchesReads: boolean) {
+    this.#watchesReads = watchesReads;
+    if (!watchesReads)
+      this.#addGap({
+        kind: 'result',
+        message: 'the code calls structuredClone(), so the fields that it reads were not compared',
+      });
     this.record = record;
     this.ended = new Promise((resolve) => {
       this.#resolve = resolve;
@@ -62,6 +81,7 @@ export class CheckTrial implements Case {
 
   /** Until the next turn, the code is working, whichever steps are open. */
   detach(execution?: Execution): void {
+    this.#isRemote = true;
     if (execution !== this.#execution) return;
     this.#open = 0;
     this.#onActivity();
@@ -71,6 +91,47 @@ export class CheckTrial implements Case {
     if (!this.#asked.has(name) && this.#execution!.progress.knows(name)) this.#placeholders = 0;
     this.#asked.add(name);
     this.#onActivity();
+  }
+
+  watch<T>(step: Step<T>, entry: StepEntry): T {
+    const { name, kind } = step;
+    const { progress, roles } = this.#execution!;
+    const value = step.read(entry);
+    const recorded = progress.steps.get(name);
+    const isOwn =
+      (kind === 'step' || kind === 'task') &&
+      roles.of(name) === 'application' &&
+      progress.roleOf(name) === 'application';
+    if (!isOwn || this.#isRemote || recorded === undefined || this.isPlaceholder(recorded)) return value;
+    const report = (message: string): void => this.#addGap({ kind: 'result', step: name, message });
+    if (kind === 'step' && entry.checksum !== undefined && entry.checksum !== step.checksum?.()) {
+      const fields = shortened(Object.keys(Object([value].flat()[0])).join(', '), 200);
+      report(
+        `the function of step '${shownStep(name)}' has changed, and the code would receive its earlier result${fields && `, with the fields ${fields}`}`,
+      );
+    }
+    const onMissing = (field: string): void =>
+      report(`the code reads the field '${field}', which the recorded result of step '${shownStep(name)}' lacks`);
+    return this.#watchesReads ? watched(value, onMissing) : value;
+  }
+
+  onReused(step: string, difference: string): void {
+    this.#addGap({
+      kind: 'reused',
+      step,
+      message: `the answer of '${shownStep(step)}' would be kept, although ${difference}`,
+    });
+  }
+
+  onModel(model: Pick<Model, 'provider' | 'modelId'>, prices: object | undefined): void {
+    const { provider, modelId } = model;
+    if (!this.record.needs_prices || this.#models.has(modelId)) return;
+    if (pricingOf(model, prices as Record<string, Price> | undefined, systemClock.now()) !== undefined) return;
+    this.#models.add(modelId);
+    const message = `model '${modelId}' has no known price, and a call without one fails under the workflow's budget`;
+    // The settings of the API may have the price, and only a response names the model of an Azure deployment.
+    if (this.#isRemote || provider.startsWith('azure')) this.#addGap({ kind: 'price', message });
+    else this.#add({ kind: 'price', message });
   }
 
   onRecorded({ name }: StepEntry): void {
@@ -119,6 +180,7 @@ export class CheckTrial implements Case {
   #wouldStart(step: Step): StepEnd | undefined {
     const { progress, fit } = this.#execution!;
     const { name, kind } = step;
+    if (kind === 'step') this.#noteInnerSteps(name);
     const isOwn = kind === 'step' && (step.isBookkeeping === true || step.role?.of === 'bookkeeping');
     if (!isOwn) this.#starts.push(name);
     const earlier = progress.steps.get(name);
@@ -147,6 +209,19 @@ export class CheckTrial implements Case {
     return isOwn ? {} : this.#placeholder(step);
   }
 
+  #noteInnerSteps(step: string): void {
+    const { steps, waits } = this.#execution!.progress;
+    // A wait does not record the step around it.
+    const hasInner =
+      [...steps.values()].some(({ within }) => within === step) || [...waits.values()].some(({ nested }) => nested);
+    if (hasInner)
+      this.#addGap({
+        kind: 'nested',
+        step,
+        message: `step '${shownStep(step)}' would run again, and the steps inside it were not compared`,
+      });
+  }
+
   /** A renamed step most likely has the result of the step whose place it takes. */
   #placeholder({ kind }: Step): StepEnd {
     const { progress, fit } = this.#execution!;
@@ -163,11 +238,13 @@ export class CheckTrial implements Case {
 
   #threw(error: unknown): void {
     const execution = this.#execution;
+    this.hasFailedToClone ||= causesOf(error).some((each) => propertyOf(each, 'name') === 'DataCloneError');
     const kind = KINDS[String(propertyOf(error, 'code'))];
     const message = shortened(errorMessage(error), 600);
     const changed = kind === 'prompt' && propertyOf(propertyOf(error, 'details'), 'step');
     if (typeof changed === 'string') {
-      const text = `the code no longer fits the record of '${shownStep(changed)}', so the workflow would be deferred`;
+      const difference = propertyOf(propertyOf(error, 'details'), 'difference');
+      const text = `the code no longer fits the record of '${shownStep(changed)}', so the workflow would be deferred${difference ? `: ${difference}` : ''}`;
       return void this.#add({ kind: 'prompt', step: changed, message: text });
     }
     if (kind !== undefined) return void this.#add({ kind, message });
@@ -224,9 +301,19 @@ export class CheckTrial implements Case {
     if (this.#resolve !== undefined) this.#findings.push(finding);
   }
 
+  #addGap(gap: Finding): void {
+    this.#gaps.set(gap.message, gap);
+  }
+
   #end(): void {
     this.#cancelTimer?.();
-    this.#resolve?.({ id: this.record.id, type: this.record.type, findings: this.#findings, starts: this.#starts });
+    this.#resolve?.({
+      id: this.record.id,
+      type: this.record.type,
+      findings: this.#findings,
+      gaps: [...this.#gaps.values()],
+      starts: this.#starts,
+    });
     this.#resolve = undefined;
   }
 }

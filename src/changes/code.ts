@@ -24,6 +24,7 @@ export function codeOf(offers: readonly Offer[]): Code {
     throw InvalidInput('The code', 'it has no workflow. Plain handlers cannot be replayed safely');
   return {
     versions: new Map([...workflows].map(([name, { record }]) => [name, record.workflow_versions!])),
+    handlers: offers.flatMap(({ name }) => (workflows.has(name) ? [] : name)),
     start: (sandbox, concurrency) =>
       agent(
         'trial',

@@ -11,8 +11,31 @@ import type { StepKind } from '../features/workflows/contract.js';
  *   version      the code lacks the version that started the workflow
  *   error        the code throws, or stops responding, before it has followed the history
  *   unreadable   the history could not be read, so it was not checked
+ *   stranded     no agent would offer the capability
+ *   price        a model has no price, and a budget needs one
+ *
+ * These kinds only say what could not be checked. So do the previous two, where the check cannot be certain.
+ *
+ *   reused       a recorded answer would be kept, although its prompt has changed
+ *   result       a recorded result may lack what the code expects
+ *   nested       a step that would run again has steps inside it
+ *   unrecorded   a task or schedule has no history of a workflow
  */
-export type FindingKind = 'behind' | 'unreached' | 'approval' | 'kind' | 'prompt' | 'version' | 'error' | 'unreadable';
+export type FindingKind =
+  | 'behind'
+  | 'unreached'
+  | 'approval'
+  | 'kind'
+  | 'prompt'
+  | 'version'
+  | 'error'
+  | 'unreadable'
+  | 'stranded'
+  | 'price'
+  | 'reused'
+  | 'result'
+  | 'nested'
+  | 'unrecorded';
 
 export interface Finding {
   readonly kind: FindingKind;
@@ -27,8 +50,10 @@ export interface CheckedWorkflow {
   readonly id: string;
   /** The name of its code. */
   readonly type: string;
-  /** Empty if the code is safe for this workflow. */
+  /** Why the code does not fit this workflow. */
   readonly findings: readonly Finding[];
+  /** What could not be checked. The code fits if both lists are empty. */
+  readonly gaps: readonly Finding[];
   /** The steps that would start before any open wait has ended, in order. */
   readonly starts: readonly string[];
 }
@@ -36,6 +61,8 @@ export interface CheckedWorkflow {
 /** The findings of one type and kind whose steps differ only in their numbers. */
 export interface FindingGroup extends Finding {
   readonly type: string;
+  /** Set if the group counts tasks without a history, or schedules, instead of workflows. */
+  readonly of?: 'task' | 'schedule';
   /** What to do about it. */
   readonly next: string;
   /** How many workflows have such a finding. */
@@ -49,14 +76,24 @@ export interface FindingGroup extends Finding {
 
 /** Its size does not depend on the number of workflows. */
 export interface CheckReport {
-  /** True if no workflow has a finding. */
+  /** True if nothing has a finding. This says nothing about the work in `gaps`. */
   readonly safe: boolean;
+  /** True if all selected work fits, and none is left unchecked. */
+  readonly complete: boolean;
   /** The workflows that the code defines. */
   readonly types: readonly string[];
-  /** How many workflows were checked. */
+  /** How many workflows of these types were read. */
   readonly checked: number;
-  /** How many workflows have a finding. */
+  /** How many workflows the code fits. */
+  readonly fits: number;
+  /** How many workflows, tasks and schedules have a finding. */
   readonly unsafe: number;
+  /** How many others could not be checked, or only in part. */
+  readonly unchecked: number;
+  /** The reasons for `unchecked`. */
+  readonly gaps: readonly FindingGroup[];
+  /** Set if the source does not list all unfinished and scheduled work, although the check asked for it. */
+  readonly partial_source?: true;
   /** Those with the most workflows first. */
   readonly findings: readonly FindingGroup[];
   /** Findings that did not fit into the maximum number of groups. */
@@ -66,7 +103,7 @@ export interface CheckReport {
 }
 
 export interface CheckOptions {
-  /** Called for each workflow, also for safe ones. */
+  /** Called for each workflow of the code's types, also for safe ones. */
   readonly onWorkflow?: ((workflow: CheckedWorkflow) => void) | undefined;
   /** Aborts the check, which then rejects. */
   readonly signal?: AbortSignal | undefined;
@@ -122,9 +159,9 @@ export const hasRefusal = ({ actions }: Take): boolean =>
   actions.some(({ decision }) => decision?.outcome === 'refused');
 
 /**
- *   same        the code took the recorded actions, in any order, and returned
+ *   same        the code took the recorded actions, in any order, and returned or only repeated the record
  *   different   it omitted an action, or took one that the record lacks
- *   refused     it proposed what a person had refused
+ *   refused     a change proposed what a person had refused, or acted without an approval that the record has
  *   failed      it threw, or its record could not be read
  *   skipped     the budget was spent before it ended
  */
@@ -135,6 +172,8 @@ export interface RehearsedTake extends Take {
   readonly group: Group;
   /** It ended at an action that the record lacks. */
   readonly diverged: boolean;
+  /** It began an effect without an approval that the record has. */
+  readonly unapproved?: true;
   /** Why it is in its group, in one sentence. Empty for 'same'. */
   readonly reason: string;
 }
@@ -176,6 +215,8 @@ export interface RehearsalReport extends RehearsalSummary {
   readonly baseline?: RehearsalSummary | undefined;
   /** The items of the option `ignore` that match no field of any action. */
   readonly unused_ignores?: readonly string[];
+  /** What the rehearsal did not compare. */
+  readonly not_compared?: readonly string[];
   /** The option `budget`. */
   readonly budget: Amounts;
   /** What the live model calls cost, including those of the baseline. */

@@ -19,7 +19,7 @@ import {
   type StepEntry,
 } from '../features/workflows/history.js';
 import { shownStep } from '../features/workflows/mismatch.js';
-import { isBookkeeping, type ModelResult, parseAiStep } from '../features/workflows/model-steps.js';
+import { type ModelResult, parseAiStep } from '../features/workflows/model-steps.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { Action, RehearsedCall, Take } from './contract.js';
 import { shortened } from './entries.js';
@@ -67,7 +67,7 @@ export class Recording {
     const calls = new Map<string, RecordedAction>();
     for (const step of steps) {
       const { name, kind } = step;
-      const proposal = proposalOf(progress, name);
+      const proposal = progress.roleOf(name) === 'tool' ? proposalOf(progress, name) : undefined;
       if (proposal !== undefined) {
         const call = calls.get(callOf(name)) ?? this.#add({ kind: 'tool', ...proposal }, this.toolKey(proposal));
         calls.set(callOf(name), call);
@@ -96,6 +96,11 @@ export class Recording {
   /** The recorded end of a model call with this request. `request`: unset for embeddings, whose names identify them. */
   answerTo(name: string, request: string | undefined): Ended | undefined {
     return this.#answers.get(request ?? name)?.shift();
+  }
+
+  /** Whether a model was called inside a step or a tool. */
+  get hasInnerCalls(): boolean {
+    return [...this.progress.steps.values()].some((step) => step.within !== undefined && isModelCall(step));
   }
 
   toolCall(proposal: Proposal): RecordedAction | undefined {
@@ -208,10 +213,10 @@ const isModelCall = (step: StepEntry): boolean =>
 
 const requestOf = (step: StepEntry): string | undefined => (isEmbedding(step) ? step.name : digestsIn(step)!.request);
 
-function isAction(progress: Progress, { kind, name }: StepEntry): boolean {
+function isAction(progress: Progress, { kind, name, role }: StepEntry): boolean {
   if (kind === 'sleep' || kind === 'update' || kind === 'lock' || /^#(unlock|extend) /.test(name)) return false;
   if (isOutcomesStep(name)) return false;
-  if (!isBookkeeping(name)) return true;
+  if (role !== undefined || progress.roleOf(name) !== 'bookkeeping') return role !== 'bookkeeping';
   // The report of a call that no tool ran has no tool name.
   return ![`tool ${callOf(name)}`, `tool - ${callOf(name)}`].some((each) => proposalOf(progress, each));
 }

@@ -9,7 +9,7 @@ import { numberText, verb } from './lines.js';
 import type { ThresholdResult } from './thresholds.js';
 
 export const GROUP_TITLES: Readonly<Record<Group, string>> = {
-  refused: 'Proposes what a person refused',
+  refused: 'Refused, or lacks its approval',
   different: 'Different actions',
   failed: 'Failed',
   same: 'Same actions',
@@ -34,6 +34,7 @@ export function headline(report: RehearsalReport): string {
 
 /** Names the tool if all refusals concern the same one. */
 function refusedText(cases: readonly RehearsedCase[]): string {
+  if (cases.some(({ rehearsed }) => rehearsed.unapproved)) return 'an action that no person approved';
   const [first, ...others] = cases
     .filter(({ rehearsed }) => rehearsed.group === 'refused')
     .flatMap(({ recorded }) => recorded.actions.filter(({ decision }) => decision?.outcome === 'refused'));
@@ -112,6 +113,7 @@ export function summaryNotes(report: RehearsalReport): string[] {
       ? 'The records have no refusal to compare with.'
       : `A person had refused something in ${numberText(refusals)} of ${count(cases.length, 'record')}.`,
     ...(report.unused_ignores ?? []).map((field) => `No tool or task has the ignored field '${field}'.`),
+    ...(report.not_compared ?? []).map((what) => `Not compared: ${what}.`),
     `The rehearsal took ${formatDuration(duration_ms)} and spent ${spentText(spent, budget)}.`,
   ];
 }

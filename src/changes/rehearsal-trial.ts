@@ -2,18 +2,20 @@
 //
 // Invariant: only model calls run, with the bookkeeping of `muster/ai` and the changes of flow.update(). Any other step
 // gets its recorded result, or ends the case.
+
 import { isOutcomesStep } from '../agent/durable/context-steps.js';
 import type { Execution } from '../agent/durable/execution.js';
-import type { Step, StepEnd } from '../agent/durable/step.js';
+import type { AiRole, Step, StepEnd } from '../agent/durable/step.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
 import { type Numbered, placeOf, type StepEntry } from '../features/workflows/history.js';
 import { shownStep } from '../features/workflows/mismatch.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { Action } from './contract.js';
 import { endOf, never } from './entries.js';
+import { RecordedTime } from './recorded-time.js';
 import { actionOf, callOf, proposalOf, type RecordedAction, type Recording } from './recording.js';
 import type { Case } from './sandbox.js';
-import type { Performance } from './verdict.js';
+import { isEffect, type Performance } from './verdict.js';
 
 /** How long the code may await something that is not a step: beside a step that never ends, and otherwise. */
 const AWAIT_MS = { beside: 1000, alone: 60_000 };
@@ -41,6 +43,7 @@ export class RehearsalTrial implements Case {
   readonly #approvals = new Set<RecordedAction>();
   readonly #running = new Set<string>();
   readonly #released = new Set<StepEntry>();
+  readonly #time = new RecordedTime();
   #early: Performance['early'];
   #due: Due[] = [];
   #endless: Action[] = [];
@@ -104,10 +107,11 @@ export class RehearsalTrial implements Case {
   #answer(step: Step): Promise<StepEnd> | undefined {
     const { name, kind } = step;
     const role = kind === 'step' ? step.role : undefined;
-    if (role?.of === 'model') return this.#modelCall(name, role.request);
+    if (role?.of === 'model') return this.#modelCall(name, role);
     if (role?.of === 'bookkeeping' || kind === 'update') return undefined;
     if (kind === 'lock' || (kind === 'step' && step.isBookkeeping)) return Promise.resolve({ output: {} });
-    const proposal = proposalOf(this.#execution!.progress, name);
+    const { progress, roles } = this.#execution!;
+    const proposal = roles.of(name) === 'tool' ? proposalOf(progress, name) : undefined;
     if (proposal !== undefined) {
       const call = this.#match(callOf(name), () => this.#recording.toolCall(proposal));
       const recorded = kind === 'approval' ? call?.approval : call?.end;
@@ -142,15 +146,21 @@ export class RehearsalTrial implements Case {
 
   #noteIfEarly(action: RecordedAction): void {
     const approval = this.#recording.approvalsBefore(action).find(({ end }) => !this.#released.has(end!));
-    if (approval !== undefined) this.#early ??= [action.action, approval.action];
+    if (approval !== undefined && isEffect(action.action)) this.#early ??= [action.action, approval.action];
   }
 
-  #modelCall(name: string, request: string | undefined): Promise<StepEnd> | undefined {
+  #modelCall(name: string, role: AiRole): Promise<StepEnd> | undefined {
     if (this.#divergence !== undefined) return never();
     if (!this.#reused.has(name))
-      this.#reused.set(name, this.#reusesAnswers ? this.#recording.answerTo(name, request) : undefined);
+      this.#reused.set(name, this.#reusesAnswers ? this.#recordedAnswer(name, role) : undefined);
     const recorded = this.#reused.get(name);
     return recorded === undefined ? this.#count(name) : this.#inTurn(recorded);
+  }
+
+  #recordedAnswer(name: string, { request, call }: AiRole): Numbered<StepEntry> | undefined {
+    const recording = this.#recording;
+    const same = recording.answerTo(name, request);
+    return same ?? (call && recording.answerTo(name, this.#time.digest(call, recording.progress.steps.get(name))));
   }
 
   #count(name: string): Promise<never> | undefined {

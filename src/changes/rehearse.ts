@@ -1,4 +1,5 @@
 // Rehearses code on recorded requests, within a budget, and compares the results with the records.
+
 import { z } from 'zod';
 import type { Offer } from '../agent/capability.js';
 import { errorMessage } from '../base/errors/record.js';
@@ -6,6 +7,7 @@ import { systemClock } from '../base/time/clock.js';
 import { validate } from '../base/validation/validate.js';
 import { type Amounts, amounts } from '../features/budgets/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
+import { count, list } from '../features/tasks/rules/why-snapshot.js';
 import { FORK_LABEL } from '../features/workflows/fork-label.js';
 import type { ExportedWorkflow, RecordQuery, RecordSource, WorkflowRecord } from '../features/workflows/record.js';
 import { batchesOf } from './batches.js';
@@ -25,7 +27,7 @@ import {
 import { Recording } from './recording.js';
 import { RehearsalTrial } from './rehearsal-trial.js';
 import { type Code, Sandbox } from './sandbox.js';
-import { takeOf } from './verdict.js';
+import { isEffect, takeOf } from './verdict.js';
 
 /** The code and its baseline take turns, so that a spent budget leaves both with about the same cases. */
 const BATCHES_PER_SLOT = 5;
@@ -76,6 +78,7 @@ export async function rehearseRecords(
     refusals: cases.filter(({ recorded }) => hasRefusal(recorded)).length,
     baseline: baseline && summaryOf(cases, (each) => each.baseline!),
     unused_ignores: rehearsal.settings.ignore.filter((field) => !rehearsal.ignored.has(field)),
+    not_compared: notCompared(cases, rehearsal.hasInnerCalls),
     budget: rehearsal.settings.budget,
     spent: rehearsal.spent,
     cases,
@@ -103,6 +106,7 @@ class Rehearsal {
   spent: Amounts = {};
   /** The items of `ignore` that have matched a field. */
   readonly ignored = new Set<string>();
+  hasInnerCalls = false;
   readonly #options: RehearseRecordsOptions;
   /** A score may come from a model, so each record is scored once. */
   readonly #recordedTakes = new WeakMap<WorkflowRecord, Promise<Take>>();
@@ -143,6 +147,7 @@ class Rehearsal {
     }
     const { score, signal } = this.#options;
     const recording = new Recording(record, this.settings.ignore);
+    this.hasInnerCalls ||= recording.hasInnerCalls;
     const trial = new RehearsalTrial(record, recording, reusesAnswers);
     await sandbox.run(trial, 'beginning', signal);
     const about = { id, type, input: record.input, recorded: recording.take };
@@ -171,6 +176,21 @@ async function scored<T extends Take>(
 ): Promise<T> {
   const given = await score(structuredClone({ ...take, id, input, recorded }));
   return { ...take, score: Number(validate(z.number().or(z.boolean()), given, 'The result of the score')) };
+}
+
+function notCompared(cases: readonly RehearsedCase[], hasInnerCalls: boolean): string[] {
+  const takes = cases.map(({ rehearsed }) => rehearsed);
+  const replayed = takes
+    .flatMap(({ actions }) => actions)
+    .filter((action) => isEffect(action) && action.difference === undefined);
+  const names = [...new Set(replayed.map(({ kind, name }) => `${kind} '${name}'`))];
+  const diverged = takes.filter(({ diverged }) => diverged).length;
+  return [
+    names.length > 0 && `the code of ${list(names)}, whose results came from the records`,
+    hasInnerCalls && 'the model calls inside steps and tools, such as those of a sub-agent',
+    diverged > 0 && `the rest of ${count(diverged, 'case')} after the first action that the record lacks`,
+    takes.every(({ score }) => score === undefined) && 'the text of answers and the outputs, which only a score rates',
+  ].filter((what) => what !== false);
 }
 
 const isComparable = ({ group, diverged, error }: RehearsedTake): boolean =>

@@ -36,6 +36,10 @@ const SETTINGS = {
 export interface Code {
   /** By type: its versions, the current one first. */
   readonly versions: ReadonlyMap<string, readonly string[]>;
+  /** The names of its other capabilities. Unset if they are unknown. */
+  readonly handlers?: readonly string[];
+  /** Its agent may have further workflows. */
+  readonly isPartial?: boolean | undefined;
   /** Offers them in a sandbox, for this many tasks concurrently. */
   start(sandbox: Sandbox, concurrency: number): Promise<{ stop(): Promise<unknown> }>;
 }

@@ -1,7 +1,7 @@
 // Decides whether a rehearsal passes in CI. A threshold passes only on evidence: a case without an outcome, or a cost or
 // score that cannot be compared, fails it.
 import { count } from '../features/tasks/rules/why-snapshot.js';
-import { type Group, hasRefusal, type RehearsalReport, type Take } from './contract.js';
+import { type Group, hasRefusal, type RehearsalReport } from './contract.js';
 import { costChange } from './cost-change.js';
 import { numberText, verb } from './lines.js';
 
@@ -50,7 +50,7 @@ export function judgeRehearsal(report: RehearsalReport, limits: Thresholds = {})
       : measured;
   const thresholds = [
     ...judge('max-refused', limits.maxRefused, (limit) => measureRefused(report, limit)),
-    ...judge('max-different', limits.maxDifferent, (limit) => measureGroup(report, 'different', limit)),
+    ...judge('max-different', limits.maxDifferent, (limit) => measureDifferent(report, limit)),
     ...judge('max-failed', limits.maxFailed, (limit) => measureGroup(report, 'failed', limit)),
     ...judge('max-cost-change', limits.maxCostChange, (limit) => ofAllCases(measureCost(report, limit))),
     ...judge('min-score', limits.minScore, (limit) => ofAllCases(measureScore(report, limit))),
@@ -73,24 +73,20 @@ function missingEvidence(report: RehearsalReport, { maxFailed }: Thresholds): st
 const measureGroup = (report: RehearsalReport, group: Group, limit: Share): Measured =>
   measureCases(report, report.groups[group], limit);
 
-/**
- * A case that only replays its record says nothing about the change. One that diverged before its end might still have
- * made the refused proposal.
- */
+/** A case that diverged before its end might still have made the refused proposal. */
 function measureRefused(report: RehearsalReport, limit: Share): Measured {
   const takes = report.cases.filter(({ recorded }) => hasRefusal(recorded)).map(({ rehearsed }) => rehearsed);
-  const replays = takes.filter((take) => take.group === 'refused' && isReplay(take)).length;
   const open = takes.filter(({ group, diverged }) => group === 'different' && diverged).length;
-  const { passed, reason } = measureCases(report, report.groups.refused - replays + open, limit);
-  const notes = [
-    ...(open > 0 ? [`with ${numberText(open)} that diverged before a refused proposal could be ruled out`] : []),
-    ...(replays > 0 ? [`without ${numberText(replays)} that the change does not affect`] : []),
-  ];
-  return { passed, reason: [reason, ...notes].join(', ') };
+  const { passed, reason } = measureCases(report, report.groups.refused + open, limit);
+  const note = open > 0 ? `, with ${numberText(open)} that diverged before a refused proposal could be ruled out` : '';
+  return { passed, reason: reason + note };
 }
 
-const isReplay = ({ calls, actions }: Take): boolean =>
-  calls.every(({ live }) => !live) && actions.every(({ difference }) => difference === undefined);
+/** An effect without its approval differs from the record too, although its case is in the worse group. */
+function measureDifferent(report: RehearsalReport, limit: Share): Measured {
+  const unapproved = report.cases.filter(({ rehearsed }) => rehearsed.unapproved).length;
+  return measureCases(report, report.groups.different + unapproved, limit);
+}
 
 function measureCases({ cases }: RehearsalReport, found: number, limit: Share): Measured {
   const passed = typeof limit === 'number' ? found <= limit : (found * 100) / cases.length <= Number.parseFloat(limit);

@@ -28,7 +28,10 @@ export function takeOf(recording: Recording, performance: Performance): Rehearse
     .filter((each) => hasReturned && !used.has(each))
     .map(({ action }): Action => ({ ...action, difference: 'omitted' }));
   const actions = [...performance.actions, ...omitted];
-  const [group, reason] = groupOf(recording, { ...performance, actions }, progress);
+  const unapproved = unapprovedEffect(recording, performance);
+  const [group, reason]: [Group, string] = unapproved
+    ? ['refused', unapproved]
+    : groupOf(recording, { ...performance, actions }, progress);
   return {
     ...modelCallsIn(progress, isLive),
     actions,
@@ -36,12 +39,14 @@ export function takeOf(recording: Recording, performance: Performance): Rehearse
     ...(end !== undefined && 'error' in end && { error: shortened(errorMessage(end.error), 600) }),
     group,
     diverged: end === undefined,
+    ...(unapproved !== undefined && { unapproved: true }),
     reason,
   };
 }
 
 function groupOf(recording: Recording, performance: Performance, progress: Progress): [Group, string] {
-  const { end, actions, used, approvals } = performance;
+  const { end, actions } = performance;
+  if (repeatsRecord(recording, performance, progress)) return ['same', ''];
   const refusal = refusalOf(recording, performance, progress);
   if (refusal !== undefined) return ['refused', refusal];
   const errors = [...progress.steps.values()].flatMap(({ name, error }) => (performance.isLive(name) && error) || []);
@@ -52,23 +57,38 @@ function groupOf(recording: Recording, performance: Performance, progress: Progr
   const first = actions.find(({ difference }) => difference !== undefined);
   if (first?.difference === 'unrecorded')
     return ['different', `Diverges at ${actionText(first)}, which the record lacks.`];
-  if (first !== undefined) return ['different', `Omits ${actionText(first)}.`];
-  const { early } = performance;
-  if (early !== undefined)
-    return ['different', `Begins ${actionText(early[0])} before the approval '${early[1].name}'.`];
+  return first === undefined ? ['same', ''] : ['different', `Omits ${actionText(first)}.`];
+}
+
+export const isEffect = ({ kind }: Action): boolean => kind === 'step' || kind === 'task' || kind === 'tool';
+
+/** The change does not affect the case, so a refusal or failure in it is that of the record. */
+function repeatsRecord({ actions, take }: Recording, { end, used, isLive }: Performance, progress: Progress): boolean {
+  if (end === undefined || !actions.every((each) => used.has(each))) return false;
+  if ([...progress.steps.keys()].some((name) => progress.roleOf(name) === 'model' && isLive(name))) return false;
+  return !('error' in end) || errorMessage(end.error) === take.error;
+}
+
+function unapprovedEffect(recording: Recording, { actions, used, approvals, early }: Performance): string | undefined {
+  if (early !== undefined) return `Begins ${actionText(early[0])} before the approval '${early[1].name}'.`;
   const unasked = recording.actions.find((each) => each.approval && used.has(each) && !approvals.has(each));
-  return unasked ? ['different', `Calls ${actionText(unasked.action)} without asking for approval.`] : ['same', ''];
+  if (unasked !== undefined)
+    return `Calls ${actionText(unasked.action)} without asking for approval${unasked.action.decision?.outcome === 'refused' ? `, ${whichRefused(unasked.action)}` : '.'}`;
+  // After a refusal, the record lacks the effect that the approval guarded.
+  const effect = actions.find(
+    (action) => action.difference === 'unrecorded' && action.kind !== 'tool' && isEffect(action),
+  );
+  const next = recording.actions.find((each) => !used.has(each))?.action;
+  if (effect === undefined || next?.kind !== 'approval' || next.decision?.outcome === 'approved') return undefined;
+  return `Begins ${actionText(effect)} where the record has the approval '${next.name}', which was not given.`;
 }
 
 /** A model's proposal counts even if the case ended before the call reached its tool. */
-function refusalOf(recording: Recording, { used, approvals }: Performance, progress: Progress): string | undefined {
+function refusalOf(recording: Recording, { used }: Performance, progress: Progress): string | undefined {
   const refused = recording.actions.filter(({ action }) => action.decision?.outcome === 'refused');
   if (refused.length === 0) return undefined;
   const exact = refused.find((each) => used.has(each));
-  if (exact !== undefined) {
-    const isUnasked = exact.approval !== undefined && !approvals.has(exact);
-    return `Proposes ${actionText(exact.action)}${isUnasked ? ' without asking for approval' : ''}, ${whichRefused(exact.action)}`;
-  }
+  if (exact !== undefined) return `Proposes ${actionText(exact.action)}, ${whichRefused(exact.action)}`;
   const keyOf = ({ action }: RecordedAction): string => recording.toolKey({ name: action.name, input: action.input });
   const allowed = new Set(recording.actions.filter(({ action, end }) => action.kind === 'tool' && end).map(keyOf));
   for (const proposal of [...progress.steps.values()].flatMap(proposalsIn)) {

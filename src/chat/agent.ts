@@ -5,7 +5,7 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
-import { type Durable, durable } from '../ai/durable.js';
+import { type Durable, durable, streamAnswer } from '../ai/durable.js';
 import { errorMessage } from '../base/errors/record.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
@@ -90,11 +90,11 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const history = await flow.step('history', (): unknown => readHistory(instance, conversation, turn!, window));
     const ai = durable(flow);
     const seen = history as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
-    const text = await ai
-      .stream(() => answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }))
-      .catch((cause) => {
-        throw isRefusal(cause, instance.ports.clock.now()) ? MessagesRefused(errorMessage(cause), { cause }) : cause;
-      });
+    const text = await streamAnswer(flow, () =>
+      answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }),
+    ).catch((cause) => {
+      throw isRefusal(cause, instance.ports.clock.now()) ? MessagesRefused(errorMessage(cause), { cause }) : cause;
+    });
     await flow.step('save answer', () => save(flow.context as Attempt, conversation, turn!));
     return text;
   }

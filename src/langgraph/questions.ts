@@ -1,13 +1,15 @@
 // Asks people the questions at which a graph has stopped. Each question is a decision in the history of the task.
 
-import type { Log } from '../agent/attempt/context.js';
+import type { Context } from '../agent/attempt/context.js';
 import { decisionStep } from '../agent/durable/waits.js';
 import { markHandled } from '../base/async/mark-handled.js';
+import { NonRetryableError } from '../base/errors/retry-errors.js';
 import { digestOf } from '../base/json/digest.js';
-import { type Asked, questionOf } from '../features/workflows/history.js';
+import { systemClock } from '../base/time/clock.js';
+import { changedReadings, replaceReadings } from '../base/time/readings.js';
+import { type Asked, questionOf, type StepEntry } from '../features/workflows/history.js';
 import { answerOf, dataSchemaOf, keyOf, textOf } from './answers.js';
 import type { Question } from './invoke.js';
-import { isSameQuestion } from './same-question.js';
 import { GRAPH_STEP, type GraphSteps } from './steps.js';
 
 export interface Answered {
@@ -25,21 +27,21 @@ const positionOf = ({ id }: Question): string => `${GRAPH_STEP}question:${id}/`;
 /** A different question at the same position is a different request. */
 const ownNameOf = (question: Question): string => positionOf(question) + digestOf(textOf(question));
 
-/** The text as the history would record it, which is without secrets. */
-const recordedTextOf = (question: Question): string =>
-  questionOf(decisionStep('', '', { question: textOf(question) }).asked) ?? '';
+/** How often in a row a question may change before its task fails. */
+const MAX_CHANGES = 3;
+const ADVICE = 'compute what varies, such as the time, in an earlier node or in once()';
 
 export class Questions {
   readonly #steps: GraphSteps;
-  readonly #log: Log;
+  readonly #context: Context;
   /** The questions at which the graph stopped last, by the name of their step. */
   readonly #requests = new Map<string, Request>();
-  /** By the own name of a question: the decided step that asked it in slightly different words. */
+  /** By the own name of a question: the decided step that asked it at an earlier time. */
   readonly #decided = new Map<string, { readonly name: string; readonly asked: Asked }>();
 
-  constructor(steps: GraphSteps, log: Log) {
+  constructor(steps: GraphSteps, context: Context) {
     this.#steps = steps;
-    this.#log = log;
+    this.#context = context;
   }
 
   /** Asks these questions, withdraws other unanswered ones, and resolves to the answers that have been given. */
@@ -54,25 +56,32 @@ export class Questions {
     return this.#given();
   }
 
-  /**
-   * Finds the decisions in the history that apply to these questions. Resolves to false if one was made at the position
-   * of a question, but about another text. `earlier`: the questions of the run before.
-   */
-  async recognize(questions: readonly Question[], earlier: readonly Question[] = []): Promise<boolean> {
-    const { steps, waits } = (await this.#steps.open()).progress;
-    const isRecognized = (question: Question): boolean => {
+  /** Reports the questions that were decided with another text, which ask() will ask again. Rejects with GRAPH_CHANGED. */
+  async compare(questions: readonly Question[]): Promise<void> {
+    const execution = await this.#steps.open();
+    const { steps, waits } = execution.progress;
+    const { exactQuestions } = this.#context.client.marks.defaults;
+    for (const question of questions) {
       const own = ownNameOf(question);
-      const atPosition = [...steps].filter(([name]) => name.startsWith(positionOf(question)));
-      if (atPosition.length === 0 || steps.has(own) || waits.has(own)) return true;
-      const text = recordedTextOf(question);
-      const other = recordedTextOf(earlier.find(({ id }) => id === question.id) ?? question);
-      const [name, { asked = undefined } = {}] =
-        atPosition.findLast(([, { asked }]) => isSameQuestion(questionOf(asked) ?? '', text, other)) ?? [];
-      if (name === undefined || asked === undefined) return false;
-      this.#decided.set(own, { name, asked });
-      return true;
-    };
-    return questions.map(isRecognized).every(Boolean);
+      const decided = [...steps.values()].filter(({ name }) => name.startsWith(positionOf(question)));
+      if (decided.length === 0 || steps.has(own) || waits.has(own)) continue;
+      const last = decided.at(-1)!;
+      if (!exactQuestions && isAskedLater(question, last, execution.now())) {
+        this.#decided.set(own, { name: last.name, asked: last.asked! });
+        continue;
+      }
+      if (exactQuestions && decided.length >= MAX_CHANGES) {
+        // A replay then asks again.
+        await execution.repeat(decided.map(({ name }) => name));
+        throw new NonRetryableError(
+          `The question '${keyOf(question)}' has changed after each of ${decided.length} answers. Next: ${ADVICE}, and replay the task.`,
+          { code: 'GRAPH_CHANGED' },
+        );
+      }
+      this.#context.log.warn(`A question has changed, and is asked again. If that recurs, ${ADVICE}`, {
+        approval: keyOf(question),
+      });
+    }
   }
 
   /** Resolves to at least one answer. The task is suspended if there is none yet. */
@@ -120,10 +129,19 @@ export class Questions {
   }
 
   async #drop(question: Question, problem: string): Promise<void> {
-    this.#log.warn('An answer does not fit the responseSchema of its question, which is asked again', {
+    this.#context.log.warn('An answer does not fit the responseSchema of its question, which is asked again', {
       approval: keyOf(question),
       problem,
     });
     await (await this.#steps.open()).repeat([this.#nameOf(question)]);
   }
+}
+
+/** Whether the question is exactly the decided one, once the time at which that was asked replaces the present time. */
+function isAskedLater(question: Question, { name, asked, at = 0, ms = 0 }: StepEntry, now: number): boolean {
+  const shown = questionOf(decisionStep('', '', { question: textOf(question) }).asked) ?? '';
+  const present = systemClock.now();
+  const changed = changedReadings(questionOf(asked) ?? '', shown, { at: [now, present] }, { at: [at - ms, present] });
+  const earlier = new Map(changed?.map(([before, after]) => [after, before]));
+  return ownNameOf({ ...question, value: replaceReadings(textOf(question), earlier) }) === name;
 }

@@ -37,7 +37,7 @@ export class GraphRun {
     this.#takeover = takeover;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
-    this.#questions = new Questions(steps, context.log);
+    this.#questions = new Questions(steps, context);
     this.#log = new NodeLog(context, steps);
     this.#output = new GraphOutput(context, this.#log, spec.stream, (namespace) =>
       this.#saver.namespaces.has(namespace),
@@ -54,13 +54,7 @@ export class GraphRun {
       let { state, questions } = await this.#begin(input);
       while (questions.length > 0) {
         await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
-        if (this.#takeover !== undefined && !(await this.#questions.recognize(questions))) {
-          // A second run shows which parts of the questions vary without a deployment.
-          const earlier = questions;
-          ({ state, questions } = await this.#invoke(null));
-          if (questions.length === 0) break;
-          await this.#questions.recognize(questions, earlier);
-        }
+        if (this.#takeover !== undefined) await this.#questions.compare(questions);
         const given = await this.#questions.ask(questions);
         ({ state, questions } = await this.#resume(given.length > 0 ? given : await this.#questions.next()));
       }

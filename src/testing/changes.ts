@@ -38,6 +38,7 @@ export async function checkWorkflows(
   const { from, types, tenant, ids, last, ...rest } = options;
   const report = await checkRecords(offersOf(code), sourceOf(from), {
     ...rest,
+    isPartial: ![code].flat().some((each) => 'offers' in each),
     query: queryOf({ types, tenant, ids, last }),
   });
   return { ...report, text: checkText(report) };

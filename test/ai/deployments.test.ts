@@ -1,11 +1,13 @@
 // Generated tool loops are interrupted anywhere, and resume with edited code. No effect repeats, and no call receives
 // the answer to another question. A task that is deferred instead continues when the edit is rolled back.
+
 import { generateText, stepCountIs, streamText, type ToolSet, tool } from 'ai';
 import fc from 'fast-check';
 import { type Context, capability, type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { z } from 'zod';
-import { delay, HOUR, offer, result, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
+import { delay, HOUR, offerAt, result, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
+import { caseCount } from '../support/seeds.js';
 import { interrupt, scripted } from './scripted.js';
 
 useManualWorld();
@@ -33,12 +35,15 @@ interface Program {
   readonly returnsObject?: boolean;
   readonly copiesTools?: boolean;
   readonly hasFirstStep?: boolean;
+  readonly hasKeys?: boolean;
+  /** The instructions differ in every execution. */
+  readonly varies?: boolean;
 }
 
 let ids = 0;
 const inserted = (like: Call, changes: Partial<Call>): Call => ({ ...like, customer: 'new', ...changes });
 
-/** These never defer a task whose calls have different messages. */
+/** These never defer a task whose calls have keys, or with defaults 0.2 different messages. */
 const HARMLESS = {
   instructions: (p) => ({ ...p, instructions: 'Be polite.' }),
   model: (p) => ({ ...p, modelId: 'gpt-4o-mini' }),
@@ -94,11 +99,11 @@ function run(program: Program, ai: Pick<Durable, 'model' | 'tools'>, paid: strin
   const ask = async ({ customer, topic, refunds, streams }: Call): Promise<string> => {
     const tools: ToolSet = ai.tools(refunds > 0 ? { [toolName]: refund } : {});
     const settings = {
-      model: ai.model({ ...model, modelId }, { name: program.name }),
+      model: ai.model({ ...model, modelId }, { name: program.name, key: program.hasKeys ? customer : undefined }),
       tools: program.copiesTools ? { ...tools } : tools,
       stopWhen: stepCountIs(program.maxRounds),
       temperature: program.temperature,
-      system: `${customer} ${refunds} ${instructions}`,
+      system: `${customer} ${refunds} ${instructions}${program.varies ? ++ids : ''}`,
       prompt: `${topic} ${question}`,
       onError: () => undefined,
     };
@@ -128,6 +133,8 @@ const plan = fc.record({
 const RARE = (
   [
     ['handler', 'instructions', 3, false, 'cc', [0, 1]],
+    ['workflow', 'reorderedCalls', 2, false, 'cc', [1, 2]],
+    ['handler', 'removedCall', 3, false, 'cc', [1, 2]],
     ['workflow', 'name', 13, false, 'cc', [0, 1]],
     ['workflow', 'name', 1, true, 'ca', [1, 1]],
     ['workflow', 'insertedStepAndQuestion', 1, true, 'cba', [1, 0, 3]],
@@ -137,73 +144,86 @@ const RARE = (
   return [{ host, edit, deployAt, program: { calls, isConcurrent, maxRounds: 10 } }];
 }) as never;
 
-it('repeats no effect and confuses no answers, wherever the code changes', async () => {
-  let runs = 0;
-  const seen = { deferred: 0, continued: 0 };
-  const property = fc.asyncProperty(plan, async ({ host, program, edit, deployAt }) => {
-    const hasTwins = new Set(program.calls.map(({ topic }) => topic)).size < program.calls.length;
-    // A call that takes the place of a loop in progress, with its messages and tools, looks like new instructions.
-    const movesTwins = hasTwins && /^(reordered|removed)/.test(edit ?? '');
-    const [paidByPlainSdk, paid, undone]: [string[], string[], string[]] = [[], [], []];
-    const plain = await run(program, PLAIN, paidByPlainSdk, async () => undefined);
-    const edited: Program = edit === undefined ? program : EDITS[edit](program);
-    let [deployed, begun]: [Program, number] = [program, 0];
+it.each([
+  ['0.3', 'none'],
+  ['0.3', 'given'],
+  ['0.3', 'added'],
+  ['0.2', 'given'],
+  ['0.2', 'none'],
+] as const)(
+  'repeats no effect and confuses no answers, wherever the code changes (defaults %s, keys: %s)',
+  async (defaults, keys) => {
+    const guesses = defaults === '0.2' && keys === 'none';
+    let runs = 0;
+    const seen = { deferred: 0, continued: 0 };
+    const property = fc.asyncProperty(plan, async ({ host, program: drawn, edit, deployAt }) => {
+      const program: Program = { ...drawn, hasKeys: keys === 'given', varies: keys === 'given' };
+      const hasTwins = new Set(program.calls.map(({ topic }) => topic)).size < program.calls.length;
+      // The frozen matcher takes a call in the place of a loop in progress for that loop with new instructions.
+      const misleadsGuess = guesses && hasTwins && /^(reordered|removed)/.test(edit ?? '');
+      const [paidByPlainSdk, paid, undone]: [string[], string[], string[]] = [[], [], []];
+      const plain = await run(program, PLAIN, paidByPlainSdk, async () => undefined);
+      const edited: Program = { ...(edit === undefined ? program : EDITS[edit](program)), hasKeys: keys !== 'none' };
+      let [deployed, begun]: [Program, number] = [program, 0];
 
-    const code = async (context: Context, flow?: Flow) => {
-      const current = deployed;
-      await flow?.step('reserve', () => null, { undo: () => undone.push('reserve') });
-      if (current.hasFirstStep) await flow?.step('inserted', () => null);
-      const texts = await run(current, durable(flow ?? context), paid, async () => {
-        if (++begun === deployAt && !movesTwins) {
-          // Lets the results of the other calls be stored.
-          await delay(1);
-          deployed = edited;
-          interrupt(context);
-        }
-        context.signal.throwIfAborted();
-      });
-      await (flow ?? context).approval('send');
-      return texts;
-    };
-    const name = `support-${++runs}`;
-    await offer(
-      host === 'workflow'
-        ? workflow(name, (_, flow) => code(flow.context, flow))
-        : capability(name).handle((_, context) => code(context)),
-    );
-    const { id } = await world.client.submit(name, {});
-    await world.advance(60_000);
-    [deployed, begun] = [edited, deployAt];
-    await world.until(world.client.approve(id));
-    await world.advance(60_000);
-
-    const { status, error } = (await world.until(world.client.task(id)))!;
-    if (status !== 'completed') {
-      expect(error?.code).toBe('PROMPT_CHANGED');
-      // A handler may have skipped a finished loop, so other instructions may belong to its next one.
-      const maySkip = host === 'handler' && edit === 'instructions' && program.calls.length > 1;
-      if (!hasTwins && !maySkip) expect(Object.keys(HARMLESS)).not.toContain(edit);
-      expect(edit).toBeDefined();
-      deployed = program;
-      await world.advance(HOUR / 6);
+      const code = async (context: Context, flow?: Flow) => {
+        const current = deployed;
+        await flow?.step('reserve', () => null, { undo: () => undone.push('reserve') });
+        if (current.hasFirstStep) await flow?.step('inserted', () => null);
+        const texts = await run(current, durable(flow ?? context), paid, async () => {
+          if (++begun === deployAt && !misleadsGuess) {
+            // Lets the results of the other calls be stored.
+            await delay(1);
+            deployed = edited;
+            interrupt(context);
+          }
+          context.signal.throwIfAborted();
+        });
+        await (flow ?? context).approval('send');
+        return texts;
+      };
+      const name = `support-${++runs}`;
+      await offerAt(
+        defaults,
+        host === 'workflow'
+          ? workflow(name, (_, flow) => code(flow.context, flow))
+          : capability(name).handle((_, context) => code(context)),
+      );
+      const { id } = await world.client.submit(name, {});
+      await world.advance(60_000);
+      [deployed, begun] = [edited, deployAt];
       await world.until(world.client.approve(id));
-    }
-    seen[status === 'completed' ? 'continued' : 'deferred'] += 1;
-    const texts = (await result(id)) as string[];
-    await stopAgents();
+      await world.advance(60_000);
 
-    expect(undone).toEqual([]);
-    expect(paid).toEqual([...new Set(paid)]);
-    if (deployed === program) {
-      expect(texts).toEqual(plain);
-      expect(paid).toEqual(expect.arrayContaining(paidByPlainSdk));
-      return;
-    }
-    for (const [i, { customer, topic, refunds }] of edited.calls.entries()) {
-      const mayBeCutOff = refunds > 0 && edited.maxRounds === 1;
-      expect([`${customer}/${topic}: ${refunds} paid`, ...(mayBeCutOff ? [''] : [])]).toContain(texts[i]);
-    }
-  });
-  await fc.assert(property, { numRuns: 100, examples: RARE });
-  expect(Math.min(seen.deferred, seen.continued)).toBeGreaterThan(0);
-});
+      const { status, error } = (await world.until(world.client.task(id)))!;
+      if (status !== 'completed') {
+        expect(['PROMPT_CHANGED', ...(defaults === '0.3' ? ['WORKFLOW_HELD'] : [])]).toContain(error?.code);
+        // A handler may have skipped a finished loop, so other instructions may belong to its next one.
+        const maySkip = host === 'handler' && edit === 'instructions' && program.calls.length > 1;
+        if (keys === 'given') expect([...Object.keys(HARMLESS), 'question']).not.toContain(edit);
+        if (guesses && !hasTwins && !maySkip) expect(Object.keys(HARMLESS)).not.toContain(edit);
+        expect(edit).toBeDefined();
+        deployed = program;
+        await world.advance(HOUR / 6);
+        await world.until(world.client.approve(id));
+      }
+      seen[status === 'completed' ? 'continued' : 'deferred'] += 1;
+      const texts = (await result(id)) as string[];
+      await stopAgents();
+
+      expect(undone).toEqual([]);
+      expect(paid).toEqual([...new Set(paid)]);
+      if (deployed === program) {
+        expect(texts).toEqual(plain);
+        expect(paid).toEqual(expect.arrayContaining(paidByPlainSdk));
+        return;
+      }
+      for (const [i, { customer, topic, refunds }] of edited.calls.entries()) {
+        const mayBeCutOff = refunds > 0 && edited.maxRounds === 1;
+        expect([`${customer}/${topic}: ${refunds} paid`, ...(mayBeCutOff ? [''] : [])]).toContain(texts[i]);
+      }
+    });
+    await fc.assert(property, { numRuns: caseCount(60), examples: RARE });
+    expect(Math.min(seen.deferred, seen.continued)).toBeGreaterThan(0);
+  },
+);

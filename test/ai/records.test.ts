@@ -17,6 +17,7 @@ import {
   final,
   HOUR,
   offer,
+  offerAt,
   outcome,
   replay,
   result,
@@ -136,29 +137,33 @@ it.each(['the same conversation', 'another prompt'])('runs a call once that a re
   expect([await result(id), paid]).toEqual(['done letter', 1]);
 });
 
-it('repeats no tool after compensation, and asks again only what names an undone result', async () => {
-  const model = scripted(({ question, results }) =>
-    question === 'refund' && results.length === 0 ? [['refund', {}]] : `about ${question}`,
-  );
-  let [seats, paid] = [0, 0];
-  await offer(
-    workflow('trip', async (_, flow) => {
-      const ai = durable(flow);
-      const tools = ai.tools({ refund: toolOf(() => ++paid) });
-      const ask = async (prompt: string, system?: string) =>
-        (await generateText({ model: ai.model(model), tools, stopWhen, system, prompt })).text;
-      const seat = await flow.step('book', () => `seat ${++seats}`, { undo() {} });
-      const texts = [await ask(seat), await ask('refund'), await ask('ticket', seat)];
-      if (seats === 1) throw final('declined');
-      return texts;
-    }),
-  );
-  const id = await start('trip');
-  await result(`${id}.undo-1`);
-  await replay(id);
-  expect([await result(id), paid]).toEqual([['about seat 2', 'about refund', 'about ticket'], 1]);
-  expect(model.calls.slice(4).map(({ question }) => question)).toEqual(['seat 2', 'ticket']);
-});
+it.each(['0.2', '0.3'] as const)(
+  'repeats no tool after compensation, and asks again only what names an undone result (%s)',
+  async (defaults) => {
+    const model = scripted(({ question, results }) =>
+      question === 'refund' && results.length === 0 ? [['refund', {}]] : `about ${question}`,
+    );
+    let [seats, paid] = [0, 0];
+    await offerAt(
+      defaults,
+      workflow('trip', async (_, flow) => {
+        const ai = durable(flow);
+        const tools = ai.tools({ refund: toolOf(() => ++paid) });
+        const ask = async (prompt: string, system?: string) =>
+          (await generateText({ model: ai.model(model), tools, stopWhen, system, prompt })).text;
+        const seat = await flow.step('book', () => `seat ${++seats}`, { undo() {} });
+        const texts = [await ask(seat), await ask('refund'), await ask('ticket', seat)];
+        if (seats === 1) throw final('declined');
+        return texts;
+      }),
+    );
+    const id = await start('trip');
+    await result(`${id}.undo-1`);
+    await replay(id);
+    expect([await result(id), paid]).toEqual([['about seat 2', 'about refund', 'about ticket'], 1]);
+    expect(model.calls.slice(4).map(({ question }) => question)).toEqual(['seat 2', 'ticket']);
+  },
+);
 
 it('defers a loop whose instructions named an undone result', async () => {
   let seats = 0;
@@ -178,27 +183,31 @@ it('defers a loop whose instructions named an undone result', async () => {
   expect((await world.until(world.client.task(id)))?.error?.message).toContain('changed since compensation');
 });
 
-it('sends once if a step is retried after it has drafted and sent a reply', async () => {
-  const model = scripted(({ question, results }) =>
-    question === 'draft' ? `reply ${model.calls.length}` : results.length === 0 ? [['send', { question }]] : 'sent',
-  );
-  const sent: unknown[] = [];
-  let tries = 0;
-  await offer(
-    workflow('answer', (_, flow) => {
-      const ai = durable(flow);
-      const answer = async () => {
-        const { text } = await generateText({ model: ai.model(model, { name: 'writer' }), prompt: 'draft' });
-        const tools = ai.tools({ send: toolOf(({ question }) => sent.push(question)) });
-        await generateText({ model: ai.model(model), tools, stopWhen, prompt: text });
-        if (++tries === 1) throw new Error('unavailable');
-      };
-      return flow.step('answer', answer, { retry: { base_ms: 1 } });
-    }),
-  );
-  await result(await start('answer'));
-  expect([tries, sent]).toEqual([2, ['reply 1']]);
-});
+it.each(['0.2', '0.3'] as const)(
+  'sends once if a step is retried after it has drafted and sent a reply (%s)',
+  async (defaults) => {
+    const model = scripted(({ question, results }) =>
+      question === 'draft' ? `reply ${model.calls.length}` : results.length === 0 ? [['send', { question }]] : 'sent',
+    );
+    const sent: unknown[] = [];
+    let tries = 0;
+    await offerAt(
+      defaults,
+      workflow('answer', (_, flow) => {
+        const ai = durable(flow);
+        const answer = async () => {
+          const { text } = await generateText({ model: ai.model(model, { name: 'writer' }), prompt: 'draft' });
+          const tools = ai.tools({ send: toolOf(({ question }) => sent.push(question)) });
+          await generateText({ model: ai.model(model), tools, stopWhen, prompt: text });
+          if (++tries === 1) throw new Error('unavailable');
+        };
+        return flow.step('answer', answer, { retry: { base_ms: 1 } });
+      }),
+    );
+    await result(await start('answer'));
+    expect([tries, sent]).toEqual([2, ['reply 1']]);
+  },
+);
 
 it('records the instructions whenever they change', async () => {
   let system = 'Be brief';

@@ -90,7 +90,7 @@ describe.each([false, true])('a rehearsal (streamed: %s)', (isStreamed) => {
     await record(support(usual, { isStreamed }));
     const code = support(usual, { isStreamed });
     const { inOrder, spent, cost, takes } = await rehearse(code);
-    expect(inOrder).toEqual(['same', 'same', 'refused']);
+    expect(inOrder).toEqual(['same', 'same', 'same']);
     expect(code.model.requests).toEqual([]);
     expect(spent).toEqual({});
     expect(cost.rehearsed).toEqual(cost.recorded);
@@ -158,7 +158,7 @@ describe('a rehearsal', () => {
   it('reports an approval that was removed', async () => {
     await record();
     const [, approved, refused] = (await rehearse(support(usual, { approve: [] }))).takes;
-    expect(approved).toMatchObject({ group: 'different', reason: expect.stringContaining('without asking') });
+    expect(approved).toMatchObject({ group: 'refused', reason: expect.stringContaining('without asking') });
     expect(refused).toMatchObject({ group: 'refused', diverged: true });
   });
 
@@ -204,7 +204,7 @@ describe('a rehearsal', () => {
     await world.advance(10_000);
     expect(ran.filter((each) => each === 'undo')).toHaveLength(2);
     const { takes } = await rehearse(code, { last: 1 });
-    expect(takes).toMatchObject([{ group: 'refused', reason: expect.stringContaining('Pay $5?'), error: 'Not paid' }]);
+    expect(takes).toMatchObject([{ group: 'same', error: 'Not paid' }]);
   });
 
   it('lets the losers of a race stay unfinished, as in the record', async () => {
@@ -248,7 +248,26 @@ describe('a rehearsal', () => {
     await result((await world.until(world.client.workflows.fork(id, 'pay'))).id);
     expect((await rehearse(code(true))).inOrder).toEqual(['same']);
     expect((await rehearse(code(false))).takes).toMatchObject([
-      { group: 'different', reason: "Begins step 'transfer' before the approval 'pay'." },
+      { group: 'refused', reason: "Begins step 'transfer' before the approval 'pay'." },
+    ]);
+  });
+
+  it('counts a payment without its former approval as worse, and says what it did not compare', async () => {
+    const code = (asks: boolean) =>
+      workflow('pay', async (_, flow) => (!asks || (await flow.approval('review'))) && flow.step('transfer', () => 1));
+    await offer(code(true));
+    const [approved, refused] = [await start('pay'), await start('pay')];
+    await world.until(world.client.approve(approved));
+    await world.until(world.client.refuse(refused, { reason: 'no' }));
+    await world.advance(5000);
+    expect(await rehearse(code(true))).toMatchObject({
+      inOrder: ['same', 'same'],
+      text: expect.stringContaining("Not compared: the code of step 'transfer'"),
+    });
+    const report = await rehearse(code(false));
+    expect([report.inOrder, judgeRehearsal(report, { maxDifferent: 1 }).passed]).toEqual([
+      ['refused', 'refused'],
+      false,
     ]);
   });
 
@@ -331,7 +350,10 @@ it('reports the approval that a changed tool withdraws, before and after the dep
   await result(id);
   const lines: string[] = [];
   for await (const { message } of world.client.logs(id)) lines.push(message);
-  expect(lines).toEqual([expect.stringContaining("no longer reaches the recorded step 'approve: refund'")]);
+  expect(lines).toEqual([
+    expect.stringContaining('has guessed'),
+    expect.stringContaining("no longer reaches the recorded step 'approve: refund'"),
+  ]);
   expect(ran).not.toContain('refund');
 });
 

@@ -7,6 +7,7 @@ import {
   delay,
   HOUR,
   offer,
+  offerAt,
   outcome,
   result,
   start,
@@ -37,6 +38,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
   let runs = 0;
   const plan = fc.record({
     host: fc.constantFrom('workflow' as const, 'handler' as const),
+    defaults: fc.constantFrom('0.2' as const, '0.3' as const),
     loops: fc.array(fc.record({ question: fc.constantFrom('a', 'b', 'c'), streams: fc.boolean() }), {
       minLength: 1,
       maxLength: 3,
@@ -46,7 +48,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
     interruptions: fc.uniqueArray(fc.integer({ min: 1, max: 25 }), { maxLength: 4 }),
   });
   await fc.assert(
-    fc.asyncProperty(plan, async ({ host, loops, delays, interruptions }) => {
+    fc.asyncProperty(plan, async ({ host, defaults, loops, delays, interruptions }) => {
       let [turn, begun] = [0, 0];
       const pause = async () => {
         const ms = delays[turn++ % delays.length]!;
@@ -83,7 +85,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
         return (await Promise.all(loops.map(loop))) as never;
       };
       const name = `loops-${++runs}`;
-      await offer(HOSTS[host](name, code));
+      await offerAt(defaults, HOSTS[host](name, code));
       const expected = loops.map(
         ({ question: q }) => `${q} -> ${[1, 2, 3, 4].map((n) => `found ${q}:${n}`).join(' ')}`,
       );

@@ -39,7 +39,7 @@ describeInBrowser('in a browser', () => {
   it('lists refused cases first, and shows the takes side by side without a script', async () => {
     const { page, faults } = await open(mixed, { javaScriptEnabled: false });
     expect(await page.locator('h2').allInnerTexts()).toEqual([
-      'Proposes what a person refused 1',
+      'Refused, or lacks its approval 1',
       'Different actions 1',
       'Failed 1',
       'Same actions 2',

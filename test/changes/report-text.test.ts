@@ -22,6 +22,10 @@ describe('a check', () => {
   };
   const safe: CheckReport = {
     safe: true,
+    complete: true,
+    fits: 10_000,
+    unchecked: 0,
+    gaps: [],
     types: ['order'],
     checked: 10_000,
     unsafe: 0,
@@ -29,7 +33,15 @@ describe('a check', () => {
     omitted: 0,
     duration_ms: 31_000,
   };
-  const unsafe: CheckReport = { ...safe, safe: false, unsafe: 1200, findings: [group], omitted: 3 };
+  const unsafe: CheckReport = {
+    ...safe,
+    safe: false,
+    complete: false,
+    fits: 8800,
+    unsafe: 1200,
+    findings: [group],
+    omitted: 3,
+  };
 
   it('shows each group with its count, examples and next step, and ends with the verdict', () => {
     expect(checkText(unsafe).split('\n')).toEqual([
@@ -43,6 +55,7 @@ describe('a check', () => {
       '',
       '3 more findings did not fit into this report.',
       '',
+      'Not compared: what the functions of steps and tools do, and the code after each open step.',
       'Not safe to deploy: 1,200 of 10,000 unfinished workflows have a finding.',
     ]);
   });
@@ -57,7 +70,7 @@ describe('a check', () => {
     const findings = [{ ...finding, examples: [HOSTILE], steps: [HOSTILE, HOSTILE] }];
     const text = [
       checkText({ ...unsafe, types: [HOSTILE], findings }),
-      workflowText({ id: HOSTILE, type: HOSTILE, findings, starts: [] }),
+      workflowText({ id: HOSTILE, type: HOSTILE, findings, gaps: findings, starts: [] }),
     ].join('\n');
     expect(text).not.toMatch(CONTROLS);
     expect(text).not.toMatch(/^Safe|hunter2/m);
@@ -79,14 +92,14 @@ describe('a rehearsal', () => {
       'refused. The new code costs 31 % less in the 191 that ran to the end.',
       '',
       '                                 New code                    Baseline',
-      'Proposes what a person refused   2                           1',
+      'Refused, or lacks its approval   2                           1',
       'Different actions                9                           0',
       'Same actions                     189                         199',
       'Cost in usd                      1.91 → 1.32 (-31 %)         2 → 2 (0 %)',
       'Tokens                           191,000 → 152,800 (-20 %)   200,000 → 200,000 (0 %)',
       'Mean score                       0.91 → 0.88                 none',
       '',
-      'Proposes what a person refused:',
+      'Refused, or lacks its approval:',
       '  refused-1 (also in the baseline)',
       '    Proposes refund(), which maria refused: "The item was used."',
       '  refused-2',

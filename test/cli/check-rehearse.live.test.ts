@@ -113,7 +113,10 @@ afterEach(() => expect(readEffects()).toBe(effects));
 
 it('checks and rehearses against the servers', async () => {
   const safe = await muster(['workflow', 'check', 'old.mjs'], servers);
-  expect(safe).toMatchObject({ code: 0, out: expect.stringMatching(/^Checked 2 .*\n\nSafe to deploy.*\n$/) });
+  expect(safe).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^Checked 2 .*\n\nNot compared: .*\nSafe to deploy.*\n$/),
+  });
   const unsafe = await muster(['workflow', 'check', 'renamed.mjs'], servers);
   expect(unsafe).toMatchObject({ code: 1, out: expect.stringMatching(/\nNot safe to deploy: 2 of 2 .*\n$/) });
   for (const expected of ["'charge'", "'pay'", 'Next: ', ...orders]) expect(unsafe.out).toContain(expected);

@@ -1,5 +1,4 @@
 // After a deployment, a decision applies only to the question that the person saw.
-import { randomUUID } from 'node:crypto';
 import { entrypoint, interrupt, task } from '@langchain/langgraph';
 import type { RunningAgent } from '../../src/agent/agent.js';
 import { graphCapability } from '../../src/langgraph/index.js';
@@ -57,23 +56,37 @@ describe.each([
     expect(await result).toEqual({ log });
   });
 
-  let runs = 0;
-  it('tolerates a time and values that differ in each run, but no other change', async () => {
-    const version = (time: string, amount: number) => () =>
-      ['Refund 5', `Close ${amount}`].map(
-        (what) => `${what} at ${time} (${randomUUID()}, ${Math.random()}, ${++runs})?`,
-      );
-    await deploy(version('12/31/2026, 11:59:58 PM', 5));
+  it('tolerates the present time, but no number that resembles a time', async () => {
+    const version = (account: number) => () =>
+      ['Refund 5', `Close ${account}`].map((what) => `${what} at ${new Date().toISOString()}?`);
+    await deploy(version(2000000001));
     const task = await stage.client.submit('desk', {});
     await stage.untilSuspended(task);
-    await deploy(version('1/1/2027, 9:00:00 AM', 5));
+    await deploy(version(2000000001));
     expect(await answerOpen(task, 'first')).toMatch(/^Refund 5 /);
     await stage.untilSuspended(task);
-    await deploy(version('1/2/2027, 9:00:01 AM', 500));
-    expect(await answerOpen(task, 'second')).toMatch(/^Close 5 /);
-    expect(await answerOpen(task, 'third')).toMatch(/^Close 500 /);
+    await deploy(version(1900000002));
+    expect(await answerOpen(task, 'second')).toMatch(/^Close 2000000001 /);
+    expect(await answerOpen(task, 'third')).toMatch(/^Close 1900000002 /);
     expect(await stage.client.result(task)).toEqual({
-      log: [expect.stringMatching(/^Refund 5 .* first$/), expect.stringMatching(/^Close 500 .* third$/)],
+      log: [expect.stringMatching(/^Refund 5 .* first$/), expect.stringMatching(/^Close 1900000002 .* third$/)],
     });
   });
+});
+
+it('asks again without a deployment under defaults 0.3, until the question has changed three times', async () => {
+  await stage.close();
+  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  let usd = 1;
+  await stage.start(
+    graphCapability('desk', parallel({ pay: () => ({ log: [`${usd} ${interrupt(`Pay ${usd}?`)}`] }) })),
+  );
+  const task = await stage.client.submit('desk', {});
+  for (const question of ['Pay 1?', 'Pay 2?', 'Pay 3?']) {
+    await stage.asked(task, question);
+    await stage.untilSuspended(task);
+    usd += 1;
+    await stage.answer(task, question, 'old');
+  }
+  expect(await stage.client.outcome(task.id)).toMatchObject({ error: { code: 'GRAPH_CHANGED' } });
 });

@@ -55,13 +55,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['finished effect repeated'],
     witness: 'python-langgraph failing-tool@credit',
   },
-  'graph-approval-guessed': {
-    description: 'After a deployment, an approval covers another account if both numbers resemble timestamps.',
-    ways: ['langgraph-js'],
-    under: ['deploy'],
-    symptoms: ['effect without approval'],
-    witness: 'langgraph-js deploy@approval seed=11',
-  },
   'key-crosses-tenants': {
     description: "An idempotency key in a handler returns another tenant's task.",
     ways: ['handler'],

@@ -28,10 +28,10 @@ test.each([
 
 const PYTEST = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider'];
 // Together with the others, these would come near the time limit of a test.
-const GRAPH_CHANGES = 'tests/test_langgraph_changes.py';
+const SLOW = ['tests/test_langgraph_changes.py', 'tests/test_identity.py'];
 
-test(`${GRAPH_CHANGES} passes`, async () => {
-  await runPython([...PYTEST, GRAPH_CHANGES], { cwd: PACKAGE });
+test.each(SLOW)('%s passes', async (file) => {
+  await runPython([...PYTEST, file], { cwd: PACKAGE });
 });
 
 test('the tests in clients/python/tests pass, and the quick start prints what it says', async () => {
@@ -43,7 +43,7 @@ test('the tests in clients/python/tests pass, and the quick start prints what it
   await fleet.manager();
   const { api, stop } = await serving(fleet.client);
   try {
-    await runPython([...PYTEST, 'tests', '--ignore', GRAPH_CHANGES], { cwd: PACKAGE, api: api.url });
+    await runPython([...PYTEST, 'tests', ...SLOW.map((file) => `--ignore=${file}`)], { cwd: PACKAGE, api: api.url });
     const examples = { cwd: join(ROOT, 'examples/python'), api: api.url };
     await spawnPython(['reviewer.py'], examples);
     const shown = await runPython(['ask_reviewer.py'], examples);

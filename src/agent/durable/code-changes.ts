@@ -1,5 +1,6 @@
 // What an attempt at a workflow does about code that has changed since its history began: it answers flow.patched(),
 // and reports or holds the steps that do not fit.
+
 import type { Cancel } from '../../base/time/clock.js';
 import type { Numbered, StepEntry } from '../../features/workflows/history.js';
 import type { Mismatch } from '../../features/workflows/mismatch.js';
@@ -9,6 +10,7 @@ import type { History } from './history.js';
 import type { Host } from './host.js';
 import { Mismatches } from './mismatches.js';
 import { Patches } from './patches.js';
+import type { Roles } from './roles.js';
 import type { Trial } from './trial.js';
 
 export interface CodeChangesDeps {
@@ -18,6 +20,9 @@ export interface CodeChangesDeps {
   /** Set in a turn of an HTTP agent, which passes the steps that the code begins to `fit` itself. */
   readonly resumed?: ResumedFit | undefined;
   readonly trial: Trial | undefined;
+  readonly roles: Roles;
+  /** Logs even during a replay. */
+  readonly warn: (line: string) => void;
   /** Keeps the task from being suspended. */
   readonly hold: () => Cancel;
   /** Fails the attempt, whatever the code does. */
@@ -28,25 +33,24 @@ export interface CodeChangesDeps {
 export class CodeChanges {
   readonly fit: Fit;
   readonly patches: Patches;
-  /** A line is being logged, which a replay must not mute. */
-  isReporting = false;
   readonly #deps: CodeChangesDeps;
   readonly #mismatches: Mismatches;
   #isHeld = false;
 
   constructor(deps: CodeChangesDeps) {
     this.#deps = deps;
-    const { host, history, isStrict, resumed, trial, hold, onError } = deps;
+    const { host, history, isStrict, resumed, trial, roles, hold, warn, onError } = deps;
     const { progress, workflow } = history;
     const { capability } = host;
     const landmarks = resumed?.landmarks ?? landmarksOf(progress, capability, workflow.type);
     const known = { progress, landmarks, doing: workflow.doing };
-    this.#mismatches = new Mismatches({ host, history, onError, warn: (line) => this.#warn(line) });
+    this.#mismatches = new Mismatches({ host, history, onError, warn });
     this.fit = new Fit({
       ...known,
       clock: host.client.instance.ports.clock,
       hold: isStrict || trial !== undefined ? hold : undefined,
       resumed,
+      roles,
       stallMs: trial?.stallMs,
       onFound: (found, isHeld) => this.#onFound(found, isHeld),
     });
@@ -96,11 +100,5 @@ export class CodeChanges {
       const fresh = found.filter(({ step }) => !history.progress.mismatches.has(step));
       if (fresh.length > 0) this.#mismatches.report(fresh);
     }
-  }
-
-  #warn(line: string): void {
-    this.isReporting = true;
-    this.#deps.host.log.warn(line);
-    this.isReporting = false;
   }
 }

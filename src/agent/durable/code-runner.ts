@@ -83,7 +83,9 @@ export class CodeRunner {
     if ((undo || step.recordsStart) && step.beganAt === undefined) {
       if (undo) await this.#deps.beforeUndoable();
       const runner = host.runner ?? { target: host.client.instance.id };
-      await history.append([{ kind: 'wait', step: name, for: 'step', at, ...runner, undo }]);
+      await history.append([
+        { kind: 'wait', step: name, for: 'step', at, ...runner, undo, identity: step.role?.identity },
+      ]);
       if (host.signal.aborted) return this.#withdraw(step, interrupted);
     }
     const run = (): Promise<void> =>
@@ -168,9 +170,13 @@ export class CodeRunner {
 
   /** The step fails if its result cannot be stored. */
   #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
-    const { name, undo } = step;
+    const { name, undo, checksum } = step;
     try {
-      return { ...encodeValue(value, `The result of step '${name}'`), ...(undo !== undefined && { undo: true }) };
+      return {
+        ...encodeValue(value, `The result of step '${name}'`),
+        ...(checksum && typeof value === 'object' && value !== null && { checksum: checksum() }),
+        ...(undo !== undefined && { undo: true }),
+      };
     } catch (error) {
       return this.#failedWithEffect(step, error, value);
     }

@@ -38,6 +38,7 @@ import { Probation } from './probation.js';
 import { Registrar } from './registrar.js';
 import { canOutrun } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
+import { Roles } from './roles.js';
 import { Sequencer } from './sequencer.js';
 import {
   type Engine,
@@ -80,6 +81,7 @@ export class Execution implements Engine {
   readonly interrupted: Promise<never>;
   rules: LibraryRules | undefined;
   readonly probation: Probation;
+  readonly roles = new Roles();
   readonly #host: Host;
   readonly #history: History;
   readonly #view: TaskView;
@@ -119,6 +121,7 @@ export class Execution implements Engine {
   readonly #pause: Pause;
   /** The code has returned or thrown, or was interrupted. */
   #isOver = false;
+  #isWarning = false;
   #interruption: { readonly error: unknown } | undefined;
   #aborted: { readonly error: unknown } | undefined;
   #reject: (error: unknown) => void = () => undefined;
@@ -156,6 +159,8 @@ export class Execution implements Engine {
         history,
         ...workflow.changes,
         trial: this.#trial,
+        roles: this.roles,
+        warn: (line) => this.warn(line),
         hold: () => this.hold(),
         fail: (error) => void this.abort(error),
         onError: this.#interrupt,
@@ -246,7 +251,10 @@ export class Execution implements Engine {
       onStep: (step) => this.#onRecorded(step),
       onRefreshed: () => this.#onRefreshed(),
       fields: () => this.#fields(),
-      isNested: (name) => this.#nested.around(name).length > 0,
+      marked: (entry) =>
+        this.roles.marked(
+          entry.kind === 'wait' && this.#nested.around(entry.step).length > 0 ? { ...entry, nested: true } : entry,
+        ),
     };
     this.#offs.push(
       instance.outcomes.onNotice(host.id, this.#sequencer.poke),
@@ -264,11 +272,12 @@ export class Execution implements Engine {
   begin<T>(step: Step<T>): Promise<T> {
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#disturb(this.#interruption.error);
+    if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of);
     const ended = this.#isOver
       ? this.#askAfterEnd(step)
       : (this.#asked.get(step.name)?.ended ?? this.#ask(this.#workflow?.scoped(step) ?? step));
     const read = (entry: StepEntry): T | Promise<T> => {
-      if (entry.error === undefined) return step.read(entry);
+      if (entry.error === undefined) return this.#trial?.watch ? this.#trial.watch(step, entry) : step.read(entry);
       const { name } = entry;
       step.onFailed?.();
       const error = this.#thrown.has(name) ? this.#thrown.get(name) : errorOf(entry, this.#classes);
@@ -320,8 +329,15 @@ export class Execution implements Engine {
 
   /** Whether the calling code is workflow code, outside steps, that an earlier attempt has already run. */
   get isReplaying(): boolean {
-    if (this.#replay?.isReplaying !== true || this.#changes?.isReporting) return false;
+    if (this.#replay?.isReplaying !== true || this.#isWarning) return false;
     return !this.#isOver && this.#workflow!.enclosingStep() === undefined;
+  }
+
+  /** Logs a line that a replay must not mute. */
+  warn(line: string): void {
+    this.#isWarning = true;
+    this.#host.log.warn(line);
+    this.#isWarning = false;
   }
 
   /** Whether another capability began the history, and handed the task off. */

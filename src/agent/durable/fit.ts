@@ -12,10 +12,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import { isInternal, type Numbered, type Progress, placeOf, type StepEntry } from '../../features/workflows/history.js';
 import type { Mismatch } from '../../features/workflows/mismatch.js';
-import { isAiStep, isBookkeeping } from '../../features/workflows/model-steps.js';
 import type { StoredWorkflow } from '../../features/workflows/store.js';
 import { MAX_NAMED } from './activity.js';
 import { Frontier, type Landmark } from './frontier.js';
+import type { Roles } from './roles.js';
 
 /** How long a suspect waits for the code to reach another step of the history. */
 const STALL_MS = 5000;
@@ -23,6 +23,7 @@ const STALL_MS = 5000;
 export interface FitDeps {
   readonly clock: Clock;
   readonly progress: Progress;
+  readonly roles: Roles;
   readonly landmarks: readonly Landmark[];
   /** As the last attempt left it. */
   readonly doing: StoredWorkflow['doing'];
@@ -93,7 +94,9 @@ export class Fit {
     this.#isFormat1 = landmarks[0]?.beganAt === 0;
     const ordinary = ordinaryOf(landmarks, progress);
     for (const { name, place } of ordinary) this.#places.set(name, place);
-    this.#frontier = new Frontier(resumed === undefined ? owed(ordinary) : ordinaryOf(resumed.unreached, progress));
+    this.#frontier = new Frontier(
+      resumed === undefined ? owed(ordinary, progress) : ordinaryOf(resumed.unreached, progress),
+    );
     if (resumed === undefined) return;
     this.#place = resumed.place;
     this.#furthest = resumed.furthest;
@@ -161,8 +164,8 @@ export class Fit {
 
   /** Calls `start` when a step that has not ended may start. Call it after onAsked(). */
   admit(name: string, start: () => void): void {
-    const { progress, doing, hold } = this.#deps;
-    const isExempt = isBookkeeping(name) || (this.#isFormat1 && isInternal(name));
+    const { progress, roles, doing, hold } = this.#deps;
+    const isExempt = roles.of(name) === 'bookkeeping' || (this.#isFormat1 && isInternal(name));
     const isNew = !progress.knows(name) && !Object.hasOwn(doing, name) && !isExempt;
     if (!isNew || this.#isStopped || !this.#frontier.extendsBeyond(this.#place)) return void start();
     if (this.#astray !== undefined) {
@@ -242,7 +245,12 @@ export class Fit {
   #isOvertaken(name: string, { deliveries }: Suspect, { beganAt }: Landmark): boolean {
     // A turn names only the steps that it begins, which may be fewer than are open.
     if (this.#deps.resumed !== undefined) return false;
-    if (isInternal(name) || isAiStep(name) || Object.keys(this.#deps.doing).length >= MAX_NAMED) return false;
+    if (
+      isInternal(name) ||
+      this.#deps.roles.of(name) !== 'application' ||
+      Object.keys(this.#deps.doing).length >= MAX_NAMED
+    )
+      return false;
     return deliveries < this.#deliveries && this.#deliveredAt > 0 && beganAt >= this.#deliveredAt;
   }
 
@@ -294,10 +302,12 @@ export const ordinaryOf = (landmarks: readonly Landmark[], { mismatches }: Progr
  * The landmarks that unchanged code reaches. A repeated step starts anyway. `muster/ai` has its own rules for calls
  * without a result, and for the steps that keep its books.
  */
-export const owed = (landmarks: readonly Landmark[]): Landmark[] =>
+export const owed = (landmarks: readonly Landmark[], progress: Progress): Landmark[] =>
   landmarks.filter(
     ({ name, kind, number, hasResult }) =>
-      number !== Infinity && !isBookkeeping(name) && !(!hasResult && kind === 'step' && isAiStep(name)),
+      number !== Infinity &&
+      progress.roleOf(name) !== 'bookkeeping' &&
+      !(!hasResult && kind === 'step' && progress.roleOf(name) !== 'application'),
   );
 
 /** The ticket of a lock is new each time, and means nothing to the code. */

@@ -2,7 +2,6 @@
 // the code is at the end of the history, or at a point that an earlier attempt has passed.
 import type { StepKind } from '../../features/workflows/contract.js';
 import { isInternal, type Progress, placeOf } from '../../features/workflows/history.js';
-import { isAiStep } from '../../features/workflows/model-steps.js';
 
 /** A step that an earlier attempt began outside other steps. */
 export interface Landmark {
@@ -41,7 +40,7 @@ export function landmarksOf(progress: Progress, capability: string, firstType: s
   const isOwn = ({ name, kind }: Landmark): boolean =>
     !['event', 'approval'].includes(kind) &&
     !isInternal(name) &&
-    !isAiStep(name) &&
+    progress.roleOf(name) === 'application' &&
     owners.given(capability, name) !== undefined;
   const isShared = progress.isShared || capability !== firstType;
   return [...found.values()].filter((each) => !isShared || isOwn(each)).sort((a, b) => a.place - b.place);

@@ -32,8 +32,8 @@ export interface HistoryListener {
   onRefreshed(): void;
   /** Fields to store with the next write. */
   fields(): Fields;
-  /** Whether the code of another step has begun this one. */
-  isNested(step: string): boolean;
+  /** Adds what only the engine knows about the step of an entry. */
+  marked(entry: Entry): Entry;
 }
 
 interface Append {
@@ -210,10 +210,7 @@ export class History {
   async #write(given: readonly Entry[], set: Fields, version?: number): Promise<boolean> {
     const { id } = this.workflow;
     const { values } = this.#host.client.instance;
-    const entries = given.map(
-      (entry): Entry =>
-        entry.kind === 'wait' && this.listener?.isNested(entry.step) ? { ...entry, nested: true } : entry,
-    );
+    const entries = given.map((entry) => this.listener?.marked(entry) ?? entry);
     const { untrusted } = this.#host;
     const isFirstMarked = untrusted !== undefined && this.progress.untrusted === undefined && entries.length > 0;
     if (isFirstMarked) entries[0] = Object.assign({ untrusted }, entries[0]);

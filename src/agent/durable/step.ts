@@ -6,6 +6,7 @@ import type { Cancel } from '../../base/time/clock.js';
 import type { TaskOutcome } from '../../features/tasks/contract.js';
 import type { StateData, StepKind } from '../../features/workflows/contract.js';
 import type { Asked, CallerQuestion, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import type { StepRole } from '../../features/workflows/model-steps.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
 
@@ -24,7 +25,14 @@ interface BaseStep<T> {
   readonly refusal?: () => unknown;
 }
 
-export type AiRole = { readonly of: 'model'; readonly request?: string } | { readonly of: 'tool' | 'bookkeeping' };
+export interface AiRole {
+  readonly of: Exclude<StepRole, 'application'>;
+  /** See WaitEntry.identity. */
+  readonly identity?: string | undefined;
+  /** For a rehearsal: the digest of a model's request, and what that digest covers. */
+  readonly request?: string;
+  readonly call?: { readonly request: object; readonly models: readonly object[] } | undefined;
+}
 
 export interface CodeStep<T> extends BaseStep<T> {
   readonly kind: 'step';
@@ -40,7 +48,9 @@ export interface CodeStep<T> extends BaseStep<T> {
   readonly isBookkeeping?: true;
   /** The step begins while an error propagates, and does not make that failure final. */
   readonly passesErrorOn?: true;
-  /** Set by `muster/ai`, for a rehearsal. `request`: the digest of a model's request. */
+  /** Computes StepEntry.checksum. */
+  readonly checksum?: () => number;
+  /** Set by `muster/ai`. */
   readonly role?: AiRole | undefined;
 }
 

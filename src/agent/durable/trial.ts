@@ -20,6 +20,15 @@ export interface Trial {
    * never. undefined: the step starts.
    */
   answer(step: Step, isResumed: boolean): Promise<StepEnd> | undefined;
+  /** Takes the place of Step.read(). */
+  watch?<T>(step: Step<T>, entry: StepEntry): T;
+  /** A conversation receives the record of this step, although its prompt differs. */
+  onReused?(step: string, difference: string): void;
+  /** The code may call this model. `prices`: its option of that name. */
+  onModel?(
+    model: { readonly provider: string; readonly modelId: string; readonly config?: object },
+    prices: object | undefined,
+  ): void;
   onRecorded(step: StepEntry): void;
   /** Takes the place of their report. A step that is behind then gets its answer, even in a strict workflow. */
   onMismatches(found: readonly Mismatch[], isStrict: boolean): void;

@@ -1,5 +1,7 @@
 // `flow`: checks the arguments of a workflow's steps, and passes them to the engine.
+
 import { isPromise } from 'node:util/types';
+import { crc32 } from 'node:zlib';
 import { retryPolicy } from '../../base/async/retry.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { encodeResult } from '../../base/json/encode.js';
@@ -64,7 +66,7 @@ export class RunningFlow implements Flow {
     options: CodeStepOptions<Stored<T>> = {},
   ): Promise<Stored<T>> => {
     checkOptions('flow.step', options, { undo: true, retry: true });
-    return this.#begin(() => this.#codeStep(name, act, options));
+    return this.#begin(() => ({ ...this.#codeStep(name, act, options), checksum: () => checksumOf(act) }));
   };
 
   /** step() for Muster's own libraries, which choose names that are unique in the history. */
@@ -241,6 +243,9 @@ export class RunningFlow implements Flow {
     return step;
   }
 }
+
+/** Ignores the layout and the quotes, which loaders change. */
+const checksumOf = (code: object): number => crc32(String(code).replace(/[\s;,'"()]+/g, ''));
 
 function checkName(name: string, of: string): void {
   if (typeof name !== 'string' || name === '' || name.length > MAX_NAME || name.startsWith('#'))

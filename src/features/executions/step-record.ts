@@ -1,5 +1,7 @@
 // The times and the end of one step, as a history gives them.
+
 import type { StepKind } from '../workflows/contract.js';
+import type { StepRole } from '../workflows/model-steps.js';
 import type { Cause } from './causes.js';
 
 /** A stretch in which a step ran or waited. Times are Unix ms. */
@@ -27,6 +29,7 @@ export interface StepRecord {
   pause?: { readonly at: number; readonly isInterrupted: boolean } | undefined;
   /** The tasks that it has started or awaited, with the position of the last entry about each. */
   readonly tasks: Map<string, number>;
+  role?: StepRole | undefined;
   within?: string | undefined;
   error?: Cause | undefined;
   isUndone: boolean;

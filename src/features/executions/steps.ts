@@ -68,8 +68,9 @@ export class StepLog {
     addRun(step, { from: at, to: at, isFailed: false });
   }
 
-  #wait({ step: name, for: kind, at, target }: WaitEntry): void {
+  #wait({ step: name, for: kind, at, target, role }: WaitEntry): void {
     const step = this.#named(name, kind);
+    step.role = role;
     // Code that starts again without an end or a retry was interrupted, at the latest now.
     if (kind === 'step' && step.since !== undefined && step.number !== undefined) {
       addRun(step, { from: step.since, to: at, isFailed: true });
@@ -90,8 +91,9 @@ export class StepLog {
     step.number = undefined;
   }
 
-  #end({ name, kind, at, ms = 0, task, within, error }: StepEntry, storedAt: number): void {
+  #end({ name, kind, at, ms = 0, task, within, error, role }: StepEntry, storedAt: number): void {
     const step = this.#named(name, kind);
+    step.role = role;
     const to = at ?? storedAt;
     addRun(step, { from: step.since ?? to - ms, to, isFailed: error !== undefined });
     step.since = undefined;

@@ -1,5 +1,6 @@
 // Writes and reads the lines of an export: a header, one record per line, and an end line. An export that has its
 // header and lacks its end line was interrupted. docs/reference/workflow-export.md specifies them.
+
 import { z } from 'zod';
 import { defaultsLevel } from '../../base/defaults.js';
 import { errorMessage } from '../../base/errors/record.js';
@@ -10,6 +11,7 @@ import { PHASES, STEP_KINDS, type StepKind } from './contract.js';
 import { UnreadableExport } from './errors.js';
 import type { Entry } from './history.js';
 import type { ExportedWorkflow, RecordQuery, RecordSource } from './record.js';
+import { type Survey, survey } from './survey.js';
 
 const FORMAT = 1;
 const HEADER = 'workflow-export';
@@ -18,16 +20,17 @@ export const EXPORT_AGAIN = "create the export again with 'muster workflow expor
 export type ExportLine =
   | { readonly kind: typeof HEADER; readonly format: typeof FORMAT; readonly at: string }
   | ExportedWorkflow
-  | { readonly kind: 'end'; readonly workflows: number };
+  | { readonly kind: 'end'; readonly workflows: number; readonly survey?: Survey };
 
 export async function* exportLines(source: RecordSource, query: RecordQuery, clock: Clock): AsyncGenerator<ExportLine> {
   yield { kind: HEADER, format: FORMAT, at: isoTime(clock.now()) };
   let workflows = 0;
-  for await (const record of source(query)) {
+  const end: { survey?: Survey } = {};
+  for await (const record of source(query, (survey) => Object.assign(end, { survey }))) {
     workflows += 1;
     yield record;
   }
-  yield { kind: 'end', workflows };
+  yield { kind: 'end', workflows, ...end };
 }
 
 // The schemas allow unknown fields, which later releases may add, and do not look into users' values.
@@ -90,7 +93,11 @@ export interface ReadRecord {
  * The records of one or more concatenated exports. Records outside an export are accepted, as a filter such as jq leaves
  * them. Throws INVALID_INPUT.
  */
-export async function* recordsOfLines(name: string, lines: AsyncIterable<string | Error>): AsyncGenerator<ReadRecord> {
+export async function* recordsOfLines(
+  name: string,
+  lines: AsyncIterable<string | Error>,
+  onSurvey: (survey: Survey) => void,
+): AsyncGenerator<ReadRecord> {
   let number = 0;
   /** The line of the header that has no end line yet. */
   let openedAt: number | undefined;
@@ -116,6 +123,9 @@ export async function* recordsOfLines(name: string, lines: AsyncIterable<string 
     } else if (line.kind === 'end') {
       if (openedAt === undefined) throw refuse('this end line has no header, so the export is incomplete');
       openedAt = undefined;
+      const { data, error } = survey.optional().safeParse(line.survey);
+      if (error !== undefined) throw refuse('its survey is damaged');
+      if (data !== undefined) onSurvey(data);
     } else {
       if (line.format === undefined) throw refuse('it is not a line of a workflow export');
       const { error } = ('unreadable' in line ? unreadable : record).safeParse(line, { error: explain });

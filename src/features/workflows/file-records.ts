@@ -1,5 +1,6 @@
 // Reads WorkflowRecords from exports. Invariant: all of the input is validated before the first record is yielded, so
 // that a check or a rehearsal never acts on part of a damaged export. The selected records wait in a temporary file.
+
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
@@ -13,7 +14,8 @@ import { TemporaryFile } from '../../base/files/temporary-file.js';
 import { chronologicalKey } from '../../base/paging.js';
 import { UnreadableExport } from './errors.js';
 import { EXPORT_AGAIN, type ReadRecord, recordsOfLines } from './export-lines.js';
-import { isSelected, MAX_RECORD_BYTES, type RecordQuery, type RecordSource } from './record.js';
+import { coversUnfinished, isSelected, MAX_RECORD_BYTES, type RecordQuery, type RecordSource } from './record.js';
+import type { Survey } from './survey.js';
 
 /** Leaves room for the escapes and fields that a line has besides its values. */
 const MAX_LINE_BYTES = 1.5 * MAX_RECORD_BYTES;
@@ -50,12 +52,15 @@ async function filesAt(path: string): Promise<string[]> {
 export function exportedRecords(
   inputsOf: (query: RecordQuery) => Iterable<ExportInput> | AsyncIterable<ExportInput>,
 ): RecordSource {
-  return async function* (query) {
+  return async function* (query, onSurvey) {
+    const select = (survey: Survey): void => {
+      if (coversUnfinished(query) && (query.tenant ?? survey.tenant) === survey.tenant) onSurvey?.(survey);
+    };
     const file = new TemporaryFile();
     try {
       const byDigest = new Map<string, { key: string; position: number; length: number }>();
       for await (const input of inputsOf(query))
-        for await (const { record, text } of recordsIn(input)) {
+        for await (const { record, text } of recordsIn(input, select)) {
           if (!isSelected(query, record)) continue;
           const bytes = Buffer.from(text.trim());
           const digest = createHash('sha256').update(bytes).digest('base64');
@@ -74,9 +79,12 @@ export function exportedRecords(
   };
 }
 
-async function* recordsIn({ name, chunks }: ExportInput): AsyncGenerator<ReadRecord> {
+async function* recordsIn(
+  { name, chunks }: ExportInput,
+  onSurvey: (survey: Survey) => void,
+): AsyncGenerator<ReadRecord> {
   try {
-    yield* recordsOfLines(name, linesOf(decompressed(chunks), MAX_LINE_BYTES));
+    yield* recordsOfLines(name, linesOf(decompressed(chunks), MAX_LINE_BYTES), onSurvey);
   } catch (cause) {
     if (cause instanceof MusterError) throw cause;
     throw UnreadableExport(name, `it cannot be read (${errorMessage(cause)})`, EXPORT_AGAIN, { cause });

@@ -9,7 +9,7 @@ import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { ValueRef } from '../values/contract.js';
 import type { RecordedDecision, StateData, StepKind } from './contract.js';
 import type { Mismatch } from './mismatch.js';
-import { isAiStep } from './model-steps.js';
+import { impliedRole, type StepRole } from './model-steps.js';
 import type { SavedFiles } from './saved-files.js';
 import { StepOwners } from './step-owners.js';
 
@@ -49,6 +49,10 @@ export type TypedPart = readonly [path: readonly (string | number)[], type: stri
 export interface StepEntry extends EncodedValue {
   readonly kind: StepKind;
   readonly name: string;
+  /** Read it through Progress.roleOf(). */
+  readonly role?: StepRole;
+  /** A checksum of the function that returned this object, by which a check notices that its fields may be outdated. */
+  readonly checksum?: number;
   /** When it ended. Format 1 does not have it. */
   readonly at?: number;
   readonly ms?: number;
@@ -87,6 +91,9 @@ export interface WaitEntry {
   readonly kind: 'wait';
   readonly step: string;
   readonly for: StepKind;
+  readonly role?: StepRole;
+  /** For the first call of a conversation: a digest of its identity. */
+  readonly identity?: string | undefined;
   readonly at: number;
   readonly until?: number;
   /** The id of the task or vote, the key of the approval, or the instance that runs the code. */
@@ -282,6 +289,8 @@ export class Progress {
   readonly failedTasks = new Map<string, string>();
   /** Approvals that have been requested before, by key. */
   readonly requested = new Set<string>();
+  /** WaitEntry.identity of every step that has started, even if it has been dropped since. */
+  readonly identities = new Set<string>();
   readonly owners = new StepOwners();
   /** Whether the task may have been handed off. */
   isShared = false;
@@ -324,6 +333,7 @@ export class Progress {
    * key.
    */
   readonly #renewed = new Map<string, number>();
+  readonly #roles = new Map<string, StepRole>();
   readonly #mayBeOutdated = new Set<string>();
   /** The steps whose result was discarded as unusable. */
   readonly #discarded = new Set<string>();
@@ -360,6 +370,8 @@ export class Progress {
         this.steps.delete(entry.step);
         this.waits.set(entry.step, extended(entry, { number }));
         this.owners.add(entry.step, entry.for);
+        if (entry.role !== undefined) this.#roles.set(entry.step, entry.role);
+        if (entry.identity !== undefined) this.identities.add(entry.identity);
         if (entry.for !== 'step') this.progressedAt = Math.max(entry.at, storedAt);
         if (entry.for === 'approval') this.requested.add(entry.target!);
         if (entry.for === 'lock') this.hasLocks = true;
@@ -442,6 +454,7 @@ export class Progress {
         this.outdated = [];
         // In format 1, a receiver may have used the step already.
         if (entry.at !== undefined) this.owners.add(entry.name, entry.kind);
+        if (entry.role !== undefined) this.#roles.set(entry.name, entry.role);
         return this.#end({ number, ...entry });
     }
   }
@@ -469,6 +482,10 @@ export class Progress {
   /** The same for other effects, which keep their number until they are undone or restored. */
   effectNumber(name: string): number {
     return (this.#renewed.get(name) ?? 0) + 1 + this.#restoresThatDropped;
+  }
+
+  roleOf(name: string): StepRole {
+    return this.#roles.get(name) ?? impliedRole(name);
   }
 
   timesUndone(name: string): number {
@@ -623,6 +640,7 @@ export class Progress {
     const work: readonly StepKind[] = ['step', 'task', 'vote', 'update'];
     // The files that a tool has saved would replace those of the repeated step.
     const hadFiles = ends.some(({ files }) => files !== undefined);
+    const isAiStep = (name: string): boolean => this.roleOf(name) !== 'application';
     const isKept = (name: string): boolean =>
       isInternal(name) || names.has(name) || (isAiStep(name) && !(hadFiles && this.steps.get(name)?.files));
     for (const { name } of later) if (isAiStep(name)) this.#mayBeOutdated.add(name);

@@ -20,11 +20,17 @@ const MODEL = /^model (.*?\d+)(?:\.(\d+))?$/;
 /** A plain handler records a subtask with the prefix '#task:'. */
 const TOOL = /^(?:#task:)?(tool|approve) \S+ (.*?\d+)(?:\.(\d+))?\/(\d+)$/;
 
-/** Whether a step only keeps the books of a tool call. */
-export const isBookkeeping = (name: string): boolean =>
-  /^(abort|answer|ask|check|input\d*|policy|report) .*\d\/\d+$/.test(name);
+/** 'tool': the code, the task or the approval of a tool call. 'bookkeeping': another step of a library, without an effect. */
+export type StepRole = 'application' | 'model' | 'tool' | 'bookkeeping';
 
-export const isAiStep = (name: string): boolean => isBookkeeping(name) || parseAiStep(name) !== undefined;
+const BOOKKEEPING = /^(abort|answer|ask|check|input\d*|policy|report) .*\d\/\d+$/;
+
+/** The role of an entry that has none stored. Releases up to 0.2 stored none. */
+export function impliedRole(name: string): StepRole {
+  if (BOOKKEEPING.test(name)) return 'bookkeeping';
+  if (MODEL.test(name)) return 'model';
+  return TOOL.test(name.replace(/^#approval \d+:/, '')) ? 'tool' : 'application';
+}
 
 export function parseAiStep(name: string): AiStep | undefined {
   const model = MODEL.exec(name);
@@ -56,7 +62,7 @@ export const currentStep = ({
  * be called 'check page 1/3'.
  */
 export function belongsToToolCall(name: string, names: ReadonlySet<string>): boolean {
-  if (!isBookkeeping(name)) return false;
+  if (!BOOKKEEPING.test(name)) return false;
   const call = name.slice(name.indexOf(' ') + 1);
   if (names.has(`tool ${call}`) || names.has(`approve ${call}`)) return true;
   // The report of a call that no tool ran has no tool name.

@@ -6,6 +6,7 @@ import type { ErrorRecord } from '../../base/errors/record.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { Phase, StateData } from './contract.js';
 import type { Entry } from './history.js';
+import type { Survey } from './survey.js';
 
 export interface WorkflowRecord {
   readonly format: 1;
@@ -24,6 +25,8 @@ export interface WorkflowRecord {
   readonly untrusted?: Untrusted;
   /** The level of defaults under which it began. Unset: 0.2. */
   readonly defaults?: DefaultsLevel;
+  /** It has not completed, and its tree or its tenant has a budget in usd. */
+  readonly needs_prices?: true;
   /** The result of context.dependencies(). */
   readonly dependencies?: Readonly<Record<string, unknown>>;
   readonly state: StateData;
@@ -77,8 +80,15 @@ export interface RecordQuery {
 /** The phases of a workflow whose code will run again without an operator's help. */
 export const UNFINISHED: readonly Phase[] = ['running', 'waiting', 'paused'];
 
-/** A fleet's stores, its HTTP API or an export. It holds a bounded number of records in memory. */
-export type RecordSource = (query: RecordQuery) => AsyncIterable<ExportedWorkflow>;
+/** Whether a query selects every unfinished workflow, at least of one tenant. */
+export const coversUnfinished = ({ types, ids, last, phases = UNFINISHED }: RecordQuery): boolean =>
+  (types ?? ids ?? last) === undefined && UNFINISHED.every((phase) => phases.includes(phase));
+
+/**
+ * A fleet's stores, its HTTP API or an export. It holds a bounded number of records in memory. `onSurvey` is called
+ * before the iteration ends, if the query covers the unfinished workflows and the source knows the other work.
+ */
+export type RecordSource = (query: RecordQuery, onSurvey?: (survey: Survey) => void) => AsyncIterable<ExportedWorkflow>;
 
 /** Whether a workflow meets the conditions of a query, other than `last`. */
 export function isSelected(

@@ -3,6 +3,7 @@
 //
 // A record is read in four stages: its task, its history, its subtasks and its large values. Each stage reveals the size
 // of the next, so that many small workflows are read concurrently, and a large one alone.
+
 import { mapBounded } from '../../base/async/map-bounded.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
@@ -12,6 +13,7 @@ import { isoTime } from '../../base/time/clock.js';
 import type { Scope } from '../access/contract.js';
 import { Blobs } from '../blobs/blobs.js';
 import { BlobStoreUnknown } from '../blobs/errors.js';
+import { findBudgets } from '../budgets/reservations.js';
 import type { Stores } from '../stores.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { CALL } from '../tasks/rules/reserved-keys.js';
@@ -21,6 +23,7 @@ import { blobBytes, loadValues } from '../values/values.js';
 import type { Entry } from './history.js';
 import { isHistoryOf } from './list.js';
 import {
+  coversUnfinished,
   type ExportedWorkflow,
   isSelected,
   MAX_RECORD_BYTES,
@@ -33,9 +36,10 @@ import { candidatesOf } from './record-candidates.js';
 import type { Submission } from './recovery.js';
 import { isOver, versionOf } from './rules.js';
 import type { StoredWorkflow } from './store.js';
+import { type SurveyStores, takeSurvey } from './survey.js';
 import { viewWorkflow } from './view.js';
 
-export type RecordStores = Pick<Stores, 'workflows' | 'tasks' | 'blobIndex' | 'blobStore'>;
+export type RecordStores = SurveyStores & Pick<Stores, 'workflows' | 'budgets' | 'blobIndex' | 'blobStore'>;
 
 interface Reader extends RecordStores {
   isVisible(task: string | undefined): Promise<boolean>;
@@ -51,7 +55,7 @@ const LOG_PAGE = 5000;
 /** The parts of a task that a record needs. Any of them may refer to the blob store. */
 type TaskPart = Pick<Task, 'capability' | 'parameters' | 'parameters_blob' | 'result' | 'result_blob'>;
 type Dependency = Pick<TaskPart, 'result' | 'result_blob'>;
-type OwnTask = TaskPart & Partial<Pick<Task, 'labels' | 'tenant' | 'untrusted' | 'error' | 'after'>>;
+type OwnTask = TaskPart & Partial<Pick<Task, 'labels' | 'tenant' | 'untrusted' | 'error' | 'after' | 'root'>>;
 
 /** A record in the making. */
 interface Draft {
@@ -87,7 +91,8 @@ export function storedRecords(given: RecordStores, { config, scope, signal }: St
     blobs ??= readOnlyBlobs(stores, config ?? loadConfig());
     return blobs;
   };
-  return async function* (query) {
+  return async function* (query, onSurvey) {
+    const recorded = new Set<string>();
     let left = query.last ?? Number.POSITIVE_INFINITY;
     if (left <= 0) return;
     const stage = <T, R>(
@@ -109,10 +114,12 @@ export function storedRecords(given: RecordStores, { config, scope, signal }: St
     const histories = stage(selected, historyBytes, (draft) => addHistory(stores, draft));
     const trees = stage(histories, treeBytes, (draft) => addSubtasks(stores, draft, subtaskIds(draft)));
     for await (const record of stage(trees, wholeBytes, (draft) => finish(stores, openBlobs, draft))) {
+      if (record.phase !== 'completed') recorded.add(record.id);
       yield record;
       left -= 1;
       if (left === 0) return;
     }
+    if (coversUnfinished(query)) onSurvey?.(await takeSurvey(given, { recorded, tenant: query.tenant, scope, signal }));
   };
 }
 
@@ -227,7 +234,7 @@ async function finish(stores: RecordStores, blobs: () => Blobs, draft: Draft): P
     problem = `With its large values it exceeds ${MAX_RECORD_BYTES / 1024 / 1024} MiB. Next: store such values as artifacts, and pass their names.`;
   if (problem === undefined)
     try {
-      return await recordOf(blobs, draft);
+      return { ...(await recordOf(blobs, draft)), ...((await needsPrices(stores, draft)) && { needs_prices: true }) };
     } catch (error) {
       const { code, message } = errorRecord(error);
       if (!(VALUE_ERRORS as readonly string[]).includes(code)) throw error;
@@ -237,6 +244,12 @@ async function finish(stores: RecordStores, blobs: () => Blobs, draft: Draft): P
   return (await stores.workflows.find(id))?.startedAt === startedAt
     ? { ...draft.head, unreadable: problem }
     : undefined;
+}
+
+async function needsPrices({ budgets }: RecordStores, { head, task }: Draft): Promise<boolean> {
+  if (head.phase === 'completed') return false;
+  const payer = { root: task!.root ?? splitTaskId(head.id).run, tenant: head.tenant };
+  return (await findBudgets(budgets, payer)).some(({ limits }) => Object.hasOwn(limits, 'usd'));
 }
 
 async function recordOf(blobs: () => Blobs, draft: Draft): Promise<WorkflowRecord> {

@@ -51,7 +51,7 @@ export function createHelpdesk(model: Model) {
     const ai = durable(flow);
     return ai.stream(() =>
       streamText({
-        model: ai.model(model),
+        model: ai.model(model, { key: 'track' }),
         instructions: 'You are a shipping specialist. Track the parcel, and report in one sentence.',
         prompt: parcel,
         tools: ai.tools({ track }),

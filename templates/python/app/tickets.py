@@ -29,7 +29,7 @@ def create_helpdesk(model: Model, send_mail: Callable[[str, str, str], None]) ->
     """`send_mail(to, text, key)` runs again if a crash interrupts it, with the same idempotency key."""
     helpdesk = Agent("helpdesk", concurrency=10, defaults="0.3")
     # Muster knows the prices of real models, but not that of the script.
-    durability = MusterDurability(prices={"test": {"input": 0, "output": 0}})
+    durability = MusterDurability(key="reply", prices={"test": {"input": 0, "output": 0}})
     writer = pydantic_ai.Agent(model, capabilities=[durability])
 
     @helpdesk.workflow

@@ -22,7 +22,7 @@ export interface Services {
 export const ticketWorkflow = ({ model, sendMail }: Services) =>
   workflow(answerTicket, async ({ customer, message, refundUsd }, flow) => {
     const { text: reply } = await generateText({
-      model: durable(flow).model(model),
+      model: durable(flow).model(model, { key: 'reply' }),
       instructions: `Answer this customer in two sentences. They get a refund of $${refundUsd}.`,
       prompt: message,
     });

@@ -12,7 +12,7 @@ const desk = capability('desk', { input: ticket, retry: RETRY });
 export const specialist = capability('specialist', { input: ticket, retry: RETRY });
 
 /** `names`: tools of the bank, and `specialist` for the sub-agent. */
-export function loopOptions(ai: ReturnType<typeof durable>, setup: Setup, names: readonly string[]) {
+export function loopOptions(ai: ReturnType<typeof durable>, setup: Setup, names: readonly string[], key?: string) {
   const provider = createOpenAICompatible({ name: 'openai', baseURL: `${setup.services}/v1`, includeUsage: true });
   const bankTool = (name: string) =>
     tool({
@@ -20,7 +20,7 @@ export function loopOptions(ai: ReturnType<typeof durable>, setup: Setup, names:
       execute: (input, { idempotencyKey }: DurableToolOptions) => callBank(setup, name, input, idempotencyKey),
     });
   return {
-    model: ai.model(provider('gpt-4o'), { timeoutMs: setup.modelTimeoutMs }),
+    model: ai.model(provider('gpt-4o'), { key, timeoutMs: setup.modelTimeoutMs }),
     tools: ai.tools(
       Object.fromEntries(TOOLS.filter((name) => names.includes(name)).map((name) => [name, bankTool(name)])),
       {
@@ -36,7 +36,7 @@ export function loopOptions(ai: ReturnType<typeof durable>, setup: Setup, names:
 
 export const loop = (offered: typeof desk, setup: Setup, tools: readonly string[]) =>
   workflow(offered, async ({ request }, flow) => {
-    const { text } = await generateText({ ...loopOptions(durable(flow), setup, tools), prompt: request });
+    const { text } = await generateText({ ...loopOptions(durable(flow), setup, tools, 'ticket'), prompt: request });
     return text;
   });
 

@@ -26,6 +26,8 @@ class Changes:
     """`begun`: the names of the steps that the code has begun."""
 
     def __init__(self, begun: Container[str]) -> None:
+        self.conversations: list[Json] = []
+        """What a check has yet to learn about the conversations with models."""
         self._begun = begun
         self._fit: str | None = None
         """The API's state of the comparison. None once the code has reached the whole history."""
@@ -49,11 +51,14 @@ class Changes:
     def report(self) -> Json:
         """The fields of the next turn."""
         fields: Json = {} if self._fit is None else {"fit": self._fit, "trace": list(self._trace)}
+        if self.conversations:
+            fields["conversations"] = list(self.conversations)
         return {**fields, "patches": list(self._unrecorded)} if self._unrecorded else fields
 
     def accept(self, report: Json, answer: Json) -> None:
         """The API has served a turn with the fields of report(). The code may have continued meanwhile."""
         del self._unrecorded[: len(report.get("patches", ()))]
+        del self.conversations[: len(report.get("conversations", ()))]
         self._fit = answer.get("fit")
         del self._trace[: None if self._fit is None else len(report.get("trace", ()))]
         if patches := answer.get("patches"):

@@ -12,7 +12,7 @@ Level = Literal["0.2", "0.3"]
 _LEVELS: tuple[str, ...] = get_args(Level)
 BASE_LEVEL = "0.2"
 
-_SINCE = {"strict_workflows": "0.3"}
+_SINCE = {"exact_conversations": "0.3", "strict_workflows": "0.3"}
 """The level from which each behaviour is the default."""
 
 

@@ -118,6 +118,10 @@ class Steps:
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         return await self._turns.call(verb, body)
 
+    def declare(self, name: str, role: str) -> None:
+        """A library is about to begin this step as a 'model' call, as part of a 'tool' call, or for 'bookkeeping'."""
+        self._turns.roles[name] = role
+
     def begin(
         self, command: Json, code: Code | None = None, undo: Callable[[Any], Code] | None = None
     ) -> Awaitable[Json]:

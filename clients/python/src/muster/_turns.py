@@ -16,7 +16,7 @@ _MAX_WAIT = 20
 _FEW_STEPS = 8
 """So few are listed whole, which needs no API process to know an earlier turn."""
 _MAX_LAG = 32
-_OPTIONAL = {"stopping", "from", "timed"}
+_OPTIONAL = {"stopping", "from", "timed", "roles", "conversations"}
 """The fields that are left out for an earlier API."""
 _FIT = {"strict", "fit", "trace"}
 """The same, unless the workflow is strict."""
@@ -29,6 +29,8 @@ class Turns:
         self, attempt: Attempt, versions: Sequence[str] | None, refuse_outcome: Refuse, is_strict: bool
     ) -> None:
         self.number = 0
+        self.roles: dict[str, str] = {}
+        """Of the steps that a library has begun, by name."""
         self._attempt = attempt
         self._versions = versions
         self._is_strict = is_strict
@@ -46,10 +48,13 @@ class Turns:
         """Whether the last turn has left something for the next."""
         return self._listing.is_incomplete
 
-    async def take(self, steps: Iterable[tuple[Json, bool]], report: Json) -> Json:
+    async def take(self, steps: Sequence[tuple[Json, bool]], report: Json) -> Json:
         """For `steps`, see Listing.update(). A report with `end` takes as many turns as its values need."""
         self._listing.update(steps, self.number + 1)
         is_last = "end" in report
+        names = [command["name"] for command, _ in steps] + [each.get("began") for each in report.get("trace", ())]
+        if names:
+            report = {**report, "roles": {name: self.roles[name] for name in names if name in self.roles}}
         while True:
             self.number += 1
             is_whole = "since" in self._unknown

@@ -59,7 +59,7 @@ export class RemoteChanges {
       open: all.flatMap(({ name, place, number }) =>
         progress.waits.has(name) && number === place ? [[name, place]] : [],
       ),
-      unreached: rangesOf(all, owed(ordinaryOf(all, progress))),
+      unreached: rangesOf(all, owed(ordinaryOf(all, progress), progress)),
       progress: FIT_START,
     });
   }

@@ -154,6 +154,8 @@ const patchFacts = z
   .meta({ description: 'What the agent needs to answer `patched`.' });
 export type PatchFacts = z.output<typeof patchFacts>;
 
+const stepRole = z.enum(['application', 'model', 'tool', 'bookkeeping']);
+
 export const turnFields = {
   turn: z.int().min(1).max(1_000_000_000).meta({
     description: 'Increases with every request of this attempt. It ends all earlier turns.',
@@ -196,6 +198,26 @@ export const turnFields = {
     .optional()
     .meta({ description: 'With `fit`: what the code has done since the request that got it, in order.' }),
   patches: z.array(marker).optional().meta({ description: 'The patches that have become true since the last turn.' }),
+  roles: z.record(stepName, stepRole).optional().meta({
+    description:
+      "The roles of a library's steps, among those that are open or in `trace`. Other steps are the application's.",
+  }),
+  conversations: z
+    .array(
+      z.strictObject({
+        step: stepName,
+        difference: z
+          .string()
+          .max(1000)
+          .optional()
+          .meta({ description: 'How the prompt differs from the record that it has received.' }),
+        models: z
+          .array(z.strictObject({ provider: z.string(), name: z.string(), url: z.string().optional() }))
+          .meta({ description: 'Those for which the code states no price.' }),
+      }),
+    )
+    .optional()
+    .meta({ description: 'Only in a check: the conversations with models that have begun since the last turn.' }),
   reports_interrupted: z.boolean().optional().meta({
     description: "True if the agent sends the end 'interrupted'. Compensation then waits for its running steps.",
   }),
@@ -337,6 +359,8 @@ export const outlineResponse = z.strictObject({
     z.strictObject({
       name: z.string(),
       has_ended: z.boolean(),
+      role: stepRole.optional(),
+      follows_undone: z.boolean().optional().meta({ description: 'It may have used a result that has been undone.' }),
       prompt: json.optional().meta({ description: 'For a model call: the field `prompt` of its result.' }),
     }),
   ),

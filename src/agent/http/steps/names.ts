@@ -25,7 +25,7 @@ export class StepNames {
 
   ofRequest(request: TurnRequest): TurnRequest {
     const { stored } = this;
-    const { steps, received, caught, trace, end } = request;
+    const { steps, received, caught, trace, roles, end } = request;
     return {
       ...request,
       // An event is sent to the name of its step.
@@ -35,6 +35,7 @@ export class StepNames {
         locks: step.locks.map(stored),
       })),
       received: received && { ...received, name: stored(received.name) },
+      roles: roles && Object.fromEntries(Object.entries(roles).map(([name, role]) => [stored(name), role])),
       caught: caught.map(stored),
       trace: trace?.map((each) =>
         'began' in each ? { began: stored(each.began) } : { received: stored(each.received) },

@@ -5,7 +5,6 @@ import type { Json } from '../../../base/json/value.js';
 import { undoneBy } from '../../../features/tasks/rules/of-workflow.js';
 import { policyOf } from '../../../features/tasks/rules/verdict.js';
 import type { Progress } from '../../../features/workflows/history.js';
-import { isAiStep } from '../../../features/workflows/model-steps.js';
 import { History } from '../../durable/history.js';
 import type { Outline } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
@@ -26,13 +25,19 @@ export async function outline(from: HostRequest): Promise<Outline> {
   };
 }
 
-function stepsIn({ steps, waits }: Progress): Outline['steps'] {
+function stepsIn(progress: Progress): Outline['steps'] {
+  const { steps, waits } = progress;
   return [...steps, ...waits]
     .filter(([, entry]) => propertyOf(entry, 'within') === undefined)
     .sort(([, a], [, b]) => a.number - b.number)
     .map(([name]) => ({
       name,
       has_ended: steps.has(name),
-      prompt: isAiStep(name) ? (propertyOf(steps.get(name)?.output, 'prompt') as Json | undefined) : undefined,
+      role: progress.roleOf(name),
+      follows_undone: progress.mayBeOutdated(name) || undefined,
+      prompt:
+        progress.roleOf(name) !== 'application'
+          ? (propertyOf(steps.get(name)?.output, 'prompt') as Json | undefined)
+          : undefined,
     }));
 }

@@ -1,5 +1,6 @@
 // One turn of an HTTP agent's code: the engine of the SDK takes over the steps that the code has open, and runs until
 // the code has to react. Only caches outlast a turn. See docs/internals/adr/0021-steps-over-http-are-turns.md.
+
 import { Memoized } from '../../../base/async/memoized.js';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
@@ -22,6 +23,7 @@ import { completionOf, replayable, stepError, thrownBy, withPlace } from './comp
 import type { Command, Completion, TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordInterrupted } from './interrupted.js';
+import { declareLibrarySteps } from './library.js';
 import { StepNames } from './names.js';
 import { openSteps } from './open-steps.js';
 import { RemoteCode } from './remote-code.js';
@@ -171,6 +173,7 @@ class Turn {
         enclosingStep: () => undefined,
       },
     );
+    declareLibrarySteps(request, execution.roles, trialOf(host));
     // The agent waits for its code to reach the steps of the history.
     execution.skipReplay();
     if (tickets !== undefined) tickets.hold = () => execution.hold();

@@ -14,7 +14,11 @@ export function registerChanges(workflow: Command): void {
         )
         .argument('<file>', "the new code, as for 'muster agent run', or a Python file with an Agent"),
     )
-      .option('--list', 'also print every workflow that has a finding; with --json, one per line before the report')
+      .option('--complete', 'also exit 1 if any work could not be checked')
+      .option(
+        '--list',
+        'also print every workflow that has a finding or was checked only in part; with --json, one per line before the report',
+      )
       .option('--python <path>', 'the interpreter for a Python file (default: the virtual environment, or python3)'),
     async () => (await import('./check.js')).workflowCheck,
   );

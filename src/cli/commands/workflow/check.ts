@@ -21,17 +21,16 @@ export async function workflowCheck(
   let [checked, unsafe] = [0, 0];
   const onWorkflow = (workflow: CheckedWorkflow): void => {
     checked += 1;
-    if (workflow.findings.length > 0) {
-      unsafe += 1;
-      if (isListing) output.item(redactPayload(workflow), () => workflowText(workflow));
-    }
+    if (workflow.findings.length > 0) unsafe += 1;
+    if (isListing && workflow.findings.length + workflow.gaps.length > 0)
+      output.item(redactPayload(workflow), () => workflowText(workflow));
     show(() => `Checked ${count(checked, 'workflow')}, ${numberText(unsafe)} with a finding`);
   };
   const path = findFile(file);
   const report = path.endsWith('.py')
     ? await (await import('./python-check.js')).runPythonCheck(output, path, options, onWorkflow)
     : await runJob({ kind: 'check', file: path, options }, onWorkflow);
-  const { code } = report.safe ? EXITS.ok : EXITS.failed;
+  const { code } = (options.complete ? report.complete : report.safe) ? EXITS.ok : EXITS.failed;
   process.exitCode = code;
   if (isListing) output.item(redactPayload(report), () => `${unsafe > 0 ? '\n' : ''}${checkText(report)}`);
   else output.redactedResult(report, checkText);

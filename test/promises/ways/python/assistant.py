@@ -22,7 +22,7 @@ def offer(agent, setup):
         instructions=instructions(setup),
         model_settings={"max_tokens": MAX_TOKENS},
         tools=[bank_tool(name) for name in ("credit", "look_up", "refund", "track")],
-        capabilities=[MusterDurability()],
+        capabilities=[MusterDurability(key="answer")],
     )
 
     @agent.workflow

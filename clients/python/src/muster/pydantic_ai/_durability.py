@@ -40,6 +40,7 @@ from .._tagged import tagged
 from ..errors import InvalidInput, UnrecordableResult
 from ._chunks import arguments_of, emit_text
 from ._conversations import Conversations
+from ._deps import deps_digest
 from ._messages import digest_of, essence_of
 from ._metered import metered
 from ._run import ApprovalTerms, Options, Run
@@ -146,6 +147,9 @@ def _unrecordable(error: Exception) -> BaseException:
 class MusterDurability(BaseDurabilityCapability[Any]):
     """Makes the model calls and tool calls of an agent steps of the workflow or handler that runs it.
 
+    `key` identifies a run in its task, so that its prompt, model and `deps` may change: any string, or a function of
+    the RunContext if a task runs the agent more than once. Without it, the first request and `deps` identify the run.
+
     `name` numbers the conversations of this agent separately, as 'model <name> 1'. `retry` overrides the task's retry
     policy for model calls. `emit` says whether answers and tool results go to the task's stream; by default, only those
     of streamed runs do. `prices` are in USD per million tokens, by model name. `approvals` has the terms of the
@@ -167,6 +171,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     def __init__(
         self,
         *,
+        key: str | Callable[[RunContext[Any]], str] | None = None,
         name: str | None = None,
         retry: Retry | None = None,
         emit: bool | None = None,
@@ -177,6 +182,8 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     ) -> None:
         if name is not None and not (isinstance(name, str) and 1 <= len(name) <= _MAX_NAME and name.isprintable()):
             raise InvalidInput(f"The name {name!r} must be a string of 1 to {_MAX_NAME} printable characters.")
+        if not (key is None or isinstance(key, str) or callable(key)):
+            raise InvalidInput(f"`key` must be a string or a function, but is {key!r}.")
         if changed_prompt not in ("fail", "reuse"):
             raise InvalidInput(f"`changed_prompt` must be 'fail' or 'reuse', but is {changed_prompt!r}.")
         for tool, terms in (approvals or {}).items():
@@ -187,8 +194,8 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         # Pydantic AI requires a name, which no step uses.
         super().__init__(name=name or "agent", models=models, event_stream_handler=self._emit)
         self._series = f"{name} " if name else ""
-        self._options = Options(retry, emit, changed_prompt, approvals or {})
-        self._prices = prices
+        self._options = Options(retry, emit, changed_prompt, approvals or {}, prices)
+        self._key = key
         self._agent_name: str | None = None
 
     def for_agent(self, agent: Any) -> AbstractCapability[Any]:
@@ -220,7 +227,13 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         if ctx.run_id in state.runs:
             raise InvalidInput(f"Two concurrent runs have the id '{ctx.run_id}'. Next: omit `run_id`.")
         conversations = state.conversations
-        start = conversations.start(self._series, digest_of([self._agent_name, essence_of(ctx.messages), ctx.prompt]))
+        start = conversations.start(
+            self._series,
+            digest_of([self._agent_name, essence_of(ctx.messages), ctx.prompt]),
+            deps=deps_digest(ctx.deps),
+            keyed=self._key_digest(ctx),
+            prompt=ctx.prompt if isinstance(ctx.prompt, str) else "",
+        )
         capabilities: list[AbstractCapability[Any]] = []
         if ctx.root_capability is not None:
             ctx.root_capability.apply(capabilities.append)
@@ -234,10 +247,18 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             del state.runs[ctx.run_id]
             conversations.end(start)
 
+    def _key_digest(self, ctx: RunContext[Any]) -> str | None:
+        if self._key is None:
+            return None
+        key: object = self._key if isinstance(self._key, str) else self._key(ctx)
+        if not isinstance(key, str):
+            raise InvalidInput(f"The function `key` must return a string, but has returned {key!r}.")
+        return digest_of([self._agent_name, key])
+
     def get_wrapper_model(self, model: Model) -> Model | None:
         attempt = current_attempt.get()
         # Outside a step, the model only answers questions about itself.
-        return None if attempt is None or self.in_durable_context else metered(model, attempt, self._prices)
+        return None if attempt is None or self.in_durable_context else metered(model, attempt, self._options.prices)
 
     def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any] | None:
         wrapped = super().get_wrapper_toolset(toolset)

@@ -21,13 +21,15 @@ _HARMLESS = (f"{BOOKKEEPING}get_", "#timer")
 """Timers and the listings of toolsets have no effect, and a recorded run may not continue without them."""
 
 
-def prompt_changed(step: str, *, retryable: bool = True) -> MusterError:
+def prompt_changed(step: str, difference: str | None = None, *, retryable: bool = True) -> MusterError:
     """A task is deferred with this error, since another agent may still have the earlier code."""
     return MusterError(
-        f"The code no longer fits what step '{step}' recorded, and has been stopped. Next: after a deployment, restore "
-        "the earlier code. If a run was added, give only its agent MusterDurability(name=...). If a prompt was edited, "
-        "pass changed_prompt='reuse' to keep its recorded answers. If the prompt holds a value such as the current "
-        "time, compute it in a step or in context.once().",
+        f"The code no longer fits what step '{step}' recorded, and has been stopped"
+        f"{f': {difference}' if difference else ''}. Next: restore the earlier code, which continues the task. If this "
+        "is the same conversation, for example with new wording or the current time, keep its name and any key, and "
+        "use MusterDurability(key=..., changed_prompt='reuse'): the key protects new tasks, and 'reuse' gives this "
+        "task the record at the same position. If runs were added, removed or reordered, do that only where "
+        "flow.patched() is true.",
         code="PROMPT_CHANGED",
         retryable=retryable,
     )

@@ -19,6 +19,7 @@ from pydantic_ai.settings import ModelSettings
 from .. import _model_calls
 from .._attempt import Attempt
 from .._failure import failure_of
+from .._json import present
 from .._model_calls import Charge, ModelCall, Prices, Usage, node_name
 from .._step_code import running_step
 from ..errors import RateLimited
@@ -54,6 +55,17 @@ def metered(model: Model, attempt: Attempt, prices: Prices | None) -> Model:
     elif isinstance(changed, WrapperModel):
         changed.wrapped = metered(changed.wrapped, attempt, prices)
     return _Replaced(model, changed)
+
+
+def unpriced(model: object, prices: Prices | None) -> list[dict[str, Any]]:
+    """The models that may answer, and whose prices the code does not state."""
+    if isinstance(model, WrapperModel):
+        return unpriced(model.wrapped, prices)
+    if isinstance(model, FallbackModel):
+        return [each for inner in model.models for each in unpriced(inner, prices)]
+    if not isinstance(model, Model) or model.model_name in (prices or {}):
+        return []
+    return [present(provider=model.system, name=model.model_name, url=model.base_url)]
 
 
 class _Replaced(WrapperModel):

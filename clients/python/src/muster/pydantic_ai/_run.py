@@ -28,15 +28,17 @@ from .. import _waits
 from .._attempt import Attempt
 from .._failure import failure_of
 from .._json import present
+from .._model_calls import Prices
 from .._options import Retry, code_of
 from .._step_code import Code, Placeholder, not_supported
 from .._steps import Json
 from .._time import Duration
 from . import _chunks
-from ._conversations import Conversations, Start, identity_step
+from ._conversations import Conversations
 from ._history import BOOKKEEPING
 from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
-from ._metered import Try, tries
+from ._metered import Try, tries, unpriced
+from ._records import Start, identity_step
 from ._usage import catch_up, usage_of
 
 Body = Callable[[], Awaitable[Any]]
@@ -58,6 +60,7 @@ class Options:
     emit: bool | None
     changed_prompt: Literal["fail", "reuse"]
     approvals: Mapping[str, ApprovalTerms]
+    prices: Prices | None
 
 
 @dataclass(frozen=True)
@@ -101,12 +104,16 @@ class Run:
     async def call_model(self, request: ModelRequestParams, is_streamed: bool, body: Body) -> Any:
         settings, parameters = request.model_settings, request.model_request_parameters
         instructions, model = instructions_of(request.messages), request.run_context.model.model_name
-        await self._identify([instructions, schemas_of(parameters), settings, model])
+        await self._identify(
+            [instructions, schemas_of(parameters), settings, model], instructions, request.run_context.model
+        )
         assert self._conversation is not None
         self._conversations.require_calls(self._conversation, self._round)
         self._round += 1
         position, told = self._position, "" if instructions == self._instructions else instructions
         emits = is_streamed and self._options.emit is not False
+
+        key = self._start.keyed and {"keyed": self._start.keyed, "uses": self._start.uses}
 
         async def ask() -> Json:
             made: list[Try] = []
@@ -130,7 +137,7 @@ class Run:
             calls_tools = any(call.tool_name not in outputs for call in response.tool_calls)
             return {
                 **_usage_in(made, response),
-                "prompt": {"all": self._start.messages, "calls_tools": calls_tools},
+                "prompt": {"all": self._start.messages, "calls_tools": calls_tools, **present(identity=key)},
                 "messages": new_messages(request.messages, told),
                 "answer": shown_answer(response),
                 "value": _packed(value),
@@ -142,7 +149,7 @@ class Run:
         retry = None if self._falls_back and not own else {**self._conversations.history.retry, **own}
         if retry is not None:
             retry["never_retry"] = [*retry.get("never_retry", ()), *map(code_of, (UserError, UsageLimitExceeded))]
-        record = await self._step(f"model {position}", ask, retry=retry, records_start=True)
+        record = await self._step(f"model {position}", "model", ask, retry=retry, records_start=True)
         value = json.loads(record["value"])
         self._calls = [call.tool_call_id for call in _response_in(value).tool_calls]
         self._instructions, self._emits = instructions, record.get("emitted", False)
@@ -174,7 +181,7 @@ class Run:
             used = present(usage=None if after == before else after)
             return {"tool": name, "input": input, "output": output, "value": _packed(value), **used}
 
-        record = await self._step(step, call, records_start=True)
+        record = await self._step(step, "tool", call, records_start=True)
         catch_up(ctx.usage, record.get("usage", {}))
         return json.loads(record["value"])
 
@@ -186,15 +193,14 @@ class Run:
 
     async def keep(self, what: str, body: Body) -> Any:
         """Records another operation, such as the listing of a toolset. It may precede the first request."""
-        start = self._start
         self._counts[what] += 1
-        run = f"{digest_of([start.series, start.messages, what])[:8]} {start.repeats + 1}"
+        run = self._conversations.label(self._start, what)
         name = f"{BOOKKEEPING}{what[:60]} {run}/{self._counts[what]}"
 
         async def perform() -> Json:
             return {"value": _packed(await body())}
 
-        return json.loads((await self._step(name, perform))["value"])
+        return json.loads((await self._step(name, "bookkeeping", perform))["value"])
 
     async def _approve(self, call: ToolCallPart) -> bool | ToolDenied:
         name, id = call.tool_name, call.tool_call_id
@@ -212,6 +218,7 @@ class Run:
         question = f"Call {name} with {_packed(_chunks.arguments_of(call))}?"
         if self._emits:
             await self._emit(_chunks.approval(stream_id, task, key, "waiting"))
+        self._steps.declare(step, "tool")
         decision = await _waits.approve(self._steps, step, key, question, terms.get("risk"), terms.get("timeout"), None)
         if self._emits:
             await self._emit(_chunks.approval(stream_id, task, key, decision.outcome))
@@ -224,18 +231,22 @@ class Run:
             f"The tool was not called, because {why}{f': {decision.comment}' if decision.comment else '.'}"
         )
 
-    async def _identify(self, request: Any) -> None:
+    async def _identify(self, request: Any, instructions: str, model: object) -> None:
         """Finds the conversation when it is first needed."""
         async with self._identifying:
             if self._conversation is not None:
                 return
             digest, reuses = digest_of([self._start.messages, request]), self._options.changed_prompt == "reuse"
-            self._conversation, identity = await self._conversations.resolve(self._start, digest, reuses=reuses)
+            self._conversation, identity = await self._conversations.resolve(
+                self._start, digest, instructions, reuses=reuses
+            )
+            if self._steps.attempt.is_checked:
+                self._conversations.report(self._conversation, identity, unpriced(model, self._options.prices))
 
             async def record() -> Json:
                 return {"prompt": identity}
 
-            await self._step(identity_step(self._conversation), record)
+            await self._step(identity_step(self._conversation), "bookkeeping", record)
 
     async def _continue_answer(self, ctx: RunContext[Any]) -> None:
         """A run may begin with the tool calls at the end of its message history. They form its first round."""
@@ -243,9 +254,9 @@ class Run:
             self._round = 1
             answers = [message for message in ctx.messages if isinstance(message, ModelResponse)]
             self._calls = [call.tool_call_id for call in answers[-1].tool_calls] if answers else []
-        await self._identify(None)
+        await self._identify(None, "", ctx.model)
 
-    async def _step(self, name: str, body: Callable[[], Awaitable[Json]], **fields: Any) -> Json:
+    async def _step(self, name: str, role: str, body: Callable[[], Awaitable[Json]], **fields: Any) -> Json:
         has_run = False
 
         async def run() -> Json:
@@ -255,6 +266,7 @@ class Run:
 
         if name in self._steps.begun:
             raise not_supported(f"Two steps are named '{name}'", "rename the step that your own code begins")
+        self._steps.declare(name, role)
         completion = await self._steps.begin(present(kind="step", name=name, **fields), _Record(name, run))
         record_durable_unit(executed=has_run)
         record: Json = self._steps.output_of(completion)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from .._agent import Agent
 from .._check import offer, versions_of, workflows_of
@@ -18,7 +18,10 @@ class Finding:
 
     type: str
     kind: str
-    """'behind', 'unreached', 'approval', 'kind', 'prompt', 'version', 'error' or 'unreadable'."""
+    """'behind', 'unreached', 'approval', 'kind', 'prompt', 'version', 'error', 'unreadable' or 'stranded'.
+
+    A gap may also be 'price', 'reused' or 'unrecorded'.
+    """
     message: str
     next: str
     """What to do about it."""
@@ -30,7 +33,7 @@ class Finding:
 
 @dataclass(frozen=True)
 class CheckReport:
-    """It is true if the code is safe to deploy."""
+    """It is true if nothing has a finding."""
 
     safe: bool
     checked: int
@@ -38,6 +41,10 @@ class CheckReport:
     findings: list[Finding]
     text: str
     """The report as `muster workflow check` prints it."""
+    complete: bool = False
+    """All work fits, and none is left unchecked."""
+    gaps: list[Finding] = field(default_factory=list)
+    """What could not be checked."""
 
     def __bool__(self) -> bool:
         return self.safe
@@ -63,5 +70,16 @@ def check_workflows(
                 pass
             raise
     report = result_of(last)
-    findings = [Finding(**{name: each[name] for name in Finding.__annotations__}) for each in report["findings"]]
-    return CheckReport(report["safe"], report["checked"], report["unsafe"], findings, report["text"])
+    findings, gaps = (
+        [Finding(**{name: each[name] for name in Finding.__annotations__}) for each in report.get(part, ())]
+        for part in ("findings", "gaps")
+    )
+    return CheckReport(
+        report["safe"],
+        report["checked"],
+        report["unsafe"],
+        findings,
+        report["text"],
+        report.get("complete", False),
+        gaps,
+    )

@@ -1,6 +1,6 @@
 // Tells apart recorded conversations that differ only in their instructions, after these have been edited. Their order
 // cannot: it may have changed too.
-import type { PastConversation } from './past.js';
+import type { PastConversation } from '../past.js';
 
 const wordsOf = (text = ''): Set<string> => new Set(text.match(/[\p{L}\p{N}]+/gu));
 

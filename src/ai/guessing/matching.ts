@@ -1,7 +1,7 @@
 // The pure rule for a call whose messages are those of a recorded conversation, and whose request is not. It is either
-// that call after a deployment, or another call. docs/integrations/ai-sdk.md states the rule for users.
-import type { Digests } from './identity.js';
-import type { PastConversation } from './past.js';
+// that call after a deployment, or another call.
+import type { Digests } from '../identity.js';
+import type { PastConversation } from '../past.js';
 
 export type Match =
   /** The call receives the record. */

@@ -1,0 +1,94 @@
+"""Finds the record of a run without guessing. src/ai/exact-matcher.ts has the same rule.
+
+Invariant: a conversation is a step. Its identity is its key, or else its exact first request and its `deps`. A
+conversation without a record is held while a recorded one has not been reached, since it could be an edit of it.
+"""
+
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from ._history import prompt_changed
+from ._records import Past, Records, identity_step
+
+Identity = Mapping[str, Any]
+
+_CONTEXT = 6
+"""How many words are shown on each side of the first difference."""
+
+
+def find(records: Records, series: str, identity: Identity, *, reuses: bool) -> Past | None:
+    """None: the run is new, and starts only once the code has reached the recorded ones."""
+    past = _recorded(records, series, identity, reuses)
+    if past is None:
+        for other in sorted(records.unclaimed, key=lambda each: each.series != series):
+            if not _may_skip(records, other, identity):
+                doubt = prompt_changed(f"model {other.name}", _mismatch(other, series, identity))
+                records.history.assume(doubt, [identity_step(other.name)])
+    elif past.follows_undone and not reuses and (changed := difference(past.identity, identity)):
+        records.stop(prompt_changed(f"model {past.name}", f"after compensation, {changed}"))
+    return past
+
+
+def _recorded(records: Records, series: str, identity: Identity, reuses: bool) -> Past | None:
+    def equal(among: list[Past], *fields: str) -> list[Past]:
+        return [
+            past for past in among if all(past.identity.get(name, identity[name]) == identity[name] for name in fields)
+        ]
+
+    unclaimed = [past for past in records.unclaimed if past.series == series]
+    keyed = [past for past in unclaimed if _have_keys(past.identity, identity)]
+    # Either side may lack the key: the run has gained it, or a rollback has removed it.
+    others = [past for past in unclaimed if past not in keyed]
+    found = equal(keyed, "keyed", "uses") or equal(others, "all", "deps")
+    if not found and reuses:
+        needs_deps = records.is_handler_retry and "keyed" not in identity
+        found = equal(equal(others, "deps") if needs_deps else others, "ordinal")
+    return min(found, key=lambda past: abs(past.identity["repeats"] - identity["repeats"]), default=None)
+
+
+def _may_skip(records: Records, past: Past, identity: Identity) -> bool:
+    """The retry of a handler may omit finished work, if the new conversation cannot repeat its tools."""
+    if not past.is_answered and not past.has_acted:
+        return True
+    is_passed = any(each.claimed_by for each in records.own[records.own.index(past) :])
+    if records.steps.versions is not None or not (is_passed or records.is_handler_retry):
+        return False
+    if _have_keys(past.identity, identity):
+        return not past.expects_more
+    approvals = (step for step in records.history.steps if step.startswith("#approval "))
+    return not past.has_acted and (
+        is_passed or not any(records.history.precedes(past.last, step) for step in approvals)
+    )
+
+
+def _have_keys(one: Identity, other: Identity) -> bool:
+    """Nothing but their keys can make two such conversations the same."""
+    return "keyed" in one and "keyed" in other
+
+
+def _mismatch(past: Past, series: str, identity: Identity) -> str:
+    if past.series != series:
+        return "the names of their MusterDurability differ"
+    if _have_keys(past.identity, identity):
+        return "their keys or the names of their agents differ"
+    return difference(past.identity, identity) or "the model, the tools or the settings differ"
+
+
+def difference(recorded: Identity, identity: Identity) -> str | None:
+    """How the prompt or `deps` differ, for a held task and for a check."""
+    if "shown" not in recorded:
+        return None if recorded["all"] == identity["all"] else "the instructions, messages or settings differ"
+    for part in ("messages", "instructions", "deps"):
+        if recorded[part] == identity[part]:
+            continue
+        before, after = (each["shown"].get(part, "").split(" ") for each in (recorded, identity))
+        if before == after:
+            return f"the {part} differ"
+        at = next(i for i in range(len(before) + 1) if before[i : i + 1] != after[i : i + 1])
+        return f"the {part} were {_excerpt(before, at)} and are now {_excerpt(after, at)}"
+    return None
+
+
+def _excerpt(words: list[str], at: int) -> str:
+    return json.dumps(" ".join(words[max(0, at - _CONTEXT) : at + _CONTEXT])[:150], ensure_ascii=False)

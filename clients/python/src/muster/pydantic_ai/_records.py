@@ -1,0 +1,118 @@
+"""The conversations that the history has, and what the code of one attempt has claimed of them.
+
+'check run 2/1'                    the identity of conversation 2
+'model 2', 'model 2.3'             its first and its third model call
+'tool search 2.3/1', 'approve …'   the first tool call of that answer, and its approval
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NoReturn
+
+from .._steps import Steps
+from ._history import BOOKKEEPING, History
+
+_STEP = re.compile(r"(?:#approval \d+:)?(model|tool \S+|approve \S+|check run) (.*?\d+)(?:\.(\d+))?(?:/\d+)?")
+
+
+def identity_step(conversation: str) -> str:
+    return f"{BOOKKEEPING}run {conversation}/1"
+
+
+@dataclass(frozen=True, eq=False)
+class Start:
+    """A run that starts. Threads may reorder the first requests of concurrent runs, but not their starts."""
+
+    series: str
+    """Begins the names of its conversations: '' or 'judge '."""
+    messages: str
+    """A digest of the agent's name, the message history and the prompt."""
+    deps: str
+    """A digest of the data in `deps`."""
+    keyed: str | None
+    """A digest of the agent's name and the run's key."""
+    prompt: str
+    uses: int
+    """How many runs of the series have started with the same key, or else with the same messages and `deps`."""
+    repeats: int
+    """How many runs of the series have started with the same messages before."""
+    ordinal: int
+    reached: frozenset[str] | None
+    """The steps that had ended. None if the code had passed the whole history."""
+
+
+@dataclass(eq=False)
+class Past:
+    name: str
+    identity: Mapping[str, Any] = field(default_factory=dict)
+    last: str = ""
+    calls: defaultdict[int, list[str]] = field(default_factory=lambda: defaultdict(list))
+    """The steps of its tool calls and approvals, by round."""
+    is_answered: bool = False
+    follows_undone: bool = False
+    """Its prompt may hold the result of a step that has been undone."""
+    has_acted: bool = False
+    """An answer has asked for tools, which may have run even if they are not recorded."""
+    expects_more: bool = True
+    claimed_by: str | None = None
+    """The digest of the request that has received it."""
+
+    @property
+    def series(self) -> str:
+        return self.name.rstrip("0123456789")
+
+
+class Records:
+    def __init__(self, steps: Steps, history: History) -> None:
+        self.steps = steps
+        self.history = history
+        self.by_name: dict[str, Past] = {}
+        self.by_step: dict[str, Past] = {}
+        self.last: str | None = None
+        """The last step that code which follows the history reaches."""
+        for name, step in history.steps.items():
+            if step.get("role") != "application" and (match := _STEP.fullmatch(name)):
+                self._read(name, match, step.get("prompt"))
+            if name in self.by_step or not self.is_incidental(name):
+                self.last = name
+        capability = steps.attempt.task["capability"]
+        self.own = [past for past in self.by_name.values() if past.identity.get("by") == capability]
+        """Without those of other capabilities that have held the task."""
+
+    @property
+    def unclaimed(self) -> list[Past]:
+        return [past for past in self.own if past.claimed_by is None]
+
+    @property
+    def is_handler_retry(self) -> bool:
+        """Such code often skips the work that it has done, and continues with similar work."""
+        return self.steps.versions is None and self.history.has_failed
+
+    def is_incidental(self, step: str) -> bool:
+        """Whether code that follows the history need not begin this step again."""
+        # The API of release 0.2 sends no roles.
+        role = self.history.steps[step].get("role")
+        return step.startswith("#timer") or (role == "bookkeeping" if role else step.startswith(BOOKKEEPING))
+
+    def stop(self, error: Exception) -> NoReturn:
+        self.steps.attempt.fail(error)
+        raise error
+
+    def _read(self, step: str, match: re.Match[str], prompt: Any) -> None:
+        kind, name, round = match[1], match[2], int(match[3] or 1)
+        past = self.by_step[step] = self.by_name.setdefault(name, Past(name))
+        past.last = step
+        if kind == "check run":
+            past.identity = prompt or {}
+            past.follows_undone = self.history.steps[step].get("follows_undone", False)
+        elif kind != "model":
+            past.calls[round].append(step)
+            past.has_acted = True
+        elif isinstance(prompt, dict):
+            past.is_answered = True
+            # A conversation that has gained a key has it only in its later rounds.
+            past.identity = {**past.identity, **prompt.get("identity", {})}
+            past.expects_more = prompt.get("calls_tools") is True
+            past.has_acted |= past.expects_more

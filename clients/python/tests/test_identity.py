@@ -1,0 +1,115 @@
+"""A run receives only its own record, judged by the payments of a tool and by the answers."""
+
+import itertools
+import threading
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import httpx
+import pydantic_ai
+import pytest
+from pydantic_ai.models.test import TestModel
+
+from muster import Agent, Flow
+from muster.pydantic_ai import MusterDurability
+from muster.testing import Server, World, check_workflows
+
+
+class Customer:
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+
+@dataclass
+class Deps:
+    customer: Customer
+    connection: object = field(default_factory=threading.Event)
+
+
+def name_of(run: pydantic_ai.RunContext[Deps]) -> str:
+    return run.deps.customer.name
+
+
+async def serve(name: str, paid: list[str], instructions: str = "Help.", **options: Any) -> None:
+    def pay(run: pydantic_ai.RunContext[Deps]) -> str:
+        paid.append(name_of(run))
+        return name_of(run)
+
+    clerk = pydantic_ai.Agent(TestModel(), deps_type=Deps, tools=[pay], capabilities=[MusterDurability(**options)])
+    result = await clerk.run("Refund.", deps=Deps(Customer(name)), instructions=instructions)
+    if name not in result.output:
+        paid.append(f"{name} was told {result.output}")
+
+
+def held(world: World, task: str) -> str:
+    return str(world.until(lambda: "PROMPT_CHANGED" in (text := str(world.client.task(task))) and text))
+
+
+@pytest.mark.parametrize(
+    ("level", "key", "fails_at"), list(itertools.product(["0.2", "0.3"], [None, name_of], ["ann", "bob"]))
+)
+def test_a_retry_that_skips_customers(muster_world: World, level: Any, key: Any, fails_at: str) -> None:
+    agent = Agent("desk", defaults=level)
+    paid: list[str] = []
+
+    @agent.capability
+    async def refunds() -> None:
+        is_retry = bool(paid)
+        for name in ["bob"] if is_retry else ["ann", "bob"]:
+            await serve(name, paid, key=key)
+            if name == fails_at and not is_retry:
+                raise ConnectionError
+
+    muster_world.start(agent)
+    task = muster_world.client.submit("refunds")
+    if key or fails_at == "bob":
+        muster_world.result(task)
+        assert paid == ["ann", "bob"]
+    else:
+        held(muster_world, task)
+        assert paid == ["ann"]
+
+
+def release(paid: list[str], instructions: str, step: str = "check run 7/9", **options: Any) -> Agent:
+    agent = Agent("desk", defaults="0.3")
+
+    @agent.workflow
+    async def refund(flow: Flow) -> None:
+        await serve("ann", paid, instructions, **options)
+        await flow.step(step, paid.append, "fee")
+        await flow.sleep("close", 3600)
+
+    return agent
+
+
+def begin(world: World, agent: Agent) -> str:
+    with agent:
+        task = world.client.submit("refund")
+        world.until(lambda: world.client.task(task)["status"] == "suspended")
+    return task
+
+
+def test_a_held_task_shows_the_difference_and_its_remedy(muster_world: World) -> None:
+    paid: list[str] = []
+    task = begin(muster_world, release(paid, "Be brief."))
+    with release(paid, "Be kind."):
+        assert 'instructions were "Be brief." and are now "Be kind."' in held(muster_world, task)
+    with release(paid, "Be kind.", key="refund", changed_prompt="reuse"):
+        muster_world.result(task)
+    assert paid == ["ann", "fee"]
+
+
+def test_a_key_allows_new_instructions_which_a_check_reports(
+    muster_world: World, muster_server: Server, tmp_path: Path
+) -> None:
+    paid: list[str] = []
+    task = begin(muster_world, release(paid, "Promise 400.", key="refund"))
+    export = tmp_path / "export.jsonl"
+    export.write_bytes(httpx.get(f"{muster_world.url}/api/v1/workflow-export", trust_env=False).content)
+    with release(paid, "Promise 200.", key="refund"):
+        muster_world.result(task)
+    report = check_workflows(release(paid, "Promise 200.", "check run 8/9", key="refund"), export, server=muster_server)
+    assert [gap.kind for gap in report.gaps] == ["reused"]
+    assert {finding.kind for finding in report.findings} == {"behind", "unreached"}
+    assert paid == ["ann", "fee"]

@@ -1,0 +1,169 @@
+// Finds the record of a conversation without guessing.
+//
+// Invariant: a conversation is a step. Its identity is its key, or else its exact first request. A conversation without
+// a record is held while a recorded one has not been reached, since it could be that one after an edit.
+// clients/python/src/muster/pydantic_ai/_exact.py has the same rule.
+import { InvalidInput } from '../base/errors/errors.js';
+import { digestOf } from '../base/json/digest.js';
+import { show } from '../base/names.js';
+import { PromptChanged } from '../features/models/errors.js';
+import { promptDifference } from './difference.js';
+import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests } from './identity.js';
+import { digestsIn, type PastConversation } from './past.js';
+import type { ModelRequest } from './protocol.js';
+import { CLAIM_MS, type Identity, type Matcher, type Records } from './records.js';
+import type { Series } from './series.js';
+import type { Steps } from './steps.js';
+import { modelStep, type Turn } from './turn.js';
+
+/** The first call of a conversation. */
+interface Call {
+  readonly series: Series;
+  readonly request: ModelRequest;
+  readonly prompt: PromptDigests;
+  /** See Turn.identity. */
+  readonly identity: string;
+  /** The code declares that the call is the recorded one at its position. */
+  readonly reuses: boolean;
+}
+
+const POLL_MS = 20;
+
+export class ExactMatcher implements Matcher {
+  readonly #steps: Steps;
+  readonly #records: Records;
+
+  constructor(steps: Steps, records: Records) {
+    this.#steps = steps;
+    this.#records = records;
+  }
+
+  async begin(request: ModelRequest, digests: Digests, { key, name, changedPrompt }: Identity): Promise<Turn> {
+    const steps = this.#steps;
+    const series = this.#records.series(name);
+    const count = (digest: string): number => series.count(digest, steps.pass());
+    const keyed = keyDigest(key);
+    const prompt: PromptDigests = {
+      ...digests,
+      repeats: count(digests.all),
+      copies: count(digests.request),
+      by: steps.capability,
+      name,
+      ...(keyed !== undefined && { keyed, uses: count(keyed) }),
+    };
+    // Only their order would tell such conversations apart. The same request may be repeated, as after an error.
+    if (keyed !== undefined && prompt.uses !== count(`${keyed} ${digests.all}`))
+      return steps.abort(
+        InvalidInput(
+          `The key ${show(key)}`,
+          'another conversation has the same key. Call ai.model() for each conversation, with a key that names its subject, such as the customer',
+        ),
+      );
+    const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
+    const call = { series, request, prompt, identity, reuses: changedPrompt === 'reuse' };
+    return { conversation: this.#resume(call) ?? (await this.#find(call)), round: 1, prompt, identity };
+  }
+
+  /** The conversation that an earlier execution of the calling step began in this attempt. */
+  #resume({ series, prompt, reuses }: Call): string | undefined {
+    const loops = this.#records.earlierLoops(series);
+    const loop =
+      loops.find(({ turn }) => conversationId(turn.prompt) === conversationId(prompt)) ??
+      loops.find(({ turn }) => reuses && !haveKeys(turn.prompt, prompt));
+    if (loop !== undefined) loop.pass = this.#steps.pass()!;
+    return loop?.turn.conversation;
+  }
+
+  async #find(call: Call): Promise<string> {
+    const { series, prompt, reuses } = call;
+    const ordinal = series.nextOrdinal();
+    const own = series.withId(prompt);
+    for (const superseded of own.slice(0, -1)) series.claim(superseded);
+    const past = own.at(-1) ?? this.#withOtherIdentity(call, ordinal);
+    if (past === undefined) return this.#add(call, ordinal);
+    series.claim(past);
+    if (reuses || !past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
+    // Its answer rests on a result that has been undone.
+    if (past.hasActed) return this.#records.stop(modelStep(past.name));
+    await this.#steps.discard(modelStep(past.name), past.isLast ? undefined : true);
+    return past.name;
+  }
+
+  #withOtherIdentity({ series, prompt, reuses }: Call, ordinal: number): PastConversation | undefined {
+    // The call has gained its key, or a rollback has removed it.
+    const same = series
+      .withMessages(prompt.messages!)
+      .find(
+        ({ digests }) =>
+          !haveKeys(digests!, prompt) &&
+          isSameRequest(digests!, prompt) &&
+          (digests!.copies ?? digests!.repeats) === prompt.copies,
+      );
+    const inPlace = series.unclaimed.get(ordinal);
+    // A call that the budget has refused has neither an identity nor an answer.
+    if (same !== undefined || inPlace?.digests === undefined) return same ?? inPlace;
+    const isReplaced = inPlace.followsUndone && !inPlace.hasActed && inPlace.digests.all !== prompt.all;
+    return isReplaced || (reuses && !haveKeys(inPlace.digests, prompt)) ? inPlace : undefined;
+  }
+
+  async #add(call: Call, ordinal: number): Promise<string> {
+    const name = call.series.add(ordinal);
+    // A call that an earlier attempt has started is not new, and the replay may be waiting for its end.
+    const isNew = !this.#steps.progress().identities.has(call.identity);
+    const [unreached] = isNew ? await this.#awaitRecords(call) : [];
+    if (unreached === undefined) return this.#records.stopped ?? name;
+    const step = modelStep(unreached);
+    const difference = this.#difference(step, call);
+    const followsUndone = this.#steps.progress().mayBeOutdated(step);
+    return this.#records.stop(step, PromptChanged(step, followsUndone, difference, { details: { step, difference } }));
+  }
+
+  /** Resolves to the conversations that are still unreached when the other branches of the code have stalled. */
+  async #awaitRecords(call: Call): Promise<string[]> {
+    const steps = this.#steps;
+    const { signal, client } = steps.context;
+    let unreached = this.#unreached(call);
+    const poll = async (): Promise<void> => {
+      for (let stalledMs = 0; unreached.length > 0 && stalledMs < CLAIM_MS; stalledMs += POLL_MS) {
+        const reached = steps.reached();
+        await new Promise<void>((resolve) => client.instance.ports.clock.after(POLL_MS, resolve));
+        signal.throwIfAborted();
+        if (steps.reached() !== reached) stalledMs = 0;
+        unreached = this.#unreached(call);
+      }
+    };
+    if (unreached.length > 0) await steps.holding(poll());
+    return unreached;
+  }
+
+  /** Those of the call's own series come first. */
+  #unreached({ series: own, prompt }: Call): string[] {
+    return [...new Set([own, ...this.#records.inScope()])].flatMap((series) => [
+      ...[...series.unclaimed.values()].flatMap((past) => (this.#maySkip(series, past, prompt) ? [] : past.name)),
+      ...this.#records
+        .earlierLoops(series)
+        .flatMap(({ turn, callsTools }) => (callsTools && !haveKeys(turn.prompt, prompt) ? turn.conversation : [])),
+    ]);
+  }
+
+  /** The retry of a handler or a step may omit finished work, if the new conversation cannot repeat its tools. */
+  #maySkip(series: Series, past: PastConversation, prompt: PromptDigests): boolean {
+    if (!past.isAnswered || (past.followsUndone && !past.hasActed)) return true;
+    if (this.#records.isDeterministic) return false;
+    const isPassed = past.number < series.furthest;
+    if (!isPassed && !this.#steps.hasFailed && this.#steps.pass() === undefined) return false;
+    if (haveKeys(past.digests!, prompt)) return !past.isInterrupted;
+    return !past.callsTools && (isPassed || !past.precedesApproval);
+  }
+
+  #difference(step: string, { request, prompt }: Call): string {
+    const entry = this.#steps.ended(step)!;
+    const recorded = digestsIn(entry)!;
+    if (recorded.name !== prompt.name) return 'the names of their models differ';
+    if (haveKeys(recorded, prompt)) return 'their keys differ';
+    return promptDifference(entry, request.prompt, prompt) ?? 'the model, the tools or the settings differ';
+  }
+}
+
+/** Nothing but their keys can make two such conversations the same. */
+const haveKeys = (a: PromptDigests, b: PromptDigests): boolean => a.keyed !== undefined && b.keyed !== undefined;

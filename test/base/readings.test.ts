@@ -1,0 +1,25 @@
+// Only what the clock showed counts as a reading of the clock.
+import fc from 'fast-check';
+import { changedReadings } from '../../src/base/time/readings.js';
+
+const FORMATS: ((date: Date) => unknown)[] = [
+  (date) => date.toISOString(),
+  (date) => date.toUTCString(),
+  (date) => date.toLocaleString('en-US'),
+  (date) => date.toLocaleString('de-DE'),
+  (date) => date.toLocaleTimeString('en-US', { timeStyle: 'short' }),
+  (date) => date.getTime(),
+  (date) => Math.floor(date.getTime() / 1000),
+];
+const time = fc.integer({ min: 1.7e12, max: 2.1e12 });
+
+it('accepts the time in common formats, and neither another time nor another change', () => {
+  fc.assert(
+    fc.property(fc.constantFrom(...FORMATS), time, time, (format, then, now) => {
+      const text = (at: number, usd = 5) => `Pay ${usd} at ${format(new Date(at))}?`;
+      const isSame = (after: string) => changedReadings(text(then), after, { at: [now] }, { at: [then] }) !== undefined;
+      expect([isSame(text(now)), isSame(text(now, 50))]).toEqual([true, false]);
+      expect(isSame(text(now + 420_000))).toBe(text(now + 420_000) === text(then));
+    }),
+  );
+});
