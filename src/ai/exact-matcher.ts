@@ -108,9 +108,7 @@ export class ExactMatcher implements Matcher {
 
   async #add(call: Call, ordinal: number): Promise<string> {
     const name = call.series.add(ordinal);
-    // A call that an earlier attempt has started is not new, and the replay may be waiting for its end.
-    const isNew = !this.#steps.progress().identities.has(call.identity);
-    const [unreached] = isNew ? await this.#awaitRecords(call) : [];
+    const [unreached] = await this.#awaitRecords(call);
     if (unreached === undefined) return this.#records.stopped ?? name;
     const step = modelStep(unreached);
     const difference = this.#difference(step, call);
@@ -137,13 +135,21 @@ export class ExactMatcher implements Matcher {
   }
 
   /** Those of the call's own series come first. */
-  #unreached({ series: own, prompt }: Call): string[] {
-    return [...new Set([own, ...this.#records.inScope()])].flatMap((series) => [
+  #unreached({ series: own, prompt, identity }: Call): string[] {
+    const names = [...new Set([own, ...this.#records.inScope()])].flatMap((series) => [
       ...[...series.unclaimed.values()].flatMap((past) => (this.#maySkip(series, past, prompt) ? [] : past.name)),
       ...this.#records
         .earlierLoops(series)
         .flatMap(({ turn, callsTools }) => (callsTools && !haveKeys(turn.prompt, prompt) ? turn.conversation : [])),
     ]);
+    if (names.length === 0) return names;
+    // A call that has started beside a conversation is no edit of it, and the replay may be waiting for its end.
+    const { starts } = this.#steps.progress();
+    const start = [...starts.values()].findLast((each) => each.identity === identity);
+    return names.filter((name) => {
+      const other = starts.get(modelStep(name));
+      return !start || !other || (other.number > start.number && other.target !== start.target);
+    });
   }
 
   /** The retry of a handler or a step may omit finished work, if the new conversation cannot repeat its tools. */

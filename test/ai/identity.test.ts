@@ -5,7 +5,7 @@ import { durable, type ModelOptions } from 'muster/ai';
 import { chat, chatHandler } from 'muster/chat';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import { offerAt, outcome, result, start, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
-import { scripted, toolOf } from './scripted.js';
+import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();
 
@@ -98,6 +98,17 @@ it('shows a held task the difference, and a remedy that continues it', async () 
   expect(paid).toEqual([]);
   await deploy(desk(() => ({ asks: true, note: `Try ${++ticks}`, key: '#/ü '.repeat(99), changedPrompt: 'reuse' })));
   expect([await result(id), paid]).toEqual(['ann', ['ann/ann']]);
+});
+
+it('holds an interrupted call after a rollback, if other code has taken its place meanwhile', async () => {
+  const code = capability('desk').handle(async (_, context) => {
+    const settings = loop(context, 'ann', { note: context.attempt === 2 ? 'New.' : 'Old.' });
+    const lost = scripted(() => interrupt(context) ?? Promise.reject(context.signal.reason));
+    await generateText(context.attempt === 1 ? { ...settings, model: durable(context).model(lost) } : settings);
+    await context.sleep('later', 20_000);
+  });
+  await deploy(code);
+  expect([(await settled(await start('desk'))).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann']]);
 });
 
 it('refuses a key that two conversations share', async () => {

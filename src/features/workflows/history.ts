@@ -289,8 +289,8 @@ export class Progress {
   readonly failedTasks = new Map<string, string>();
   /** Approvals that have been requested before, by key. */
   readonly requested = new Set<string>();
-  /** WaitEntry.identity of every step that has started, even if it has been dropped since. */
-  readonly identities = new Set<string>();
+  /** By step: its latest start with an `identity`, even if the step has ended or has been dropped since. */
+  readonly starts = new Map<string, Numbered<WaitEntry>>();
   readonly owners = new StepOwners();
   /** Whether the task may have been handed off. */
   isShared = false;
@@ -371,7 +371,7 @@ export class Progress {
         this.waits.set(entry.step, extended(entry, { number }));
         this.owners.add(entry.step, entry.for);
         if (entry.role !== undefined) this.#roles.set(entry.step, entry.role);
-        if (entry.identity !== undefined) this.identities.add(entry.identity);
+        if (entry.identity !== undefined) this.starts.set(entry.step, this.waits.get(entry.step)!);
         if (entry.for !== 'step') this.progressedAt = Math.max(entry.at, storedAt);
         if (entry.for === 'approval') this.requested.add(entry.target!);
         if (entry.for === 'lock') this.hasLocks = true;

@@ -20,7 +20,8 @@ _CONTEXT = 6
 def find(records: Records, series: str, identity: Identity, *, reuses: bool) -> Past | None:
     """None: the run is new, and starts only once the code has reached the recorded ones."""
     past = _recorded(records, series, identity, reuses)
-    if past is None:
+    # Other code may have taken the place of a run that has no answer yet.
+    if past is None or not (past.is_answered or past.has_acted):
         for other in sorted(records.unclaimed, key=lambda each: each.series != series):
             if not _may_skip(records, other, identity):
                 doubt = prompt_changed(f"model {other.name}", _mismatch(other, series, identity))
