@@ -167,6 +167,7 @@ export class MemoryWorld {
     useAgents(this.tasks.model, {
       isAgent: (instance) => this.agents.owners.has(instance),
       offers: (capability) => this.agents.offers(capability),
+      isDraining: (instance) => this.agents.draining.has(this.agents.owners.get(instance) ?? ''),
       isEligible: (instance) => this.agents.isEligible(instance),
       unplaced: (capability) => this.agents.unplacedOf(capability),
     });

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser } from 'playwright-core';
 import { capability } from '../../src/agent/capability.js';
+import { workflow } from '../../src/agent/workflow/workflow.js';
 import { ApiKeys } from '../../src/features/access/api-keys.js';
 import { openAccess } from '../../src/features/access/open.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
@@ -100,6 +101,23 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByText('with the edited payload').waitFor();
     await page.getByRole('button', { name: 'Discard…' }).click();
     await page.getByLabel('Reason for permanently discarding 1 task').fill('a test');
+    await page.keyboard.press('Enter');
+    await page.getByText('No tasks have failed permanently.').waitFor();
+  });
+
+  it('marks a superseded task, and replays it only with a reason', async () => {
+    isMended = false;
+    const pay = workflow('pay', (_, flow) =>
+      flow.task('card', 'burn', {}).catch(() => flow.task('debit', 'greet', {})),
+    );
+    await fleet.join('shop', pay);
+    await fleet.client.result(await fleet.client.submit('pay', {}));
+    const { page } = await visit(browser, `${http.api.url}/ui/failures`);
+    await page.getByText('Nothing to replay: this task is superseded.').waitFor();
+    await page.getByRole('link', { name: 'has continued without it' }).waitFor();
+    isMended = true;
+    await page.getByRole('button', { name: 'Replay anyway…' }).click();
+    await page.getByLabel('Reason for replaying a superseded task').fill('the debit bounced');
     await page.keyboard.press('Enter');
     await page.getByText('No tasks have failed permanently.').waitFor();
   });

@@ -143,6 +143,20 @@ it('keeps its tasks while the GIL is held, a proxy is down, or the API restarts'
   }
 });
 
+it('keeps the lock of a thread that outlives its timeout, until it returns', async () => {
+  await open(15_000);
+  await start();
+  const until = join(aFolder(), 'done');
+  const hanging = await fleet.client.submit('hang', { until }, { locks: ['db:a'] });
+  const next = await fleet.client.submit('hang', { until }, { locks: ['db:a'] });
+  // This task has the same timeout, and starts later.
+  await fleet.client.outcome(await fleet.client.submit('hang', { until }));
+  expect(await fleet.client.task(next)).toMatchObject({ status: 'limited' });
+  writeFileSync(until, '');
+  expect(await fleet.client.outcome(hanging)).toMatchObject({ reason: 'timeout' });
+  await fleet.client.outcome(next);
+});
+
 it('reports the slots of threads that outlive their timeout, until they return', async () => {
   await open(15_000);
   await start();

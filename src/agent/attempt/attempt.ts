@@ -201,6 +201,11 @@ export class Attempt implements Context, Host {
     return this.#waits.waitsWithClient;
   }
 
+  /** The ids that the handler is waiting for. */
+  get awaited(): readonly string[] {
+    return this.#waits.awaited;
+  }
+
   get lend(): Await {
     return this.#waits.lend;
   }

@@ -3,7 +3,7 @@
 //
 // A stage that has nothing to do is not awaited, which keeps trivial tasks fast.
 
-import { reportFailure } from '../../base/async/service.js';
+import { inBackground, reportFailure } from '../../base/async/service.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { encodeResult } from '../../base/json/encode.js';
@@ -59,7 +59,7 @@ export class Executor {
   constructor(deps: ExecutorDeps, offered: OfferedTask) {
     this.#deps = deps;
     this.#offered = offered;
-    this.#lifetime = new Lifetime(deps.clock, offered.task);
+    this.#lifetime = new Lifetime(deps.clock, offered.task, (ms) => this.#announceGrace(ms));
     this.attempt = new Attempt(deps, offered, this.#lifetime, this.#resources);
   }
 
@@ -98,6 +98,12 @@ export class Executor {
   #startTimeout(): void {
     const { timeoutMs } = this.attempt;
     if (timeoutMs !== undefined) this.#lifetime.timeLimit.start(timeoutMs);
+  }
+
+  /** A manager would otherwise end the overdue attempt. */
+  #announceGrace(ms: number): void {
+    const { tasks, emitter } = this.#deps;
+    inBackground(emitter, 'extend a timeout', tasks.extend(this.attempt.id, this.attempt.token, ms));
   }
 
   /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */

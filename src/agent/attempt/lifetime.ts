@@ -5,6 +5,7 @@ import { TimedOut } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { toClass, toPriority } from '../../base/priority.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import { graceMsOf } from '../../features/admission/grace.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
@@ -33,16 +34,28 @@ export class Lifetime {
   #work: Work | undefined;
   #handler: Promise<void> | undefined;
   #suspension: EarlyEnd | undefined;
+  #timeout: AttemptEnd | undefined;
   #cancelLinger: Cancel | undefined;
   #endListeners: (() => void)[] | undefined;
 
-  constructor(clock: Clock, { grant: { id, token }, message }: ClaimedTask) {
+  /** `onGrace` is called when the attempt has timed out, and may last this much longer. */
+  constructor(clock: Clock, { grant, message }: ClaimedTask, onGrace: (ms: number) => void) {
+    const { id, token } = grant;
     this.#id = id;
     this.#clock = clock;
     this.lockHolder = new AttemptHolder(id, toClass(toPriority(message.priority)), token, message.locks);
     this.timeLimit = new TimeLimit(clock, (limitMs) => {
       const error = TimedOut(`Task '${id}'`, limitMs);
-      this.stop(error, { kind: 'timed_out', error: errorRecord(error) });
+      const end = { kind: 'timed_out', error: errorRecord(error) } as const;
+      const graceMs = graceMsOf(grant, message);
+      if (graceMs === undefined || this.isAborted) return this.stop(error, end);
+      // The end of the attempt lets the next task start, so it waits for the handler.
+      this.#timeout = end;
+      this.timeLimit.stop();
+      this.#cancelLinger = clock.after(graceMs, () => this.stop(error, end));
+      onGrace(graceMs);
+      this.#abortWith(error);
+      this.lockHolder.end(error);
     });
   }
 
@@ -74,7 +87,7 @@ export class Lifetime {
     return new Promise((resolve) => {
       this.#end = resolve;
       // The handler may have caught SUSPENDED, and then returned or thrown a different error.
-      this.#handler = runAs(work, handler).then((returned) => resolve(this.#suspension ?? returned));
+      this.#handler = runAs(work, handler).then((returned) => resolve(this.#timeout ?? this.#suspension ?? returned));
     });
   }
 
@@ -96,6 +109,7 @@ export class Lifetime {
 
   /** The attempt ends only when its handler has returned, so that the next attempt does not overlap with it. */
   suspend(end: EarlyEnd): Error {
+    if (this.#timeout !== undefined) return this.abortReason!;
     const why = Suspended(this.#id, awaitedBy(end));
     this.#suspension = end;
     this.#abortWith(why);
@@ -109,7 +123,7 @@ export class Lifetime {
   stop(why: Error, end: Ending): void {
     this.#abortWith(why);
     this.lockHolder.end(why);
-    this.#end?.(end);
+    this.#end?.(end === 'abandoned' ? end : (this.#timeout ?? end));
   }
 
   abandon(why: Error): void {

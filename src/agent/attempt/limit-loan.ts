@@ -46,6 +46,13 @@ export class LimitLoan {
     return this.#applying;
   }
 
+  /** Lends again, since the awaited tasks, or what they wait for, may have changed. */
+  renew(): void {
+    if (!this.#shouldLend || this.#applying !== undefined) return;
+    this.#isLent = undefined;
+    void this.set(true, this.#awaited);
+  }
+
   get #isSettled(): boolean {
     return this.#isLent === this.#shouldLend || this.#signal.aborted;
   }

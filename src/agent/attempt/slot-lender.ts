@@ -14,6 +14,9 @@ import type { LimitLoan } from './limit-loan.js';
 const LEND_AFTER_MS = 5;
 /** A wait longer than this is recorded with the task, for `muster task why`. */
 export const RECORD_WAIT_AFTER_MS = 2000;
+/** The bounds of the growing interval at which a loan of limit slots is renewed. */
+const MIN_RENEWAL_MS = 1000;
+const MAX_RENEWAL_MS = 30_000;
 
 export interface SlotLenderDeps {
   readonly agent: string;
@@ -42,11 +45,16 @@ export class SlotLender {
   #ids: string[] = [];
   /** Fires first to lend the slot, and then to record the wait. */
   #timer: Cancel | undefined;
+  #renewal: Cancel | undefined;
   #isRecorded = false;
   #isOver = false;
 
   constructor(deps: SlotLenderDeps) {
     this.#deps = deps;
+  }
+
+  get awaited(): readonly string[] {
+    return this.#ids;
   }
 
   /** Rejects with TOO_MANY_WAITING, with the attempt's abort reason, or with the error of `wait`. */
@@ -83,6 +91,7 @@ export class SlotLender {
       this.#timer = clock.after(LEND_AFTER_MS, () => {
         this.#recordLater();
         void limits?.set(true, this.#ids);
+        if (limits !== undefined) this.#renewIn(MIN_RENEWAL_MS);
         if (maxWaiting === 0) return;
         slot.lend();
         onLent();
@@ -97,6 +106,7 @@ export class SlotLender {
     this.#ids.splice(this.#ids.indexOf(id), 1);
     if (this.#ids.length > 0 || this.#isOver) return undefined;
     this.#timer?.();
+    this.#renewal?.();
     if (this.#isRecorded) this.#deps.recordWait(undefined);
     this.#isRecorded = false;
     // The attempt has ended. Its handler only has to clean up and return, which needs no slot.
@@ -113,6 +123,13 @@ export class SlotLender {
     return back.finally(off).then(takeLimitsBack);
   }
 
+  #renewIn(ms: number): void {
+    this.#renewal = this.#deps.clock.after(ms, () => {
+      this.#deps.limits?.renew();
+      this.#renewIn(Math.min(2 * ms, MAX_RENEWAL_MS));
+    });
+  }
+
   #recordLater(): void {
     this.#timer = this.#deps.clock.after(RECORD_WAIT_AFTER_MS, () => this.#record());
   }
@@ -126,6 +143,7 @@ export class SlotLender {
   /** Called when the handler has returned. Its remaining waits no longer affect the slot. */
   stop(): void {
     this.#isOver = true;
+    this.#renewal?.();
     this.#timer?.();
   }
 }

@@ -48,6 +48,10 @@ export class AttemptWaits {
     return (this.#lender ?? this.#createLender()).during;
   }
 
+  get awaited(): readonly string[] {
+    return this.#lender?.awaited ?? [];
+  }
+
   get waitsWithClient(): boolean {
     return this.#clientWaits > 0;
   }

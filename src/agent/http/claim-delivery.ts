@@ -26,6 +26,7 @@ export interface DeliveryClaimerDeps {
   readonly checkInput: InputCheck | undefined;
   /** Whether the poll has ended, in which case a claimed task would not reach the agent. */
   readonly isOver: () => boolean;
+  readonly onDraining: () => void;
 }
 
 export class DeliveryClaimer implements Claimer {
@@ -51,6 +52,10 @@ export class DeliveryClaimer implements Claimer {
   }
 
   ready(): undefined {}
+
+  onDraining(): void {
+    this.#deps.onDraining();
+  }
 
   knows(id: string): boolean {
     return this.#deps.holding.includes(id) || this.claimed.some((task) => task.id === id);

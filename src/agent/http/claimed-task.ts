@@ -5,6 +5,7 @@ import { agentOf } from '../../base/instances.js';
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, toPriority } from '../../base/priority.js';
 import { admitAttempt, markOfClaimed } from '../../features/admission/before-handler.js';
+import { graceMsOf } from '../../features/admission/grace.js';
 import type { Instance } from '../../features/instance.js';
 import { discardUnfinished } from '../../features/output/discard.js';
 import { byOrder } from '../../features/output/segments.js';
@@ -41,6 +42,7 @@ export interface HttpTask {
   readonly traceparent: string;
   readonly root?: string;
   readonly parent?: string;
+  readonly grace_seconds?: number | undefined;
   readonly step?: string;
   readonly labels?: Readonly<Record<string, string>>;
   /** Its own limits and those that its capability declares. */
@@ -96,6 +98,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
   const { grant, message, traceparent } = claimed;
   const { id, attempt, maxAttempts: max_attempts, token, deadlineAt } = grant;
   const { capability, priority, parameters, constraints, root, parent, step, labels } = message;
+  const graceMs = graceMsOf(grant, message);
   return {
     id,
     ...splitTaskId(id),
@@ -106,6 +109,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     token,
     parameters: parameters ?? {},
     timeout_seconds: constraints?.timeout,
+    grace_seconds: graceMs && graceMs / 1000,
     ...(deadlineAt === undefined ? {} : { deadline_at: new Date(deadlineAt).toISOString() }),
     traceparent,
     root,

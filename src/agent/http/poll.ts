@@ -58,11 +58,13 @@ export class HttpPoll implements QueueWaiter {
   #claiming: Promise<void> | undefined;
   #cancelProbe: Cancel = () => undefined;
   #state: 'running' | 'ended' | 'lost' = 'running';
+  #isDraining: boolean;
   #onEnd: () => void = () => undefined;
 
   constructor(instance: Instance, deps: HttpPollDeps) {
     this.#instance = instance;
     this.#deps = deps;
+    this.#isDraining = deps.draining;
     const { holder, holding, checkInput } = deps;
     const isOver = (): boolean => this.#state !== 'running';
     this.#claimer = new DeliveryClaimer(instance, {
@@ -72,6 +74,10 @@ export class HttpPoll implements QueueWaiter {
       checkInput,
       defaults: deps.defaults,
       isOver,
+      onDraining: () => {
+        this.#isDraining = true;
+        this.#end();
+      },
     });
   }
 
@@ -81,14 +87,14 @@ export class HttpPoll implements QueueWaiter {
 
   /** Resolves once tasks are claimed or the poll times out. */
   async run(): Promise<PollOutcome> {
-    const { signal, replaced, draining, waitMs } = this.#deps;
+    const { signal, replaced, waitMs } = this.#deps;
     const { clock } = this.#instance.ports;
     const end = (): void => this.#end();
     for (const one of [signal, replaced]) one.addEventListener('abort', end);
     if (this.#isAbandoned) end();
     const cleanUps: Cancel[] = [clock.after(waitMs, end), this.#renewLease()];
     try {
-      if (!draining) await this.#claimAvailable();
+      await this.#claimAvailable();
       if (this.claimed.length === 0) {
         await this.#wait(cleanUps);
         // More tasks may have arrived together with the one that ended the wait.
@@ -137,7 +143,7 @@ export class HttpPoll implements QueueWaiter {
   async #claimAvailable(): Promise<void> {
     const { turns, max } = this.#deps;
     const fetcher = new BatchFetcher(this.#instance.taskQueues, turns);
-    while (this.claimed.length < max && !this.#isAbandoned) {
+    while (this.claimed.length < max && !this.#isAbandoned && !this.#isDraining) {
       let deliveries: Delivery[];
       try {
         // One at a time while a probe is due, since the first task blocks its capability.

@@ -2,6 +2,7 @@
 // process or to a manager, so the probe stays reserved for as long as the agent holds the task.
 
 import { agentOf } from '../../base/instances.js';
+import { isProbeStuck } from '../../features/admission/stuck-probe.js';
 import { reserveProbes } from '../../features/breakers/capability.js';
 import type { Instance } from '../../features/instance.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
@@ -22,7 +23,8 @@ export async function passesBreakers(instance: Instance, holder: string, task: C
       () => true,
     );
   const of = { capability, tenant, agent: agentOf(holder) };
-  const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning });
+  const isStuck = () => isProbeStuck(instance, { id, root: task.root, agent: of.agent });
+  const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning, isStuck });
   if (!(probes instanceof Error)) return true;
   const held = await ports.tasks.runningAttempt(id);
   if (held?.token === token)

@@ -4,6 +4,7 @@
 
 import { inBackground } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
+import { isProbeStuck } from '../../features/admission/stuck-probe.js';
 import { breakerRulesWith, count, openOf, ownProbeIn, reserveProbes } from '../../features/breakers/capability.js';
 import type { CountedResult } from '../../features/breakers/counted.js';
 import { Repeats } from '../../features/breakers/repeats.js';
@@ -13,7 +14,6 @@ import type { Instance } from '../../features/instance.js';
 import { CapabilityPaused } from '../../features/registry/errors.js';
 import type { RegistryChange } from '../../features/registry/store.js';
 import type { EndedAttempt } from '../../features/tasks/attempts/settle.js';
-import type { TaskMessage } from '../../features/tasks/contract.js';
 import { breakerResult } from '../../features/tasks/rules/attempt-result.js';
 import { isCompensation, undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { type AttemptEnd, policyOf } from '../../features/tasks/rules/verdict.js';
@@ -130,13 +130,18 @@ export class OpenCapabilities {
   }
 
   /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */
-  async offer({ capability, tenant, parameters }: TaskMessage, task: string): Promise<GatedOffer | undefined> {
-    const { breakers } = this.#deps.instance;
+  async offer(work: Work): Promise<GatedOffer | undefined> {
+    const { instance, agentId: agent } = this.#deps;
+    const { breakers } = instance;
+    const { grant, message, root } = work.task!;
+    const { capability, tenant, parameters } = message;
+    const task = grant.id;
     const gate = this.#gates.get(capability);
     if (gate?.paused === true)
       return refusing(gate.offer, CapabilityPaused(capability, { details: { retry_after_ms: PAUSED_RETRY_MS } }));
     if (gate === undefined || breakers.known.isQuiet || isCompensation(task, parameters)) return gate?.offer;
-    const probes = await reserveProbes(breakers, this.#scopeOf(gate, tenant));
+    const isStuck = () => isProbeStuck(instance, { id: task, root, agent, awaited: work.attempt?.awaited });
+    const probes = await reserveProbes(breakers, this.#scopeOf(gate, tenant), { isStuck });
     if (probes instanceof Error) return refusing(gate.offer, probes);
     if (probes.length > 0) this.#probes.set(task, probes);
     return gate.offer;

@@ -6,6 +6,7 @@ import type { Delivery } from '../../base/bus/port.js';
 import { exchangeName } from '../../base/bus/topology.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import { toClass } from '../../base/priority.js';
+import { sleep } from '../../base/time/clock.js';
 import type { Instance } from '../../features/instance.js';
 import { type ProcessPlace, processSpan } from '../../features/spans.js';
 import {
@@ -140,11 +141,11 @@ export class TaskRunner {
     tasks.set(work, state);
     const task = await readTask(instance, delivery, claimer);
     if (task === undefined) return false;
-    // The claim would release the unique key, or take slots and tokens of limits, so it waits until the task has a slot.
-    const { capability, unique, limits, tenant } = task.message;
+    // The claim would release the unique key, or take locks, slots and tokens, so it waits until the task has a slot.
+    const { capability, unique, limits, locks, tenant } = task.message;
     const ofTenant = tenant && tenantLimitKey(tenant);
     const isLimited = limits !== undefined || this.#limited.has(capability) || this.#limited.has(ofTenant ?? '');
-    if (state === 'prefetching' && (unique?.for === 'until_started' || isLimited)) return true;
+    if (state === 'prefetching' && (unique?.for === 'until_started' || locks !== undefined || isLimited)) return true;
     tasks.identify(work, task.id);
     work.task = await claimTask(instance, task, delivery, claimer);
     if (work.task === undefined) return false;
@@ -237,7 +238,7 @@ export class TaskRunner {
   async #perform(work: Work, slot: Slot): Promise<Executed> {
     const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
     const task = work.task!;
-    const offer = await gates.offer(task.message, task.grant.id);
+    const offer = await gates.offer(work);
     gates.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
@@ -375,6 +376,12 @@ class WorkClaimer implements Claimer {
 
   knows(id: string): boolean {
     return this.#deps.tasks.has(id, this.#work);
+  }
+
+  /** An agent that has yet to learn that it is draining would fetch the message again immediately. */
+  async onDraining(): Promise<void> {
+    const { scheduler, instance } = this.#deps;
+    if (!scheduler.isStopped) await sleep(instance.ports.clock, RETRY_DELAY_MS);
   }
 
   onHeld(task: TaskToClaim, holder: string): void {

@@ -19,6 +19,8 @@ local RECHECK_MS = 600000
 -- How many tasks of each class are considered as the probe.
 local MAX_CANDIDATES = 2500
 local GATE_BATCH_SIZE = 50
+-- Moves a position ahead of all others.
+local AHEAD = 1e15
 
 local function list_key(gate, class) return PREFIX .. ':waiters:#gate:p' .. class .. ':' .. gate end
 
@@ -122,9 +124,19 @@ local function give_up_holdings(id, task, earlier)
   end
 end
 
+-- A running ancestor of the same capability may be a probe that waits for this task, which should be the next probe.
+local function is_below_probe(task, gate)
+  if not task.parent or string.find(gate, '^paused:') then return false end
+  for ancestor in string.gmatch((task.ancestors or '') .. ' ' .. task.parent, '%S+') do
+    local above = HMGET(key_of('task', ancestor), TASK.state, TASK.capability)
+    if above.state == 'running' and above.capability == task.capability then return true end
+  end
+  return false
+end
+
 -- Idempotent. `task.ready_at` must be set.
 local function withhold(id, task, gate)
-  local list, first = list_key(gate, task.priority), task.ready_at * 1000
+  local list, first = list_key(gate, task.priority), task.ready_at * 1000 - (is_below_probe(task, gate) and AHEAD or 0)
   local earlier = redis.call('ZCOUNT', list, digits(first), digits(first + 998))
   give_up_holdings(id, task, earlier)
   task.state, task.withheld_by = 'ready', gate

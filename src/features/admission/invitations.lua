@@ -27,6 +27,17 @@ local function invitations_key(key) return PREFIX .. ':turns:invited:' .. key en
 local function queue_name(task) return '#' .. task.capability .. (task.assigned_to and '@' .. task.assigned_to or '') end
 local function route_of(task) return task.priority .. queue_name(task) end
 
+-- Whether a pause or a breaker stops a task, so that holding capacity for it would be a waste. Read once per call.
+local stopped = {}
+local function is_held_back(id)
+  if stopped[id] == nil then
+    local task = HMGET(key_of('task', id), TASK.capability, TASK.tenant, TASK.limit)
+    stopped[id] = task.capability and has_gates() and gates().blocking_start(id, task) ~= nil
+    for _, use in ipairs(uses_of(task.limit or '')) do stopped[id] = stopped[id] or read_limit(use.key).paused_until > now end
+  end
+  return stopped[id]
+end
+
 -- -> id -> { weight, since, ends, route }. Read once per call.
 local invitations = {}
 local function invitations_of(key)
@@ -42,8 +53,10 @@ local function invitations_of(key)
 end
 
 -- Adds an invitation to a tally, if it counts against the tally's route.
-local function count_in(tally, invitation)
+local function count_in(tally, id, invitation)
   local ends = invitation.ends
+  local is_extended = ends > math.max(now, invitation.since + MIN_RECHECK_MS)
+  if is_extended and is_held_back(id) then ends = now end
   -- P0 does not wait for the agents of a lower class.
   if tally.is_urgent and string.match(invitation.route, '^[1-3]') then ends = math.min(ends, invitation.since + HOLD_MS) end
   if invitation.route == tally.route then
@@ -51,8 +64,8 @@ local function count_in(tally, invitation)
     if invitation.since > tally.newest then tally.newest = invitation.since end
   elseif ends <= now then
     return
-  elseif ends < tally.changes_at then
-    tally.changes_at = ends
+  else
+    tally.changes_at = math.min(tally.changes_at, ends, now + MIN_RECHECK_MS)
   end
   tally.slots, tally.tokens = tally.slots + 1, tally.tokens + invitation.weight
 end
@@ -66,7 +79,7 @@ local function tally_for(key, id, route, is_urgent)
   if not shared[name] then
     local tally = { route = route, is_urgent = is_urgent, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
     for other, invitation in pairs(all) do
-      if other ~= id then count_in(tally, invitation) end
+      if other ~= id then count_in(tally, other, invitation) end
     end
     shared[name] = tally
     if not all[id] then tallies[key] = shared end
@@ -79,7 +92,7 @@ local function add_invitation(key, id, weight, ends, route)
     local invitation = { weight = weight, since = now, ends = ends, route = route }
     if invitations[key][id] then tallies[key] = nil end
     invitations[key][id] = invitation
-    for _, tally in pairs(tallies[key] or {}) do count_in(tally, invitation) end
+    for _, tally in pairs(tallies[key] or {}) do count_in(tally, id, invitation) end
   end
   redis.call('HSET', invitations_key(key), id, table.concat({ weight, NOW, digits(ends), route }, ' '))
 end
@@ -116,7 +129,7 @@ end
 
 -- The capacity that the limit keeps for a task other than `id`, see lanes.lua.
 local function kept_for_another(limit, id)
-  return limit.kept and limit.kept.id ~= id and limit.kept.ends > now and limit.kept
+  return limit.kept and limit.kept.id ~= id and limit.kept.ends > now and not is_held_back(limit.kept.id) and limit.kept
 end
 
 -- The task's lender, if the limit keeps a slot for that lender and its borrowers.
@@ -133,8 +146,11 @@ local function promised(key, id, task, route)
   if own > 0 then
     changes_at = math.min(changes_at, now + math.max(MIN_RECHECK_MS, math.min(3 * (now - newest), MAX_RECHECK_MS)))
   end
+  -- The task for which capacity is kept may be waiting for what a borrower's lender holds.
   local kept = kept_for_another(read_limit(key), id)
-  if kept then slots, tokens, changes_at = slots + 1, tokens + kept.weight, math.min(changes_at, kept.ends) end
+  if kept and not (task.lender and redis.call('HGET', key_of('task', task.lender), TASK.state) == 'running') then
+    slots, tokens, changes_at = slots + 1, tokens + kept.weight, math.min(changes_at, kept.ends, now + MIN_RECHECK_MS)
+  end
   return slots, tokens, own, changes_at - now
 end
 

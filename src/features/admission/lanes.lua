@@ -69,7 +69,7 @@ local function find_obstacle(id, task, turn_at)
       return key, n
     end
   end
-  if task.locks and turn_at ~= LOCKS_PLACE and not task_locks().take_or_wait(id, task.locks, task.priority) then
+  if task.locks and turn_at ~= LOCKS_PLACE and not task_locks().take_or_wait(id, task) then
     return LOCKS_PLACE, #uses + 1
   end
 end

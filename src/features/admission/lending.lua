@@ -4,6 +4,8 @@
 
 -- How long a limit keeps its next free slot for a handler that has asked for it. The handler asks more often.
 local RETURN_MS = 1000
+-- How many tasks are searched for the limits that a wait needs.
+local MAX_NEEDED = 250
 
 -- The keys whose slots a task has lent now, as a set.
 local function lent_by(task)
@@ -44,11 +46,36 @@ local function borrow(id, task)
   return age and exactly(age)
 end
 
--- `awaited`: the ids that the handler waits for. They need not be descendants.
+-- What must end before the task or run `id` can. -> ids, and other targets that start with '#'
+local function needs_of(id, task)
+  if not task.state then
+    local run = string.match(id, '^#run:(.*)') or id
+    local members = redis.call('LRANGE', PREFIX .. ':members:{' .. run .. '}', 0, MAX_NEEDED - 1)
+    for n, key in ipairs(members) do members[n] = join(run, key) end
+    return members
+  end
+  if task.state ~= 'blocked' and task.state ~= 'suspended' then return {} end
+  local open = redis.call('SRANDMEMBER', key_of('open', id), MAX_NEEDED)
+  return task.state == 'blocked' and blockers(id, open, task.order_key) or open
+end
+
+-- `awaited`: the tasks and runs that the handler waits for. They need not be descendants. What they wait for changes,
+-- so the handler repeats this call.
 local function lend(id, task, awaited)
+  local seen = { [id] = true }
   for _, other in ipairs(awaited) do
-    local borrower = HMGET(key_of('task', other), TASK.limit, TASK.finished_at)
-    if other ~= id and borrower.limit and not borrower.finished_at then share(id, task, other, borrower) end
+    if not seen[other] then
+      seen[other] = true
+      local borrower = HMGET(key_of('task', other), TASK.state, TASK.limit, TASK.finished_at, TASK.capability,
+        TASK.tenant, TASK.order_key)
+      if borrower.state and not borrower.finished_at then
+        -- A task gets its declared limits only when it arrives at them.
+        local declared = string.match(declaration_of(borrower.capability, borrower.tenant) or ' ', ' (.*)')
+        borrower.limit = (borrower.limit or '') .. ',' .. declared
+        share(id, task, other, borrower)
+      end
+      for _, need in ipairs(#awaited < MAX_NEEDED and needs_of(other, borrower) or {}) do awaited[#awaited + 1] = need end
+    end
   end
   redis.call('HSET', key_of('task', id), TASK.lends_in, task.token)
   for _, use in ipairs(uses_of(task.lends or '')) do

@@ -4,6 +4,14 @@
 
 local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:' end
 
+-- A bus-only agent would only receive a refused message again.
+local has_draining
+local function is_draining(instance)
+  if has_draining == nil then has_draining = redis.call('EXISTS', PREFIX .. ':draining') == 1 end
+  local agent = has_draining and not is_bus_only(instance) and redis.call('HGET', PREFIX .. ':owners', instance)
+  return agent and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1
+end
+
 -- What keeps a task from starting now. A bus-only agent reports a task after starting it, so no gate or limit can
 -- refuse it.
 -- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks' | nil
@@ -54,8 +62,9 @@ end
 -- `level`: with `instance`, the index of that agent's level of defaults.
 -- `batch`: if given, index changes may be collected in its tables `held` and `not_ready`, which the caller must write.
 -- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
--- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if none has a free slot
+-- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
 local function try_start(id, task, instance, level, batch, unsaved)
+  if instance and is_draining(instance) then return nil, 'agents' end
   local obstacle = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle end
   if not instance then

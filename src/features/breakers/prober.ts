@@ -19,6 +19,8 @@ export interface ProbeOptions {
    * Called before each renewal to check that the probing attempt is still running. Default: renew until the probe ends.
    */
   readonly isRunning?: () => Promise<boolean>;
+  /** Called before each renewal. If true, another call may be the probe, and only a success of this one counts. */
+  readonly isStuck?: () => Promise<boolean>;
 }
 
 export interface ProberDeps {
@@ -40,7 +42,10 @@ export class Prober {
   }
 
   /** Resolves to undefined if no probe is allowed now, or if the breaker is closed. */
-  async take(name: string, { by = this.#deps.instance, isRunning }: ProbeOptions = {}): Promise<Probe | undefined> {
+  async take(
+    name: string,
+    { by = this.#deps.instance, isRunning, isStuck }: ProbeOptions = {},
+  ): Promise<Probe | undefined> {
     this.#count += 1;
     // The holder is unique per probe, so that a late result is not attributed to a later probe.
     const holder = `${by}#${this.#count}`;
@@ -58,8 +63,9 @@ export class Prober {
       }
     };
     const cancel = this.#renew(name, holder, answer.state?.rules.maxOpenMs ?? PROBE_LEASE_MS, async () => {
-      if (isRunning === undefined || (await isRunning())) return true;
-      await end('released');
+      if (isRunning !== undefined && !(await isRunning())) await end('released');
+      else if (await isStuck?.()) await this.end(name, holder, 'released');
+      else return true;
       return false;
     });
     return { end };

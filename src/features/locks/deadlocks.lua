@@ -95,10 +95,12 @@ local function is_reentrant(t)
   return false
 end
 
--- Whether a new ticket can be granted immediately.
+-- Whether a new ticket can be granted immediately. If so, the caller must grant it.
 local function is_free_for(t)
   local _, is_next = admit_waiting(t.lock)
-  return not is_recovering() and is_compatible(t.lock, t.mode) and (is_next or not has_prior_waiter(t.lock))
+  local is_free = not is_recovering() and is_available(t) and (is_next or not has_prior_waiter(t.lock))
+  if is_free then revoke_invitation(t.lock) end
+  return is_free
 end
 
 -- Appends a new ticket to its lock's wait queue. Returns the same as resolve_cycles.

@@ -4,6 +4,10 @@
 -- A ticket is one request for a lock. Its hash exists from the request until the release. A task submitted with locks
 -- has one ticket per lock, which has no instance until an agent runs the task (task-locks.lua).
 --
+-- Until that task starts, its grant is only an invitation. A waiter that precedes it takes the lock immediately, and a
+-- waiter for other agents once the invitation has lapsed. The ticket then returns to its position. It is passed over,
+-- with all tasks on its route, until an agent claims the task.
+--
 -- A task can also own tickets that it requests while running. These are `kept` but not `together`. They depend on no
 -- lease, and last until the task releases them or ends. Their instance is only the address for notices.
 local LOCKS, LOCK_ENDS, LOCK_INSTANCES = PREFIX .. ':locks', PREFIX .. ':lock-ends', PREFIX .. ':lock-instances'
@@ -15,8 +19,15 @@ local UNLOCKED = PREFIX .. ':unlocked'
 local has_unlocked = false
 -- Maximum number of grants per call, which take Redis about 5 ms.
 local MAX_GRANTS = 250
--- How many queued tasks can be skipped because they are also waiting for another lock.
+-- How many queued tasks can be skipped because they are also waiting for another lock, or for their agents.
 local MAX_PASSED = 1000
+-- How long an invitation lasts. Four times as long after each late claim, so that a task eventually finds a free agent
+-- and its locks at the same time.
+local INVITATION_MS, MAX_REFUSALS = 1000, 6
+-- A position is a time in µs, moved by this much for each class above or below P2. Requests of handlers count as P2.
+local CLASS_US = 1e15
+-- The first waiter of class n moves to the front after n times this many grants to more urgent classes.
+local MAX_OVERTAKEN = 16
 -- Locks with a wait queue, which managers check for deadlocks. Accessed with redis.pcall, because Redis users created
 -- by an earlier version lack permission for this key.
 local LOCK_CHECKS = PREFIX .. ':lock-checks'
@@ -41,7 +52,8 @@ local function is_owned(t) return t.kept and not t.together end
 local function read_ticket(ticket)
   return HMGET(ticket_key(ticket), TICKET.lock, TICKET.mode, TICKET.instance, TICKET.task, TICKET.priority,
     TICKET.began, TICKET.within, TICKET.ttl, TICKET.token, TICKET.held_at, TICKET.ends_at,
-    TICKET.forced, TICKET.together, TICKET.recovery, TICKET.kept, TICKET.wait_ends_at, TICKET.ended)
+    TICKET.forced, TICKET.together, TICKET.recovery, TICKET.kept, TICKET.wait_ends_at, TICKET.ended,
+    TICKET.route, TICKET.position, TICKET.invited_at, TICKET.refusals)
 end
 
 local function whole(number) return string.format('%.0f', number) end
@@ -221,15 +233,61 @@ local function is_compatible(lock, mode)
   end
 end
 
+-- -> the ticket of the task that holds a lock only as an invitation | nil
+local function invited_holder(lock)
+  local ticket = redis.call('ZRANGE', holders_key(lock), 0, 0)[1]
+  local t = ticket and read_ticket(ticket)
+  return t and t.invited_at and t.instance == '' and not t.kept and not t.forced and t or nil
+end
+
+local function has_lapsed(t) return t.invited_at + INVITATION_MS * 4 ^ math.min(t.refusals, MAX_REFUSALS) <= now end
+
+-- Whether a request can have its lock, if need be from an invited task.
+local function is_available(t)
+  if is_compatible(t.lock, t.mode) then return true end
+  local holder = invited_holder(t.lock)
+  if not holder then return false end
+  return t.route and tonumber(t.position) < tonumber(holder.position) or t.route ~= holder.route and has_lapsed(holder)
+end
+
+-- Returns all tickets of a lock's invited task to their wait queues. A manager grants the other locks.
+local function revoke_invitation(lock)
+  local holder = invited_holder(lock)
+  for ticket in string.gmatch(holder and holder.together or '', '%S+') do
+    local t = read_ticket(ticket)
+    if t.lock then
+      redis.call('HDEL', ticket_key(ticket), TICKET.token, TICKET.held_at)
+      redis.call('ZREM', holders_key(t.lock), ticket)
+      redis.call('ZREM', LOCKS, t.lock)
+      redis.call('ZADD', wait_queue_key(t.lock), t.position, ticket)
+      schedule_check(t.lock)
+    end
+  end
+end
+
+-- Counts a grant to the waiter at `position` against the first waiter of each less urgent class.
+local function count_overtaking(lock, position)
+  local queue = wait_queue_key(lock)
+  for class = 1, 3 do
+    local from = now_us + (class - 2.5) * CLASS_US
+    local first = position < from and redis.call('ZRANGEBYSCORE', queue, whole(from), whole(from + CLASS_US), 'LIMIT', 0, 1)[1]
+    if first and redis.call('HINCRBY', ticket_key(first), TICKET.overtaken, 1) >= class * MAX_OVERTAKEN then
+      local front = redis.call('ZINCRBY', queue, whole(-(class + 1) * CLASS_US), first)
+      redis.call('HSET', ticket_key(first), TICKET.position, front)
+    end
+  end
+end
+
 -- Grants a task all its locks, or none if any is unavailable. `together`: its tickets.
 local function grant_together(task, together)
   local tickets = {}
   for ticket in string.gmatch(together, '%S+') do
     local t = read_ticket(ticket)
-    if not is_compatible(t.lock, t.mode) then return false end
+    if not is_available(t) then return false end
     tickets[ticket] = t
   end
   for ticket in string.gmatch(together, '%S+') do
+    revoke_invitation(tickets[ticket].lock)
     leave_wait_queue(ticket, tickets[ticket])
     grant_lock(ticket, tickets[ticket])
   end
@@ -239,23 +297,34 @@ local function grant_together(task, together)
 end
 
 -- Grants a lock to the next waiters, unless a recovery is in progress. Drops waiters whose lease has expired. A task
--- that is also waiting for another lock does not block the queue.
+-- that is also waiting for another lock or for its agents does not block the queue.
+-- `route`: the caller has only added a ticket on this route, so the search ends if that route is passed over.
 -- -> whether more waiters may be admitted by another call
 --    true if no waiter has precedence over a new request
-local function admit_waiting(lock)
-  local passed, granted, left = 0, 0, MAX_GRANTS
+local function admit_waiting(lock, route)
+  local passed, granted, left, absent = 0, 0, MAX_GRANTS, {}
+  -- The route of the holder, if its invitation has lapsed. nil: not read yet.
+  local lapsed
   while left > 0 and passed < MAX_PASSED do
     left = left - 1
-    local ticket = redis.call('ZRANGE', wait_queue_key(lock), passed, passed)[1]
+    local ticket, position = unpack(redis.call('ZRANGE', wait_queue_key(lock), passed, passed, 'WITHSCORES'))
     if not ticket then return false, true end
     if is_recovering() then return false end
     local t = read_ticket(ticket)
-    if t.together then
+    if lapsed == nil then
+      local holder = invited_holder(lock)
+      lapsed = holder and has_lapsed(holder) and holder.route or false
+    end
+    if t.route and (t.invited_at or absent[t.route] or t.route == lapsed) then
+      if t.route == route or not (lapsed or is_compatible(lock, 'shared')) then return false end
+      absent[t.route], passed, left = true, passed + 1, left + 1
+    elseif t.together then
       if grant_together(t.task, t.together) then
-        granted = granted + 1
+        count_overtaking(lock, tonumber(position))
+        granted, lapsed = granted + 1, false
       elseif string.find(t.together, ' ', 1, true) then
         -- The lock is held exclusively, so no later waiter can be granted it either.
-        if not is_compatible(lock, 'shared') then return granted > 0 end
+        if not (lapsed or is_compatible(lock, 'shared')) then return granted > 0 end
         passed, left = passed + 1, left + 1
       else
         return false
@@ -264,9 +333,11 @@ local function admit_waiting(lock)
       end_ticket(ticket, t, { cause = 'timeout' })
     elseif not t.kept and (lease_end_of(t.instance) <= now or is_unconfirmed(t)) then
       forget_ticket(ticket, t)
-    elseif is_compatible(lock, t.mode) then
+    elseif is_available(t) then
+      revoke_invitation(lock)
       grant_waiting(ticket, t)
-      granted = granted + 1
+      count_overtaking(lock, tonumber(position))
+      granted, lapsed = granted + 1, false
     else
       return false
     end

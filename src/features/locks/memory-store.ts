@@ -31,15 +31,21 @@ import {
   type TicketState,
   type WaitingTicket,
 } from './store.js';
-import type { LockOwners, LockPlace, TaskLocks } from './task-locks.js';
+import type { LockNeeds, LockOwners, LockPlace, TaskLocks } from './task-locks.js';
 
-interface Ticket extends Omit<LockRequest, 'began' | 'instance'> {
+interface Ticket extends Omit<LockRequest, 'began' | 'instance' | 'priority'> {
+  priority: LockRequest['priority'];
   /** '' while no instance runs the ticket's task. */
   instance: string;
   readonly began: number;
   readonly askedAt: number;
-  /** Position in the wait queue; increases monotonically. */
+  /** Position in the wait queue. */
   place: number;
+  /** The next four fields are described in keys.ts. */
+  route?: string;
+  invitedAt?: number;
+  refusals?: number;
+  overtaken?: number;
   held?: { readonly token: number; readonly since: number };
   endsAt?: number;
   forced?: boolean;
@@ -70,7 +76,8 @@ interface Recovery {
 interface Entry {
   /** Ordered by token. */
   readonly holders: Set<string>;
-  readonly line: Set<string>;
+  /** Ordered by place. */
+  line: Set<string>;
 }
 
 const SHOWN = 100;
@@ -80,6 +87,11 @@ const LOST_MS = 3000;
 const LEASE_MS = 15_000;
 /** Tokens jump by this many µs when a recovery starts. As in locks.lua. */
 const BEHIND_US = 60_000_000;
+/** The rules of invitations and classes. As in locks.lua. */
+const INVITATION_MS = 1000;
+const MAX_REFUSALS = 6;
+const CLASS_US = 1e15;
+const MAX_OVERTAKEN = 16;
 
 /** The data that Redis would hold, shared by all stores of one test or simulation. */
 export class MemoryLockWorld implements TaskLocks {
@@ -312,10 +324,11 @@ export class MemoryLockWorld implements TaskLocks {
     return within.some((outer) => this.locks.get(lock)?.holders.has(outer));
   }
 
-  /** Whether a new ticket can be granted immediately. */
+  /** Whether a new ticket can be granted immediately. If so, the caller must grant it. */
   isFreeFor(request: LockRequest): boolean {
-    this.admit(request.lock);
-    return this.recoversAt === undefined && this.isCompatible(request) && !this.hasPriorWaiter(request.lock);
+    const isFree = this.admit(request.lock) && this.recoversAt === undefined && this.#isAvailable(request);
+    if (isFree) this.#revokeInvitation(request.lock);
+    return isFree;
   }
 
   newTicket(request: LockRequest): Ticket {
@@ -325,7 +338,7 @@ export class MemoryLockWorld implements TaskLocks {
 
   /** Appends a new ticket to its lock's wait queue. Returns the cycle if the ticket is a deadlock victim. */
   enqueue(ticket: Ticket): Cycle | undefined {
-    this.queue(ticket);
+    this.#queue(ticket, this.#nextNumber());
     if (ticket.waitEndsAt !== undefined) this.ends.set(ticket.ticket, ticket.waitEndsAt);
     this.scheduleCheck(ticket.lock);
     return ticket.within.length > 0 && this.recoversAt === undefined ? this.resolveCycles(ticket) : undefined;
@@ -338,9 +351,15 @@ export class MemoryLockWorld implements TaskLocks {
     );
   }
 
-  queue(ticket: Ticket): void {
-    ticket.place = this.#nextNumber();
-    this.entry(ticket.lock).line.add(ticket.ticket);
+  #queue(ticket: Ticket, place: number): void {
+    const entry = this.entry(ticket.lock);
+    const placeOf = (name: string): number => this.tickets.get(name)!.place;
+    ticket.place = place;
+    entry.line.delete(ticket.ticket);
+    const line = [...entry.line];
+    const at = line.findLastIndex((name) => placeOf(name) < place) + 1;
+    if (at === line.length) entry.line.add(ticket.ticket);
+    else entry.line = new Set(line.toSpliced(at, 0, ticket.ticket));
   }
 
   forget(ticket: Ticket): void {
@@ -356,37 +375,89 @@ export class MemoryLockWorld implements TaskLocks {
 
   /**
    * Grants a lock to the next waiters, unless a recovery is in progress. Drops waiters whose lease has expired. A task
-   * that is also waiting for another lock does not block the queue.
+   * that is also waiting for another lock or for its agents does not block the queue. The search ends if `ownRoute` is
+   * passed over. Returns true if no waiter has precedence over a new request.
    */
-  admit(lock: string): void {
-    for (const name of this.locks.get(lock)?.line ?? []) {
+  admit(lock: string, ownRoute?: string): boolean {
+    const absent = new Set<string>();
+    for (const name of [...(this.locks.get(lock)?.line ?? [])]) {
       // Only if there is a waiter, as in locks.lua, because this check may start a recovery.
-      if (this.recoversAt !== undefined) return;
+      if (this.recoversAt !== undefined) return false;
       const ticket = this.tickets.get(name)!;
-      if (ticket.together !== undefined) {
-        if (!this.#grantTogether(ticket.task!, ticket.together) && ticket.together.length === 1) return;
+      const { route, together } = ticket;
+      const holder = this.#invitedHolder(lock);
+      const lapsed = holder && this.#hasLapsed(holder) ? holder.route : undefined;
+      const isTaken = (): boolean => lapsed === undefined && !this.isCompatible({ ...ticket, mode: 'shared' });
+      if (route !== undefined && (ticket.invitedAt !== undefined || absent.has(route) || route === lapsed)) {
+        if (route === ownRoute || isTaken()) return false;
+        absent.add(route);
+      } else if (together !== undefined) {
+        if (this.#grantTogether(ticket.task!, together)) this.#countOvertaking(ticket);
+        else if (together.length === 1 || isTaken()) return false;
       } else if (this.hasWaitedTooLong(ticket)) this.end(ticket, { cause: 'timeout' });
       else if (isLeased(ticket) && (!this.registry.alive(ticket.instance) || this.isUnconfirmed(ticket)))
         this.forget(ticket);
-      else if (this.isCompatible(ticket)) this.grantWaiting(ticket);
-      else return;
+      else if (this.#isAvailable(ticket)) {
+        this.#revokeInvitation(lock);
+        this.grantWaiting(ticket);
+        this.#countOvertaking(ticket);
+      } else return false;
     }
+    return true;
   }
 
   #grantTogether(task: string, together: readonly string[]): boolean {
     const tickets = together.map((name) => this.tickets.get(name)!);
-    if (!tickets.every((ticket) => this.isCompatible(ticket))) return false;
-    for (const ticket of tickets) this.grant(ticket);
+    if (!tickets.every((ticket) => this.#isAvailable(ticket))) return false;
+    for (const ticket of tickets) {
+      this.#revokeInvitation(ticket.lock);
+      this.grant(ticket);
+    }
     this.#unlocked.set(task, this.now);
     this.hasUnlocked = true;
     return true;
   }
 
-  /** Whether any waiter has precedence over a new request. */
-  hasPriorWaiter(lock: string): boolean {
-    return [...(this.locks.get(lock)?.line ?? [])].some(
-      (name) => (this.tickets.get(name)!.together?.length ?? 1) === 1,
-    );
+  #invitedHolder(lock: string): Ticket | undefined {
+    const [name = ''] = this.locks.get(lock)?.holders ?? [];
+    const ticket = this.tickets.get(name);
+    const isInvited = ticket?.invitedAt !== undefined && ticket.instance === '' && !ticket.kept && !ticket.forced;
+    return isInvited ? ticket : undefined;
+  }
+
+  #hasLapsed({ invitedAt, refusals = 0 }: Ticket): boolean {
+    return invitedAt! + INVITATION_MS * 4 ** Math.min(refusals, MAX_REFUSALS) <= this.now;
+  }
+
+  /** Whether a request can have its lock, if need be from an invited task. */
+  #isAvailable(request: LockParty & Partial<Pick<Ticket, 'route' | 'place'>>): boolean {
+    if (this.isCompatible(request)) return true;
+    const holder = this.#invitedHolder(request.lock);
+    if (holder === undefined) return false;
+    const precedes = request.route !== undefined && request.place! < holder.place;
+    return precedes || (request.route !== holder.route && this.#hasLapsed(holder));
+  }
+
+  #revokeInvitation(lock: string): void {
+    for (const ticket of this.#invitedHolder(lock)?.together?.flatMap((name) => this.tickets.get(name) ?? []) ?? []) {
+      delete ticket.held;
+      this.entry(ticket.lock).holders.delete(ticket.ticket);
+      this.#queue(ticket, ticket.place);
+      this.scheduleCheck(ticket.lock);
+    }
+  }
+
+  /** Counts a grant against the first waiter of each less urgent class. */
+  #countOvertaking(granted: Ticket): void {
+    const nowUs = this.now * 1000;
+    const classOf = ({ place }: Ticket): number => 2 + Math.round((place - nowUs) / CLASS_US);
+    const waiting = Array.from(this.entry(granted.lock).line, (name) => this.tickets.get(name)!);
+    for (let lower = Math.max(1, classOf(granted) + 1); lower <= 3; lower++) {
+      const first = waiting.find((ticket) => classOf(ticket) === lower);
+      if (first === undefined) continue;
+      first.overtaken = (first.overtaken ?? 0) + 1;
+      if (first.overtaken >= lower * MAX_OVERTAKEN) this.#queue(first, first.place - (lower + 1) * CLASS_US);
+    }
   }
 
   /** The tickets covered by an instance's lease, which excludes task tickets. */
@@ -434,7 +505,20 @@ export class MemoryLockWorld implements TaskLocks {
     return ticket !== undefined && ticket.held === undefined;
   }
 
-  take({ id, locks, priority }: Parameters<TaskLocks['take']>[0]): boolean {
+  invite(id: string, locks: readonly string[]): void {
+    for (const ticket of this.#ticketsFor(id, locks)) if (ticket.held !== undefined) ticket.invitedAt = this.now;
+  }
+
+  changeClass({ id, locks, priority, route }: LockNeeds): void {
+    for (const ticket of this.#ticketsFor(id, locks)) {
+      const place = ticket.place + (priority - ticket.priority) * CLASS_US;
+      Object.assign(ticket, { priority, route, place });
+      if (ticket.held === undefined) this.#queue(ticket, place);
+    }
+  }
+
+  take(needs: LockNeeds): boolean {
+    const { id, locks, route } = needs;
     if (this.#retains(id, locks)) {
       // The store may have lost a later holder, which has until the end of the recovery to confirm its lock.
       if (this.recoversAt !== undefined) {
@@ -445,6 +529,29 @@ export class MemoryLockWorld implements TaskLocks {
       this.#unlocked.delete(id);
       return true;
     }
+    if (!this.#renew(id, locks)) this.#request(needs);
+    this.#tasks.set(id, this.now);
+    this.admit(locks[0]!, route);
+    if (!this.#unlocked.delete(id)) {
+      for (const lock of locks) this.scheduleCheck(lock);
+      return false;
+    }
+    this.#tasks.delete(id);
+    return true;
+  }
+
+  /** Lets the tickets of a task that lost its invitation compete again. Returns whether it has such tickets. */
+  #renew(id: string, locks: readonly string[]): boolean {
+    const tickets = this.#ticketsFor(id, locks).filter(({ held, invitedAt }) => !held && invitedAt !== undefined);
+    if (tickets.length < locks.length) return false;
+    for (const ticket of tickets) {
+      if (this.#hasLapsed(ticket)) ticket.refusals = (ticket.refusals ?? 0) + 1;
+      delete ticket.invitedAt;
+    }
+    return true;
+  }
+
+  #request({ id, locks, priority, route, refusals }: LockNeeds): void {
     this.#leave(id, locks);
     const together = locks.map((_, i) => `${id}#${i + 1}`);
     const { now } = this;
@@ -462,20 +569,14 @@ export class MemoryLockWorld implements TaskLocks {
         waits: true,
         leaseMs: 0,
         place: 0,
+        route,
+        refusals,
         together,
         recovery: 0,
       };
       this.tickets.set(ticket.ticket, ticket);
-      this.queue(ticket);
+      this.#queue(ticket, this.#nextNumber() + (priority - 2) * CLASS_US);
     }
-    this.#tasks.set(id, now);
-    this.admit(locks[0]!);
-    if (!this.#unlocked.delete(id)) {
-      for (const lock of locks) this.scheduleCheck(lock);
-      return false;
-    }
-    this.#tasks.delete(id);
-    return true;
   }
 
   #leave(id: string, locks: readonly string[]): void {

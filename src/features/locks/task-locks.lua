@@ -1,4 +1,4 @@
--- The locks that a task needs before dispatch. It acquires all or none, and holds nothing while it waits. The task
+-- The locks that a task needs to start. It acquires all or none, and holds nothing while it waits. The task
 -- scripts load this file with locks.lua; see their common.lua.
 --
 -- `names`: the field TASK.locks. The tickets of a task are '<id>#1', '<id>#2', ...
@@ -51,11 +51,69 @@ local function leave_all(id, task)
   if task.locks then leave(id, task.locks) end
 end
 
+local function tickets_of(id, names)
+  local locks, tickets = {}, {}
+  for lock in string.gmatch(names, '[^\n]+') do
+    locks[#locks + 1] = lock
+    tickets[#locks] = id .. '#' .. #locks
+  end
+  return tickets, locks
+end
+
+-- Lets the grant of a task that becomes ready lapse, unless an agent may start the task without asking.
+local function invite(id, task)
+  if not task.locks or limits().has_bus_only_agent(task.capability) then return end
+  for _, ticket in ipairs((tickets_of(id, task.locks))) do
+    -- Tickets of earlier versions have no route.
+    local t = HMGET(ticket_key(ticket), TICKET.route, TICKET.token)
+    if t.route and t.token then redis.call('HSET', ticket_key(ticket), TICKET.invited_at, NOW) end
+  end
+end
+
+-- Lets the tickets of a task that lost its invitation compete again from their positions. -> whether it has such tickets
+local function renew(tickets)
+  local t
+  for _, ticket in ipairs(tickets) do
+    t = read_ticket(ticket)
+    if t.token or not t.invited_at then return false end
+  end
+  for _, ticket in ipairs(tickets) do
+    redis.call('HDEL', ticket_key(ticket), TICKET.invited_at)
+    if has_lapsed(t) then redis.call('HINCRBY', ticket_key(ticket), TICKET.refusals, 1) end
+  end
+  return true
+end
+
+local function request(id, task, tickets, locks)
+  local together = table.concat(tickets, ' ')
+  for n, lock in ipairs(locks) do
+    local position = whole(next_number() + (task.priority - 2) * CLASS_US)
+    redis.call('HSET', ticket_key(tickets[n]), TICKET.lock, lock, TICKET.mode, 'exclusive', TICKET.instance, '',
+      TICKET.task, id, TICKET.priority, task.priority, TICKET.began, NOW, TICKET.asked_at, NOW, TICKET.within, '',
+      TICKET.together, together, TICKET.route, limits().route_of(task), TICKET.position, position,
+      TICKET.refusals, task.refusals or 0)
+    redis.call('ZADD', wait_queue_key(lock), position, tickets[n])
+  end
+end
+
+-- Moves the tickets of a task to its new class. They keep their age.
+local function change_class(id, task)
+  for _, ticket in ipairs((tickets_of(id, task.locks))) do
+    local t = read_ticket(ticket)
+    if t.route then
+      local position = whole(t.position + (task.priority - t.priority) * CLASS_US)
+      redis.call('HSET', ticket_key(ticket), TICKET.priority, task.priority, TICKET.route, limits().route_of(task),
+        TICKET.position, position)
+      redis.call('ZADD', wait_queue_key(t.lock), 'XX', position, ticket)
+    end
+  end
+end
+
 -- Acquires all locks of a task, or queues it for them. Unless the task keeps its locks, those of an earlier attempt are
 -- released first and go to the existing waiters.
 -- -> true if the task may run
-local function take_or_wait(id, names, class)
-  if retains(id, names) then
+local function take_or_wait(id, task)
+  if retains(id, task.locks) then
     -- Redis may have lost a later holder, which has until the end of the recovery to confirm its lock (recovered.lua).
     if is_recovering() then
       redis.call('ZADD', LOCK_TASKS, now, id)
@@ -65,26 +123,19 @@ local function take_or_wait(id, names, class)
     redis.call('ZREM', UNLOCKED, id)
     return true
   end
-  leave(id, names)
-  local locks, tickets = {}, {}
-  for lock in string.gmatch(names, '[^\n]+') do
-    locks[#locks + 1] = lock
-    tickets[#tickets + 1] = id .. '#' .. #locks
-  end
-  local at, together = whole(now), table.concat(tickets, ' ')
-  for n, lock in ipairs(locks) do
-    redis.call('HSET', ticket_key(tickets[n]), TICKET.lock, lock, TICKET.mode, 'exclusive', TICKET.instance, '',
-      TICKET.task, id, TICKET.priority, class, TICKET.began, at, TICKET.asked_at, at, TICKET.within, '',
-      TICKET.together, together)
-    redis.call('ZADD', wait_queue_key(lock), next_number(), tickets[n])
+  local tickets, locks = tickets_of(id, task.locks)
+  if not renew(tickets) then
+    leave(id, task.locks)
+    request(id, task, tickets, locks)
   end
   redis.call('ZADD', LOCK_TASKS, now, id)
-  admit_waiting(locks[1])
+  admit_waiting(locks[1], limits().route_of(task))
   if redis.call('ZREM', UNLOCKED, id) == 0 then
     for _, lock in ipairs(locks) do schedule_check(lock) end
     return false
   end
   redis.call('ZREM', LOCK_TASKS, id)
+  invite(id, task)
   return true
 end
 
@@ -154,6 +205,7 @@ local function admit(budget, ready)
     local task = read_task(id)
     if task.state == 'limited' then
       budget = budget - 1
+      invite(id, task)
       if task.limit then limits().admit_with_locks(id, task, ready) else place_ready(id, task, ready) end
     end
   end
@@ -162,6 +214,7 @@ end
 
 return {
   take_or_wait = take_or_wait,
+  change_class = change_class,
   end_attempt = end_attempt,
   leave_all = leave_all,
   has_all = has_all,

@@ -1,4 +1,4 @@
-// The interface between tasks and locks. A task acquires all its locks or none before dispatch.
+// The interface between tasks and locks. A task acquires all its locks or none.
 import type { PriorityClass } from '../../base/priority.js';
 import type { LuaModule } from '../../base/redis/script.js';
 
@@ -21,13 +21,27 @@ export interface LockOwners {
 
 export type LockPlace = 'waits' | 'none' | 'kept' | 'part';
 
+export interface LockNeeds {
+  readonly id: string;
+  readonly locks: readonly string[];
+  readonly priority: PriorityClass;
+  /** Its class and the queue of its message. */
+  readonly route: string;
+  /** How many of its claims were refused. */
+  readonly refusals: number;
+}
+
 export interface TaskLocks {
   serve(owners: LockOwners): void;
   /**
    * Acquires all locks of a task, or queues it for them. Unless the task keeps its locks, those it held before go to
    * the existing waiters.
    */
-  take(task: { readonly id: string; readonly locks: readonly string[]; readonly priority: PriorityClass }): boolean;
+  take(task: LockNeeds): boolean;
+  /** From now until the task starts, others may take its locks: see locks.lua. */
+  invite(task: string, locks: readonly string[]): void;
+  /** Moves the tickets of a task to its new class. They keep their age. */
+  changeClass(task: LockNeeds): void;
   /** Ends an attempt of an unfinished task. `keeps`: from now on, the task keeps its locks until it ends. */
   endAttempt(task: string, locks: readonly string[], keeps: boolean): void;
   /** Frees everything that a task holds or waits for. */

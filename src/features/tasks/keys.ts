@@ -247,6 +247,7 @@ export const TASK = defineHash('TASK', {
   reason: text('r', 'why it is dead or cancelled'),
   deaths: number('x', 'number of times it was dead-lettered'),
   retired_by: text('rb', 'for a dead task: the workflow that retried its step, which prevents a redrive'),
+  continues: flag('cn', '1: it continues after a failed dependency, once all tasks above it have ended'),
   failed_dependencies: number(
     'fp',
     'number of dependencies that did not complete and prevent it from running; each may be redriven',

@@ -218,6 +218,8 @@ type ClaimOutcome =
   | { readonly outcome: 'held'; readonly by: string; readonly second?: true }
   /** The task has finished or is not ready, so the message is stale and can be dropped. */
   | { readonly outcome: 'obsolete'; readonly state: string }
+  /** The claimer takes no new tasks, so the message must go to another agent. */
+  | { readonly outcome: 'draining' }
   | { readonly outcome: 'unknown' };
 
 export interface ClaimRequest {

@@ -1,5 +1,15 @@
 // Limits, judged by when handlers start. test/sim/admission.test.ts combines these situations at random.
-import { type AgentOptions, agent, type Context, capability, RateLimitedError, type SubmitOptions } from 'muster';
+
+import fc from 'fast-check';
+import {
+  type AgentOptions,
+  agent,
+  type Context,
+  capability,
+  NonRetryableError,
+  RateLimitedError,
+  type SubmitOptions,
+} from 'muster';
 import { simulate } from 'muster/testing';
 import { openBreaker } from '../../../src/features/breakers/manage.js';
 import { setPaused } from '../../../src/features/tasks/views/queues.js';
@@ -306,4 +316,95 @@ it('`task why` names the agents that a task in a side line waits for, while othe
     sentence: expect.stringContaining(`first ${stranded[0]}, which an agent of 'absent' has yet to start`),
     facts: { limit: 'model', in_use: 0, ahead_of_its_tenant: 1, ahead_ready: 2 },
   });
+});
+
+describe('a handler that ignores its timeout', () => {
+  it.each<[SubmitOptions, number, number]>([
+    [{}, 12_000, 12_000],
+    [{ limits: ['none'], locks: ['db:a'] }, 12_000, 12_000],
+    [{}, 50_000, 31_000],
+  ])('with %j and %i ms of work keeps the next task out for %i ms', async (options, ms, gap) => {
+    await world.client.limits.set('model', { concurrency: 1 });
+    await join({ work: (name) => work(name, ms) }, { concurrency: 4 });
+    const ids = await submit(2, 'task', { ...options, timeoutMs: 1000, retry: { max_attempts: 1 } });
+    await world.advance(90_000);
+    expect(starts[1]!.at - starts[0]!.at).toBeCloseTo(gap, -2);
+    for (const id of ids) expect(await world.client.task(id)).toMatchObject({ error: { code: 'TIMED_OUT' } });
+  });
+});
+
+it.each(['its last task', 'the run'])("a wait for another submitter's run lends a declared limit: %s", async (what) => {
+  const { client } = world;
+  await client.limits.set('model', { concurrency: 1 });
+  const offers = [
+    capability('slow').handle(() => delay(3000)),
+    capability('model', { limits }).handle(() => 1),
+    capability('waiter', { limits }).handle(async (_, context) => {
+      await (what === 'the run' ? context.client.runOutcome('other') : context.client.result('other.c'));
+    }),
+  ];
+  agents.push(await agent('ann', offers).start(client));
+  const tasks = [
+    { key: 'a', capability: 'slow' },
+    { key: 'b', capability: 'model', after: ['a'] },
+    { key: 'c', capability: 'slow', after: ['b'] },
+  ];
+  await client.run({ id: 'other', tasks });
+  const waiter = await client.submit('waiter');
+  await world.advance(8000);
+  expect(await client.task(waiter)).toMatchObject({ status: 'completed' });
+});
+
+it('a probe that waits for its own capability lets that task be the next probe', async () => {
+  const handler: Handler = async (name, { client }) =>
+    name === 'leaf' || client.result(await client.submit('work', 'leaf'));
+  await join({ work: handler }, { concurrency: 4 });
+  await openBreaker(world.client.instance, 'capability:work', { by: 'olga', reason: 'outage', forMs: 1000 });
+  await submit(20, 'parent');
+  await world.advance(8000);
+  expect(await world.client.tasks({ states: ['completed'] })).toHaveLength(40);
+});
+
+it('the store refuses the claim of a draining agent', async () => {
+  const { ports } = world.client.instance;
+  await join({ work: (name) => work(name, 1) }, {});
+  await ports.agents.setDraining('ann', true);
+  await world.advance(100);
+  const [id] = await submit(1, 'task');
+  const holder = (await ports.agents.find('ann'))!.instance;
+  expect(await ports.tasks.claim({ id: id!, holder, redelivered: false })).toEqual({ outcome: 'draining' });
+  await ports.agents.setDraining('ann', false);
+  await finish([id!]);
+});
+
+it('no task of a run starts before all its ancestors have ended, whichever fail', async () => {
+  const edge = fc.tuple(fc.nat(), fc.constantFrom('fail', 'skip', 'continue'));
+  const node = fc.record({
+    ms: fc.constantFrom(1, 30, 90),
+    fails: fc.boolean(),
+    edges: fc.array(edge, { maxLength: 3 }),
+  });
+  const ran = new Map<string, { from: number; to: number }>();
+  const job = capability('job', { breaker: false }).handle(async (input, { key }) => {
+    const { ms, fails } = input as { ms: number; fails: boolean };
+    ran.set(key, { from: world.clock.now(), to: world.clock.now() + ms });
+    await delay(ms);
+    if (fails) throw new NonRetryableError('as planned');
+  });
+  agents.push(await agent('ann', job, { concurrency: 10 }).start(world.client));
+  const property = fc.asyncProperty(fc.array(node, { minLength: 6, maxLength: 10 }), async (nodes) => {
+    ran.clear();
+    const edges = nodes.map((each, n) => new Map(n < 3 ? [] : each.edges.map(([to, rule]) => [to % n, rule])));
+    const tasks = nodes.map((parameters, n) => ({
+      key: `t${n}`,
+      capability: 'job',
+      parameters: { ms: parameters.ms, fails: parameters.fails },
+      after: Array.from(edges[n]!, ([to, on_failure]) => ({ task: `t${to}`, on_failure })),
+    }));
+    await world.until(world.client.runOutcome((await world.client.run({ tasks })).id));
+    const above = (n: number): number[] => [...edges[n]!.keys()].flatMap((to) => [to, ...above(to)]);
+    for (const [key, { from }] of ran)
+      for (const to of above(Number(key.slice(1)))) expect(ran.get(`t${to}`)?.to ?? 0).toBeLessThanOrEqual(from);
+  });
+  await fc.assert(property, { numRuns: 60 });
 });

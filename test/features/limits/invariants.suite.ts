@@ -94,7 +94,10 @@ class Workload {
     const { uses } = this.#needs.get(id)!;
     const weight = Math.min(uses.find(({ key }) => key === 'api')?.weight ?? 0, RATE.tokens);
     const hasSlots = uses.every(({ key }) => !this.#isPaused(key) && this.#users(key).length < SLOTS[key]!);
+    const holders = await Promise.all(this.#needs.get(id)!.locks.map((lock) => this.#world.locks.holdersOf(lock)));
     const claim = await this.#world.store.claim({ id, holder: 'ann-1', redelivered: false });
+    // Another task has taken a lock since this one was invited.
+    if (claim.outcome === 'obsolete' && holders.flat().some(({ task }) => task !== id)) return;
     expect(claim.outcome).toBe(hasSlots && weight <= this.#tokens + 1e-6 ? 'granted' : 'obsolete');
     if (claim.outcome !== 'granted') return;
     this.#running.set(id, claim.token);
@@ -134,7 +137,7 @@ class Workload {
   }
 
   #lockers(lock: string): string[] {
-    return [...this.#ready, ...this.#running.keys()].filter((id) => this.#needs.get(id)!.locks.includes(lock));
+    return [...this.#running.keys()].filter((id) => this.#needs.get(id)!.locks.includes(lock));
   }
 
   /** The tasks that follow an unfinished task with the same order key. */

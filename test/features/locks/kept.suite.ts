@@ -52,6 +52,67 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
   const leftOfLocks = async () =>
     (await world.stored()).filter((key) => !/:(task|body|outcome|history|runs|retention|burying)\b/.test(key));
 
+  describe('the locks of tasks that have not started', () => {
+    const locks = ['db:a'];
+    const lapse = async (ms = CHECK_MS): Promise<void> => {
+      world.pass(ms);
+      await world.locks.contended(10);
+      await stage.releaseAll();
+    };
+    /** Runs the holder of the lock, until there is none. */
+    const runAll = async (): Promise<string[]> => {
+      const order: string[] = [];
+      for (let [id] = await holders('db:a'); id !== undefined; [id] = await holders('db:a')) {
+        await stage.run(id, COMPLETE);
+        order.push(id);
+      }
+      return order;
+    };
+
+    it('go by class, and to a lower class after a bounded number of grants', async () => {
+      await start('first', locks);
+      await stage.submit('raised', { locks, priority: 3 });
+      await stage.submit('low', { locks, priority: 1 });
+      for (let n = 0; n < 20; n++) await stage.submit(`urgent${n}`, { locks, priority: 0 });
+      await world.store.setPriority('raised', 0);
+      await stage.settle('first', COMPLETE);
+      const order = await runAll();
+      expect([order[0], order.indexOf('low'), order.length]).toEqual(['raised', 16, 22]);
+    });
+
+    it('go to a more urgent task immediately', async () => {
+      await stage.submit('queued', { locks: ['db:a', 'db:b'] });
+      await start('running', ['db:c']);
+      await stage.submit('urgent', { locks, priority: 0 });
+      await stage.submit('behind', { locks: ['db:c'], priority: 0 });
+      expect(await Promise.all(['db:a', 'db:b', 'db:c'].map(holders))).toEqual([['urgent'], [], ['running']]);
+    });
+
+    it('pass over the tasks of absent agents, which keep their order', async () => {
+      for (const id of ['a', 'b', 'c']) await stage.submit(id, { locks, capability: 'absent' });
+      for (const id of ['x', 'y']) await stage.submit(id, { locks });
+      await lapse();
+      await claim('x');
+      const late = await world.store.claim({ id: 'a', holder: 'ben-1', redelivered: false });
+      expect(late).toMatchObject({ outcome: 'obsolete', state: 'limited' });
+      await stage.settle('x', COMPLETE);
+      // Its second invitation lasts longer.
+      await lapse(3000);
+      expect(await runAll()).toEqual(['a', 'b', 'c', 'y']);
+    });
+
+    it('go to a handler that asks, and return at the claim', async () => {
+      await stage.submit('queued', { locks, capability: 'absent' });
+      await start('w');
+      await lapse();
+      expect(await own('w', 'db:a', { waits: false })).toMatchObject({ outcome: 'held' });
+      await stage.settle('w', COMPLETE);
+      expect(await holders('db:a')).toEqual([]);
+      await claim('queued');
+      expect(await holders('db:a')).toEqual(['queued']);
+    });
+  });
+
   describe('the locks with which a task was submitted', () => {
     it('are released by a suspension without keepsLocks', async () => {
       await start('w', ['db:a']);

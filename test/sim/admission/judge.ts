@@ -1,6 +1,6 @@
 // The rules of admission, judged only by when handlers start and end.
 import { RECOVERY_MS } from './play.js';
-import type { Job, Terms } from './scenario.js';
+import type { Job, Terms, Worker } from './scenario.js';
 import { covers, type Period, type Run, type Trace, type Wait } from './trace.js';
 
 export type Rule = 'concurrency' | 'rate' | 'exclusion' | 'stop' | 'idle' | 'starvation' | 'unfinished';
@@ -35,6 +35,7 @@ const TICK_MS = 100;
 const DEFERRAL_MS = 5000;
 
 const keysOf = (job: Job): string[] => Object.keys(job.limits);
+const needsOf = (job: Job): string[] => [...keysOf(job), ...(job.lock === undefined ? [] : [job.lock])];
 const isStart = ({ phase }: Run): boolean => phase === 'starts' || phase === 'resumes';
 const holds = ({ job, phase }: Run, key: string): boolean =>
   key in job.limits && !(phase === 'lends' && job.shares.includes(key));
@@ -175,12 +176,10 @@ function startableIn(trace: Trace): (at: number) => { readonly all: Wait[]; read
       );
     const isStopped = (job: Job): boolean => targetsOf(job).some((target) => stopped.has(target)) || isDeferred(job);
     const waiting = trace.waits.filter((wait) => overlaps(wait, at, end));
-    // Two documented exceptions: a full agent in push mode keeps the messages that it has prefetched, and a task that is
-    // queued for busy or absent agents holds its locks.
+    // A full agent in push mode keeps the messages that it has prefetched.
     const prefetched = onShift
       .filter((w) => w.fetchMode === 'push' && !agents.includes(w))
       .flatMap((w) => w.capabilities);
-    const locked = [...running, ...waiting.filter(({ job }) => !hasAgent(job) || prefetched.includes(job.capability))];
     const all = waiting
       .filter(lasts)
       .filter(
@@ -190,15 +189,15 @@ function startableIn(trace: Trace): (at: number) => { readonly all: Wait[]; read
           keysOf(job).every((key) => free.has(key)) &&
           !isStopped(job) &&
           !isBehind(trace, job, at) &&
-          (job.lock === undefined || !locked.some((other) => other.job.lock === job.lock)),
+          (job.lock === undefined || !running.some((other) => other.job.lock === job.lock)),
       );
     const mayKeep = (job: Job): boolean =>
       !isStopped(job) &&
       (job.lock !== undefined ||
         keysOf(job).length > 1 ||
         (!hasAgent(job) && onShift.some(({ capabilities }) => capabilities.includes(job.capability))));
-    const kept = waiting.filter((wait) => !all.includes(wait) && mayKeep(wait.job)).flatMap(({ job }) => keysOf(job));
-    return { all, uncontested: all.filter(({ job }) => !keysOf(job).some((key) => kept.includes(key))) };
+    const kept = waiting.filter((wait) => !all.includes(wait) && mayKeep(wait.job)).flatMap(({ job }) => needsOf(job));
+    return { all, uncontested: all.filter(({ job }) => !needsOf(job).some((key) => kept.includes(key))) };
   };
 }
 
@@ -227,6 +226,9 @@ function* waitsLongerThan(ms: number, ticks: readonly Wait[][]): Iterable<string
   }
 }
 
+const isFull = ({ runs }: Trace, { id, slots }: Worker, at: number): boolean =>
+  runs.filter((run) => run.agent === id && run.phase !== 'lends' && covers(run, at)).length >= slots;
+
 function isAlwaysLimited(trace: Trace, key: string): boolean {
   const limited = termsOf(trace, key).map((terms) => terms.concurrency ?? terms.perSecond);
   const isEarly = termsOf(trace, key).some(({ from }) => from < trace.lives[0]!.from);
@@ -241,11 +243,12 @@ function isAlwaysLimited(trace: Trace, key: string): boolean {
 function* starvation(trace: Trace): Iterable<string> {
   const needs = ({ capability, limits, lock, orderKey }: Job) => JSON.stringify([capability, limits, lock, orderKey]);
   const starts = trace.runs.filter(isStart);
-  // A child takes the age of its parent.
-  const position = ({ name }: Job): number => trace.lives.findIndex(({ job }) => job.name === name.split('-')[0]);
+  // A child takes the age of its parent, and a replayed task is new.
+  const position = ({ name }: Job, at: number): number =>
+    trace.lives.findLastIndex(({ job, from }) => from <= at && job.name === name.split('-')[0]);
   for (const wait of trace.waits) {
     const { job } = wait;
-    if (job.lock !== undefined || job.orderKey !== undefined) continue;
+    if (job.orderKey !== undefined) continue;
     const workers = new Set(
       trace.shifts.map(({ worker }) => worker).filter((w) => w.capabilities.includes(job.capability)),
     );
@@ -253,15 +256,17 @@ function* starvation(trace: Trace): Iterable<string> {
     const isLimited = keysOf(job).some((key) => isAlwaysLimited(trace, key));
     const ownBreakers = trace.stops.filter(({ target }) => target.startsWith('tenant:') && target.endsWith(job.tenant));
     const passed = { classes: 0, tenants: 0, younger: 0 };
-    for (const { job: rival, from } of starts.filter((run) => covers(wait, run.from))) {
+    for (const { job: rival, from, agent } of starts.filter((run) => covers(wait, run.from))) {
       if (ownBreakers.some((breaker) => overlaps(breaker, wait.from, from))) break;
       const [isOfClass, isOfTenant] = [rival.priority === job.priority, rival.tenant === job.tenant];
       if (isOfClass) passed.classes = 0;
       if (isOfClass && isOfTenant) passed.tenants = 0;
       if (needs(rival) !== needs(job)) continue;
+      // Another agent in push mode may have prefetched the task, and order holds only within an agent then.
+      if ([...workers].some((w) => w.id !== agent && w.fetchMode === 'push' && isFull(trace, w, from))) continue;
       if (!isOfClass) passed.classes += 1;
       else if (!isOfTenant) passed.tenants += 1;
-      else if (position(rival) > position(job)) passed.younger += 1;
+      else if (position(rival, from) > position(job, from)) passed.younger += 1;
       // Without a limit, a class has one queue in arrival order, and a retry joins its end.
       const excess =
         (passed.classes > CLASS_BOUNDS[job.priority]! * workers.size + window && 'of other classes') ||

@@ -1,4 +1,6 @@
 // Performs a scenario through a client and handlers, on virtual or real time, and records its trace.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { type Client, type Context, capability, type Offer } from 'muster';
 import { PRIORITIES } from '../../../src/base/priority.js';
 import { closeBreaker, openBreaker } from '../../../src/features/breakers/manage.js';
@@ -13,6 +15,9 @@ const RETRY_AFTER_MS = 500;
 /** The most that the first rate-limit response adds to Retry-After. */
 const THROTTLE_JITTER_MS = 1000;
 const SLEEP_MS = 2000;
+/** Longer than a manager waits for an overdue attempt. */
+const OVERRUN_MS = 3500;
+const STRANGER_DELAY_MS = 300;
 /** How long a crashed agent keeps its tasks, slots and locks: see docs/guides/locks.md. */
 export const RECOVERY_MS = 5000;
 
@@ -57,6 +62,10 @@ export class Play {
   /** The jobs that have had their one failure or suspension. */
   readonly #interrupted = new Set<Job>();
   readonly #outages: Stop[] = [];
+  /** For handlers that ignore their timeout, but stop when they are cancelled. */
+  readonly #cancellations = new Map<Job, AbortController>();
+  /** A client outside any handler. */
+  #outsider: Client | undefined;
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
@@ -83,8 +92,11 @@ export class Play {
   }
 
   offers(worker: Worker, timing: Timing): Offer[] {
+    const { declared } = this.#scenario;
     return worker.capabilities.map((name) =>
-      capability(name).handle((input, context) => this.handle(worker, input, timing, context)),
+      capability(name, declared === undefined ? {} : { limits: [declared] }).handle((input, context) =>
+        this.handle(worker, input, timing, context),
+      ),
     );
   }
 
@@ -132,6 +144,9 @@ export class Play {
         await context!.client.outcome(child);
         enter('continues');
         await work(job.ms, timing, context!.signal);
+      } else if (isFirst && job.does === 'overruns its timeout' && excludesOthers(job)) {
+        await work(OVERRUN_MS, timing, this.#cancellation(job).signal);
+        throw new Failure();
       } else if (isFirst && job.does === 'dies') {
         endAll(of(this.trace.lives, job), timing.now());
         throw new Failure({ retryable: false });
@@ -149,6 +164,11 @@ export class Play {
     }
   }
 
+  #cancellation(job: Job): AbortController {
+    if (!this.#cancellations.has(job)) this.#cancellations.set(job, new AbortController());
+    return this.#cancellations.get(job)!;
+  }
+
   #isDown(job: Job, at: number): boolean {
     return this.#outages.some((outage) => outage.target === job.capability && covers(outage, at));
   }
@@ -164,12 +184,16 @@ export class Play {
     const child: Job = {
       ...parent,
       name: `${parent.name}-${context.attempt}`,
-      capability: CHILD,
+      capability: parent.does === 'awaits its own capability' ? parent.capability : CHILD,
       limits: Object.fromEntries(parent.shares.map((key) => [key, 1])),
       lock: undefined,
       orderKey: undefined,
       does: parent.does === 'awaits a grandchild' ? 'awaits a child' : 'returns',
     };
+    if (parent.does === 'awaits a stranger')
+      return outside(() =>
+        this.#submit({ ...child, name: child.name.replace('-', '_') }, this.#outsider!, timing, STRANGER_DELAY_MS),
+      );
     if (parent.does !== 'spends its budget') return this.#submit(child, context.client, timing);
     await context.spend({ calls: 1 });
     const id = await this.#submit(child, context.client, timing);
@@ -177,11 +201,13 @@ export class Play {
     return id;
   }
 
-  async #submit(job: Job, client: Client, timing: Timing): Promise<string> {
+  async #submit(job: Job, client: Client, timing: Timing, delayMs = 0): Promise<string> {
     this.#jobs.set(job.name, job);
     this.trace.lives.push({ job, ...from(timing.now()) });
-    this.#due(job, timing.now());
-    const limits = Object.entries(job.limits).map(([key, weight]) => ({ key, weight }));
+    this.#due(job, timing.now() + delayMs);
+    const limits = Object.entries(job.limits)
+      .map(([key, weight]) => ({ key, weight }))
+      .filter(({ key, weight }) => key !== this.#scenario.declared || weight > 1);
     const { id } = await client.submit(
       job.capability,
       { name: job.name },
@@ -189,6 +215,8 @@ export class Play {
         priority: PRIORITIES[job.priority]!,
         tenant: job.tenant,
         retry: RETRY,
+        ...(delayMs > 0 && { notBefore: new Date(client.instance.ports.clock.now() + delayMs) }),
+        ...(job.does === 'overruns its timeout' && { timeoutMs: job.ms + 100 }),
         ...(limits.length > 0 && { limits }),
         ...(job.lock !== undefined && { locks: [job.lock] }),
         ...(job.orderKey !== undefined && { orderKey: job.orderKey }),
@@ -212,6 +240,7 @@ export class Play {
 
   /** Breakers also open and close automatically. */
   async #watch(client: Client, timing: Timing): Promise<void> {
+    this.#outsider = client;
     await client.instance.ports.breakers.onChange(({ name, now, state }) => {
       const { stops } = this.trace;
       const at = timing.now();
@@ -245,6 +274,7 @@ export class Play {
         if (job === undefined || id === undefined || !of(trace.lives, job).some((life) => covers(life, timing.now())))
           return;
         await client.cancel(id);
+        this.#cancellation(job).abort();
         return this.#forbid(job, timing.now());
       }
       case 'replay': {
@@ -287,6 +317,11 @@ export class Play {
     }
   }
 }
+
+const outside = AsyncLocalStorage.snapshot();
+
+const excludesOthers = ({ limits, lock, orderKey }: Job): boolean =>
+  (Object.keys(limits)[0] ?? lock ?? orderKey) !== undefined;
 
 const of = <T extends Period & { readonly job: Job }>(all: readonly T[], job: Job): T[] =>
   all.filter((each) => each.job === job);

@@ -2,10 +2,7 @@
 import { Chance } from '../../../src/testing/simulation/seeded-random.js';
 
 export const CAPABILITIES = ['read', 'write'] as const;
-/**
- * The capability of all children. A probe that waits for a task of its own capability stalls until the probe expires:
- * see docs/guides/breakers.md.
- */
+/** The capability of children, unless they have that of their parent. */
 export const CHILD = 'help';
 const TENANTS = ['acme', 'bits', 'core'] as const;
 const SHARED_KEYS = ['model', 'search'] as const;
@@ -23,7 +20,10 @@ export type Behavior =
   | 'fails'
   | 'dies'
   | 'is throttled'
+  | 'overruns its timeout'
   | 'sleeps'
+  | 'awaits its own capability'
+  | 'awaits a stranger'
   | 'awaits a child'
   | 'awaits a grandchild'
   | 'spends its budget';
@@ -67,6 +67,8 @@ export interface Scenario {
   readonly workers: readonly Worker[];
   readonly jobs: readonly Job[];
   readonly actions: readonly Action[];
+  /** A limit that all capabilities declare, so that tasks do not name it. */
+  readonly declared?: string | undefined;
 }
 
 export interface Shape {
@@ -84,7 +86,18 @@ export const FULL: Shape = {
   batchSizes: [1, 2, 4, 8, 12, 20],
   taskMs: [5, 50, 200, 600, 2500],
   perSecond: [3, 5, 10, 20],
-  behaviors: ['fails', 'dies', 'is throttled', 'sleeps', 'awaits a child', 'awaits a grandchild', 'spends its budget'],
+  behaviors: [
+    'fails',
+    'dies',
+    'is throttled',
+    'overruns its timeout',
+    'sleeps',
+    'awaits its own capability',
+    'awaits a stranger',
+    'awaits a child',
+    'awaits a grandchild',
+    'spends its budget',
+  ],
   actions: ['set', 'cancel', 'pause limit', 'pause queue', 'open breaker', 'outage', 'drain', 'kill', 'restart'],
 };
 
@@ -100,15 +113,17 @@ function drawTerms(chance: Chance, shape: Shape): Terms {
   return chance.one([{ concurrency }, { concurrency }, rate, { concurrency, ...rate }]);
 }
 
-function drawBatch(chance: Chance, shape: Shape, name: string): Job[] {
+function drawBatch(chance: Chance, shape: Shape, name: string, declared: string | undefined): Job[] {
   const tenant = chance.one(TENANTS);
-  const keys = [...SHARED_KEYS, `customer:${tenant}`].filter((key) => chance.hit(key === 'model' ? 0.75 : 0.25));
+  const keys = [...SHARED_KEYS, `customer:${tenant}`].filter(
+    (key) => chance.hit(key === 'model' ? 0.75 : 0.25) || key === declared,
+  );
   const template = {
     capability: chance.one(CAPABILITIES),
     priority: chance.one([0, 1, 2, 2, 2, 3]),
     tenant,
     limits: Object.fromEntries(keys.map((key) => [key, chance.one([1, 1, 1, 3])])),
-    lock: chance.hit(0.12) ? 'db:orders' : undefined,
+    lock: chance.hit(0.25) ? 'db:orders' : undefined,
     orderKey: chance.hit(0.12) ? chance.one(['chat-1', 'chat-2']) : undefined,
     ms: chance.one(shape.taskMs),
     shares: keys.slice(0, chance.from(1, 3)),
@@ -128,7 +143,6 @@ function drawBatch(chance: Chance, shape: Shape, name: string): Job[] {
 function drawFlood(chance: Chance, like: Job): Job[] {
   const job = {
     ...like,
-    lock: undefined,
     orderKey: undefined,
     ms: 40,
     does: 'returns',
@@ -189,7 +203,8 @@ export function drawScenario(seed: number, shape = FULL): Scenario {
     slots: chance.one([1, 2, 4, 8]),
     fetchMode: chance.one(['pull', 'push', 'auto'] as const),
   }));
-  const jobs = [...'abcdefg'].slice(0, chance.from(3, 7)).flatMap((name) => drawBatch(chance, shape, name));
+  const declared = shape === FULL && chance.hit(0.25) ? SHARED_KEYS[0] : undefined;
+  const jobs = [...'abcdefg'].slice(0, chance.from(3, 7)).flatMap((name) => drawBatch(chance, shape, name, declared));
   if (shape === FULL && chance.hit(0.2)) jobs.push(...drawFlood(chance, jobs[0]!));
   const definitions = [...SHARED_KEYS, PATTERN]
     .filter(() => chance.hit(0.85))
@@ -202,5 +217,5 @@ export function drawScenario(seed: number, shape = FULL): Scenario {
   const replays = jobs
     .filter((job) => job.does === 'dies' && job.orderKey === undefined)
     .map((job): Action => ({ at: job.at + chance.below(shape.spanMs), do: 'replay', job: job.name }));
-  return { seed, workers, jobs, actions: [...definitions, ...actions, ...replays] };
+  return { seed, workers, jobs, declared, actions: [...definitions, ...actions, ...replays] };
 }

@@ -5,13 +5,14 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
-from ._loop import pause
+from ._loop import pause, unobserved
 from ._transport import log
 from .errors import LeaseLost, MusterError, WaitTimeout
 
 _LEND_AFTER = 0.005
 _POLL = 0.1
 _RETRY = 1
+_RENEWAL = 10
 _MAX_AWAITED = 100
 
 
@@ -27,6 +28,7 @@ class Loan:
         self._may_be_lent = False
         self._may_continue = asyncio.Event()
         self._applying: asyncio.Task[None] | None = None
+        self._renewal: asyncio.TimerHandle | None = None
         self._is_closed = False
 
     @asynccontextmanager
@@ -51,8 +53,9 @@ class Loan:
         """Call this when the attempt ends, which frees its slots."""
         self._is_closed = True
         self._may_continue.set()
-        if self._applying is not None:
-            self._applying.cancel()
+        for pending in (self._applying, self._renewal):
+            if pending is not None:
+                pending.cancel()
 
     def _changed(self) -> None:
         if self._is_closed or self._awaited or not self._may_be_lent:
@@ -88,6 +91,14 @@ class Loan:
             self._may_be_lent = True
             await self._send({"lend": True, "awaited": awaited})
             self._announced.update(awaited)
+            with unobserved():
+                self._renewal = self._renewal or asyncio.get_running_loop().call_later(_RENEWAL, self._renew)
+
+    def _renew(self) -> None:
+        """Lends again, since the awaited tasks may wait for others by now."""
+        self._renewal = None
+        self._announced.clear()
+        self._changed()
 
     async def _take_back(self) -> None:
         self._announced.clear()

@@ -233,6 +233,8 @@ async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _E
     if attempt.aborted.done():
         handler.cancel()
         end = _end_after(attempt.aborted.result())
+        if isinstance(attempt.aborted.result(), TaskTimeout):
+            await _wait_for_handler(attempt, handler)
     else:
         end = handler.result()
     if end is None:
@@ -245,6 +247,17 @@ async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _E
         if end["end"] == "complete":
             return {"end": "fail", **failure_of(error)}
     return end
+
+
+async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
+    """Reporting a timeout frees the task's limits and locks, but a thread continues until its function returns."""
+    if (grace := attempt.task.get("grace_seconds")) is None:
+        return
+    try:
+        await attempt.call("extend", {"seconds": grace}, even_if_ended=True)
+    except MusterError as error:
+        log.warning("Task '%s' timed out, and may lose its limits before its handler stops: %s", attempt.id, error)
+    await asyncio.wait([handler], timeout=grace)
 
 
 def _end_after(reason: BaseException) -> _End | None:

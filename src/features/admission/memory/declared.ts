@@ -14,7 +14,7 @@ export function declareLimits(
   else model.declared.set(capability, limit);
 }
 
-function declarationOf(model: TaskModel, { capability, tenant }: TaskRecord['task']): string | undefined {
+export function declarationOf(model: TaskModel, { capability, tenant }: TaskRecord['task']): string | undefined {
   const declared = model.declared.get(capability);
   if (tenant === undefined || !model.tenants.has(tenant)) return declared;
   const key = tenantLimitKey(tenant);

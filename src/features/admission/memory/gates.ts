@@ -5,6 +5,7 @@ import { CLASSES } from '../../../base/bus/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { fleetBreaker, probeAt, tenantBreaker } from '../../breakers/rules.js';
 import { pauseGate } from '../../registry/keys.js';
+import { pathOf } from '../../tasks/lineage.js';
 import { leaveAttemptLocks } from '../../tasks/memory/locks.js';
 import { earliest, type Index, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { type Changes, makeReady, moveTo } from '../../tasks/memory/moves.js';
@@ -19,6 +20,7 @@ const TICKET_CHECK_MS = 1000;
 const ADDRESSED_MS = 5000;
 const MAX_CANDIDATES = 2500;
 const GATE_BATCH_SIZE = 50;
+const AHEAD = 1e15;
 
 /** The state that a task leaves. */
 type From = Parameters<typeof giveUp>[2];
@@ -128,12 +130,17 @@ export function gatesStarted(model: TaskModel, record: TaskRecord): void {
       giveTicket(model, gate, record, model.closedGates.get(gate)!.maxMs);
 }
 
+function isBelowProbe(model: TaskModel, { task: { lineage = {}, capability } }: TaskRecord, gate: string): boolean {
+  const ancestors = gate === pauseGate(capability) ? [] : pathOf(lineage).map((id) => model.tasks.get(id));
+  return ancestors.some((above) => above?.state === 'running' && above.task.capability === capability);
+}
+
 /** Idempotent. `readyAt` must be set. */
 export function withhold(model: TaskModel, record: TaskRecord, gate: string, from: From = record.state): void {
   const { id, priority, locks } = record.task;
   const list: Index = model.withheld.get(listName(gate, priority)) ?? new Map();
   model.withheld.set(listName(gate, priority), list);
-  const first = Math.floor(record.readyAt!) * 1000;
+  const first = Math.floor(record.readyAt!) * 1000 - (isBelowProbe(model, record, gate) ? AHEAD : 0);
   let position = first;
   for (const other of list.values()) if (other >= first && other <= first + 998) position += 1;
   giveUp(model, record, from, position - first);

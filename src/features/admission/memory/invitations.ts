@@ -5,7 +5,8 @@ import { burstOf } from '../../limits/rules.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { Invitation, LimitRecord, TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import type { NewTask } from '../../tasks/store-types.js';
-import { freeSlotsOf, keysOf, msUntilSlot, msUntilTokens, takeSlot, termsOf, weightAt } from './capacity.js';
+import { freeSlotsOf, keysOf, msUntilSlot, msUntilTokens, pausedMs, takeSlot, termsOf, weightAt } from './capacity.js';
+import { blockingStart } from './gates.js';
 
 export const HOLD_MS = 250;
 /** The routes under which a limit holds a slot for a handler that has lent it. */
@@ -50,10 +51,19 @@ export function hasBusOnlyAgent(model: TaskModel, capability: string): boolean {
   );
 }
 
+/** Whether a pause or a breaker stops a task, so that holding capacity for it would be a waste. */
+function isHeldBack(model: TaskModel, id: string): boolean {
+  const record = model.tasks.get(id);
+  if (record === undefined) return false;
+  return blockingStart(model, record) !== undefined || keysOf(record).some((key) => pausedMs(model, key) > 0);
+}
+
 /** The capacity that the limit keeps for a task other than `id`. */
 export function keptForAnother(model: TaskModel, key: string, id: string): LimitRecord['kept'] {
   const kept = model.limits.get(key)?.kept;
-  return kept !== undefined && kept.id !== id && kept.ends > model.now ? kept : undefined;
+  return kept !== undefined && kept.id !== id && kept.ends > model.now && !isHeldBack(model, kept.id)
+    ? kept
+    : undefined;
 }
 
 /** The task's lender, if the limit keeps a slot for that lender and its borrowers. */
@@ -69,21 +79,24 @@ function promised(model: TaskModel, key: string, record: TaskRecord, route: stri
   // P0 does not wait for the agents of a lower class.
   const endOf = ({ route: its, since, ends }: Invitation): number =>
     task.priority === 0 && /^[1-3]/.test(its) ? Math.min(ends, since + HOLD_MS) : ends;
-  const all = [...invitationsOf(model, key)].flatMap(([id, invitation]) => (id === except ? [] : [invitation]));
+  const all = [...invitationsOf(model, key)].flatMap(([id, invitation]) =>
+    id === except ? [] : [{ ...invitation, id }],
+  );
   const own = all.filter((invitation) => invitation.route === route);
   const others: Pick<Invitation, 'weight' | 'ends'>[] = all
     .filter((invitation) => invitation.route !== route)
+    .filter(({ id, since, ends }) => ends <= since + MIN_RECHECK_MS || !isHeldBack(model, id))
     .map((invitation) => ({ weight: invitation.weight, ends: endOf(invitation) }))
     .filter(({ ends }) => ends > now);
   const kept = keptForAnother(model, key, task.id);
-  if (kept !== undefined) others.push(kept);
+  if (kept !== undefined && model.tasks.get(record.lender ?? '')?.state !== 'running') others.push(kept);
   const age = now - Math.max(...own.map(({ since }) => since));
   const recheckIn = own.length === 0 ? [] : [Math.max(MIN_RECHECK_MS, Math.min(3 * age, MAX_RECHECK_MS))];
   return {
     slots: own.length + others.length,
     tokens: [...own, ...others].reduce((sum, { weight }) => sum + weight, 0),
     own: own.length,
-    changesIn: Math.min(...recheckIn, ...others.map(({ ends }) => ends - now)),
+    changesIn: Math.min(...recheckIn, ...others.map(({ ends }) => Math.min(ends - now, MIN_RECHECK_MS))),
   };
 }
 

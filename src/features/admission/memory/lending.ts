@@ -1,8 +1,12 @@
 // A handler that waits for other tasks lends the slots that its descendants need. The model of lending.lua.
 
+import { joinTaskId } from '../../../base/names.js';
+import { readUses } from '../../limits/uses.js';
 import { pathOf } from '../../tasks/lineage.js';
+import { blockersOf } from '../../tasks/memory/deadlocks.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { freeSlot, freeSlotsOf, keysOf, takeSlot } from './capacity.js';
+import { declarationOf } from './declared.js';
 import { ASKED, addInvitation, HOLD_MS, invitationsOf, KEPT, withdrawInvitation } from './invitations.js';
 import { ageOf } from './wait-queues.js';
 
@@ -14,8 +18,7 @@ export function lentBy({ state, token, lends = [], lendsIn }: TaskRecord): reado
 }
 
 /** Records which limits of a running task the borrower needs too. Returns whether there are any. */
-function share(model: TaskModel, above: TaskRecord, borrower: TaskRecord): boolean {
-  const needs = keysOf(borrower);
+function share(model: TaskModel, above: TaskRecord, borrower: TaskRecord, needs = keysOf(borrower)): boolean {
   if (above.state !== 'running' || !keysOf(above).some((key) => needs.includes(key))) return false;
   above.lends = keysOf(above).filter((key) => needs.includes(key) || above.lends?.includes(key));
   borrower.lender = above.task.id;
@@ -45,11 +48,24 @@ export function keepForLender(model: TaskModel, { lender: id = '' }: TaskRecord)
   }
 }
 
+/** What must end before the task or run `id` can. */
+function needsOf(model: TaskModel, id: string): string[] {
+  const record = model.tasks.get(id);
+  if (record?.state === 'blocked') return blockersOf(model, record);
+  if (record !== undefined) return record.state === 'suspended' ? [...record.open] : [];
+  const run = id.replace(/^#run:/, '');
+  return model.runs.get(run)?.members.map((key) => joinTaskId(run, key)) ?? [];
+}
+
 export function lend(model: TaskModel, record: TaskRecord, awaited: readonly string[]): void {
-  for (const id of awaited) {
+  const needed = new Set(awaited);
+  for (const id of needed) {
     const borrower = model.tasks.get(id);
-    if (borrower !== undefined && borrower !== record && borrower.finishedAt === undefined)
-      share(model, record, borrower);
+    if (borrower !== undefined && borrower !== record && borrower.finishedAt === undefined) {
+      const declared = readUses(declarationOf(model, borrower.task)).map(({ key }) => key);
+      share(model, record, borrower, [...keysOf(borrower), ...declared]);
+    }
+    for (const need of needsOf(model, id)) needed.add(need);
   }
   record.lendsIn = record.token;
   for (const key of lentBy(record)) {

@@ -5,7 +5,7 @@ import { BUS_ONLY } from '../../../base/instances.js';
 import { firstOf, isPattern, MAIN_LINE, maxAhead, removeTask } from '../../limits/rules.js';
 import { type LimitDefinition, type LoanAnswer, PAUSE_NOTICE } from '../../limits/store.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
-import { locksOf } from '../../tasks/memory/locks.js';
+import { inviteToLocks, locksOf } from '../../tasks/memory/locks.js';
 import {
   DEPENDENT_BATCH_SIZE,
   earliest,
@@ -37,6 +37,7 @@ export function admitUnlocked(model: TaskModel, changes: Changes, budget: number
     const record = model.tasks.get(id);
     if (record?.state !== 'limited') continue;
     left -= 1;
+    inviteToLocks(model, record);
     if (record.task.limit !== undefined && record.lane?.waitsAt !== LOCKS_PLACE) dropLocks(model, record);
     else if (record.task.limit === undefined || advance(model, record)) placeReady(model, record, changes);
   }

@@ -2,7 +2,7 @@
 
 import { levelField } from '../../../base/defaults.js';
 import { BUS_ONLY } from '../../../base/instances.js';
-import { findFree } from '../../tasks/memory/assign.js';
+import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
 import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
 import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
@@ -15,14 +15,19 @@ import { charge, hasRoom } from './slots.js';
 
 export type Starter = Pick<ClaimRequest, 'holder' | 'defaults'>;
 
-/** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': none has a free slot. */
+/** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': no agent can take it. */
 export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
+
+/** A bus-only agent would only receive a refused message again. */
+export const isDraining = (model: TaskModel, holder: string): boolean =>
+  !holder.startsWith(BUS_ONLY) && agentsOf(model).isDraining(holder);
 
 /**
  * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `agent`,
  * an agent with a free slot gets the task.
  */
 export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter): Assignment | Obstacle {
+  if (agent !== undefined && isDraining(model, agent.holder)) return 'agents';
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
   if (hasOutdatedLimits(model, record)) return 'outdated';
   // A bus-only agent reports a task after starting it, so no gate or limit can refuse it.

@@ -96,6 +96,8 @@ export interface Claimer {
    * eventually settle the delivery.
    */
   onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
+  /** Called if the store refuses the claim because the agent is draining. The delivery is requeued afterwards. */
+  onDraining?(): Promise<void> | void;
 }
 
 /**
@@ -175,6 +177,10 @@ export async function claimTask(
           if (held !== undefined) return { grant: held.grant, message, traceparent, root, hops };
           break;
         }
+        case 'draining':
+          await claimer.onDraining?.();
+          delivery.requeue();
+          return undefined;
         case 'obsolete':
           // The message is stale. A task that must wait for its limits gets a new one.
           if (answer.state !== 'limited')

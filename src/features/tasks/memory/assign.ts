@@ -12,11 +12,18 @@ export interface AgentView {
   offers(capability: string): readonly { readonly instance: string; readonly capacity: number }[];
   /** Whether the agent is eligible for least-connections tasks. */
   isEligible(instance: string): boolean;
+  isDraining(instance: string): boolean;
   /** The tasks that found no agent with capacity, in service order. */
   unplaced(capability: string): readonly string[];
 }
 
-const NONE: AgentView = { isAgent: () => true, offers: () => [], isEligible: () => true, unplaced: () => [] };
+const NONE: AgentView = {
+  isAgent: () => true,
+  offers: () => [],
+  isEligible: () => true,
+  isDraining: () => false,
+  unplaced: () => [],
+};
 const views = new WeakMap<TaskModel, AgentView>();
 
 export function useAgents(model: TaskModel, view: AgentView): void {

@@ -6,7 +6,7 @@ import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
-import { type Starter, tryStart } from '../../admission/memory/start.js';
+import { isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import type { TaskStore } from '../store.js';
 import type {
@@ -58,6 +58,8 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
   if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
+  const isOwn = record.state === 'running' && record.holder === holder;
+  if (record.finishedAt === undefined && !isOwn && isDraining(model, holder)) return { outcome: 'draining' };
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));

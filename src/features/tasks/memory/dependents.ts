@@ -60,6 +60,7 @@ function releaseDependent(model: TaskModel, parentId: string, { key, rule }: Dep
   const parent = model.tasks.get(parentId)?.state ?? 'completed';
   if (parent === 'completed' || rule === 'continue') {
     child.open.delete(parentKey);
+    if (parent !== 'completed') child.continues = true;
     markDependent(child, model.tasks.get(parentId));
     if (child.state !== 'blocked') return;
     if (child.open.size === 0) unblock(model, child, changes);

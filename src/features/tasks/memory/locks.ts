@@ -1,10 +1,13 @@
 // Connects the task model to the lock store, whose state is outside the model. The model of task-locks.lua.
 import { partitionOf } from '../../../base/partitions.js';
-import type { TaskLocks } from '../../locks/task-locks.js';
+import { hasBusOnlyAgent, routeOf } from '../../admission/memory/invitations.js';
+import type { LockNeeds, TaskLocks } from '../../locks/task-locks.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
 const NONE: TaskLocks = {
   take: () => true,
+  invite: () => undefined,
+  changeClass: () => undefined,
   serve: () => undefined,
   endAttempt: () => undefined,
   leaveAll: () => undefined,
@@ -38,8 +41,20 @@ export function useLocks(model: TaskModel, locks: TaskLocks): void {
 export const locksOf = (model: TaskModel): TaskLocks => worlds.get(model) ?? NONE;
 
 /** Returns true if the task needs no locks or holds all of them. */
-export function takeLocksOrWait(model: TaskModel, { task }: TaskRecord): boolean {
-  return task.locks === undefined || locksOf(model).take({ ...task, locks: task.locks });
+export function takeLocksOrWait(model: TaskModel, record: TaskRecord): boolean {
+  if (record.task.locks === undefined) return true;
+  const hasAll = locksOf(model).take(lockNeedsOf(record));
+  if (hasAll) inviteToLocks(model, record);
+  return hasAll;
+}
+
+export function lockNeedsOf({ task, refusals = 0 }: TaskRecord): LockNeeds {
+  return { id: task.id, locks: task.locks ?? [], priority: task.priority, route: routeOf(task), refusals };
+}
+
+/** Lets the grant of a task that becomes ready lapse, unless an agent may start the task without asking. */
+export function inviteToLocks(model: TaskModel, { task }: TaskRecord): void {
+  if (!hasBusOnlyAgent(model, task.capability)) locksOf(model).invite(task.id, task.locks ?? []);
 }
 
 export function hasLocks(model: TaskModel, record: TaskRecord): boolean {

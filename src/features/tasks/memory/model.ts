@@ -100,6 +100,8 @@ export interface TaskRecord {
   deaths: number;
   /** The workflow that retried this dead task's step. */
   retiredBy?: string;
+  /** It continues after a failed dependency, once all tasks above it have ended. */
+  continues?: true;
   /** The number of dependencies whose failure prevents it from running. Each of them may be redriven. */
   failedDependencies: number;
   /**

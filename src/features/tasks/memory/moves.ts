@@ -20,6 +20,7 @@ import {
 } from './model.js';
 import { leaveOrder } from './order.js';
 import { markOf } from './untrusted.js';
+import { waitsUpstream } from './upstream.js';
 
 export type Ended = SettleAnswer['ended'][number];
 
@@ -71,6 +72,7 @@ export function enterOutbox(model: TaskModel, task: TaskRecord): void {
 
 /** Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet. */
 export function unblock(model: TaskModel, task: TaskRecord, changes: Changes): void {
+  if (task.continues && waitsUpstream(model, task)) return;
   const { notBefore } = task.task;
   if (notBefore !== undefined && notBefore > model.now) {
     moveTo(task, 'scheduled');

@@ -205,6 +205,7 @@ function repairEdge(model: TaskModel, record: TaskRecord, { dependency }: Repair
   if (dependency === undefined || !record.open.has(dependency)) return;
   const edge = record.task.dependencies.find(({ key }) => key === dependency);
   if (edge !== undefined) addToDependents(model, record, edge, done);
+  else if (record.continues) addToDependents(model, record, { key: dependency, rule: 'continue' }, done);
 }
 
 /** Adds the task to a dependency's list of dependents. If the dependency has finished, the task is released soon. */

@@ -9,6 +9,7 @@ import { giveBack, queueAtLimits, stopWaiting } from '../../admission/memory/slo
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { isFinalState } from '../rules/states.js';
 import type { PriorityAnswer } from '../store-types.js';
+import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, type Changes, describe, moveTo, newChanges, placeReady } from './moves.js';
 
@@ -38,21 +39,22 @@ export function setPriority(
   if (hasMessage && hasBusOnlyAgent(model, capability)) return { outcome: 'published' };
   if (gate !== undefined) {
     model.ready[previous].delete(id);
-    storeClass(record, priority);
+    storeClass(model, record, priority);
     withhold(model, record, gate);
   } else if (state === 'ready') moveReady(model, record, priority, changes);
   else if (state === 'limited' && limit !== undefined) moveLimited(model, record, priority, changes);
-  else storeClass(record, priority);
+  else storeClass(model, record, priority);
   admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
   if (dueAt === undefined) return answer;
   delete record.confirmedDueAt;
   return { ...answer, delayed: { task: describe(record), afterMs: Math.max(0, dueAt - model.now) } };
 }
 
-function storeClass(record: TaskRecord, priority: PriorityClass): void {
+function storeClass(model: TaskModel, record: TaskRecord, priority: PriorityClass): void {
   const { task } = record;
   record.submittedPriority ??= task.priority;
   record.task = { ...task, priority, body: task.body.replace(PRIORITY_IN_BODY, `"priority":"P${priority}"`) };
+  if (task.locks !== undefined) locksOf(model).changeClass(lockNeedsOf(record));
 }
 
 function moveReady(model: TaskModel, record: TaskRecord, priority: PriorityClass, changes: Changes): void {
@@ -60,7 +62,7 @@ function moveReady(model: TaskModel, record: TaskRecord, priority: PriorityClass
   model.ready[previous].delete(id);
   model.leftovers.set(capability, (model.leftovers.get(capability) ?? 0) + 1);
   model.slotsFreed.push(id);
-  storeClass(record, priority);
+  storeClass(model, record, priority);
   giveBack(model, record);
   // A task that becomes less urgent must let the tasks that wait at its limits go first.
   const yields = limit !== undefined && priority > previous;
@@ -73,7 +75,7 @@ function moveReady(model: TaskModel, record: TaskRecord, priority: PriorityClass
 function moveLimited(model: TaskModel, record: TaskRecord, priority: PriorityClass, changes: Changes): void {
   const waitedAt = record.lane?.waitsAt;
   stopWaiting(model, record);
-  storeClass(record, priority);
+  storeClass(model, record, priority);
   if (waitedAt === LOCKS_PLACE && waitForLocksAgain(model, record)) return;
   dropLocks(model, record);
   if (queueAtLimits(model, record)) placeReady(model, record, changes);

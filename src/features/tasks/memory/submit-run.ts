@@ -192,7 +192,10 @@ function addTask(model: TaskModel, run: NewRun, task: NewTask, context: SubmitCo
       record.open.add(dependency.key);
       record.failedDependencies += 1;
       appendTo(model.fallen, joinTaskId(run.run, dependency.key), { key, rule: dependency.rule });
-    } else markDependent(record, model.tasks.get(joinTaskId(run.run, dependency.key)));
+    } else {
+      if (state !== 'completed') record.continues = true;
+      markDependent(record, model.tasks.get(joinTaskId(run.run, dependency.key)));
+    }
   }
   if (task.requiresApproval) record.open.add(APPROVAL);
   if (!run.append) discard(model, task.id);

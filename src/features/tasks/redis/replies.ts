@@ -139,6 +139,8 @@ export function claimAnswer(id: string, reply: Reply): ClaimAnswer {
       const [by, second] = rest as [string, number];
       return { outcome, by, ...(second === 1 ? { second: true } : {}) };
     }
+    case 'draining':
+      return { outcome };
     case 'obsolete': {
       const [state] = rest as [string];
       return { outcome, state };

@@ -11,6 +11,7 @@ const LIMITS: LuaModule = {
     'class-order',
     'wait-queues',
     'lanes',
+    '../tasks/redis/lua/blockers',
     'lending',
     'declared',
     'earlier-versions',
@@ -21,6 +22,7 @@ const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspe
 const WAIT_CYCLES: LuaModule = { loads: 'load_wait_cycles', files: [`${FOLDER}/blockers`, `${FOLDER}/wait-cycles`] };
 const FREE_AGENTS: LuaModule = { loads: 'load_free_agents', files: [`${FOLDER}/free-agents`] };
 const ORDER: LuaModule = { loads: 'load_order', files: [`${FOLDER}/order`] };
+const UPSTREAM: LuaModule = { loads: 'load_upstream', files: [`${FOLDER}/upstream`] };
 const GATES: LuaModule = { loads: 'load_gates', files: ['features/admission/gates'] };
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
 const ARCHIVE_MARKS = '../../../archive/lua/marks';
@@ -33,7 +35,7 @@ export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/
 const WATERMARK = '../../../../base/redis/watermark';
 
 /** Loaded after common.lua by scripts that make tasks ready or end them. */
-export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES] as const;
+export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES, UPSTREAM] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
 /** Loaded by scripts that start tasks. */

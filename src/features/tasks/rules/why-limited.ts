@@ -88,7 +88,7 @@ function explainLocks(snapshot: StoredTaskSnapshot, needs: readonly string[]): E
   const [first] = held;
   if (first === undefined) {
     const managerHint = managers === 0 ? noManager(snapshot) : '';
-    const sentence = `Waiting for ${list(named)}: now free, so the task is about to be admitted${managerHint}`;
+    const sentence = `Waiting for ${list(named)}: now free, so the task is about to be admitted, unless an earlier task of its capability still waits for an agent${managerHint}`;
     return { reason: 'limited', sentence, facts };
   }
   const holder = first.holders[0]!;

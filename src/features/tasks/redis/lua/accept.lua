@@ -26,11 +26,12 @@ end
 
 -- Makes a new task wait if it lacks room at its limits, or its locks. Its record is ARGV[first..last].
 -- -> whether it waits
-local function must_wait(id, class, limit, tenant, locks, first, last)
+local function must_wait(id, limit, tenant, locks, first, last)
   -- The record starts with the capability.
   local is_declared = declaration_of(ARGV[first + 1], tenant ~= '' and tenant)
-  if limit == '' and not is_declared then return locks ~= '' and not task_locks().take_or_wait(id, locks, class) end
+  if limit == '' and locks == '' and not is_declared then return false end
   local task = to_task({ unpack(ARGV, first, last) })
+  if limit == '' and not is_declared then return not task_locks().take_or_wait(id, task) end
   if is_declared then
     limits().apply_declared(id, task)
     -- The caller stores the record afterwards.
@@ -127,7 +128,7 @@ local function accept(i, watermark)
     redis.call('ZADD', TIMERS, not_before, id)
   elseif gated and gates().withholds(id, gated) then
     state = 'ready'
-  elseif must_wait(id, class, limit, tenant, locks, first, following - 1) then
+  elseif must_wait(id, limit, tenant, locks, first, following - 1) then
     state = 'limited'
   else
     if gated then gates().publish(id, gated) end

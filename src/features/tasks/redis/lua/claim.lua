@@ -13,6 +13,7 @@
 --   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
 --   {"obsolete", state}: the message is stale
+--   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}
 --   {"released", one of the above, {tasks that are now ready, because the claim made room at their limits}}
 
@@ -69,7 +70,7 @@ local function start(id, task, holder, level)
   end
   if grant or obstacle == 'ended' then return grant end
   if obstacle == 'gate' then return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by) end
-  if obstacle == 'locks' and task_locks().take_or_wait(id, task.locks, task.priority)
+  if obstacle == 'locks' and task_locks().take_or_wait(id, task)
     or task.limit and limits().step_back(id, task) then
     grant = try_start(id, task, holder, level)
     return grant
@@ -122,6 +123,9 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   -- The task was redriven since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
+  if not task.finished_at and not (task.state == 'running' and task.holder == holder) and is_draining(holder) then
+    return { 'draining' }
+  end
   local has_timer = task.state == 'retrying' or task.state == 'scheduled'
   local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
     and make_claimable(id, task, holder, redelivered, attempt, copy)

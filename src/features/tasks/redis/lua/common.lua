@@ -160,7 +160,7 @@ end
 -- Lazy modules (scripts.ts). Redis recreates all functions of a script on each call, which costs more than handling one
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents
-local load_order, load_debounce, load_merges, load_untrusted, load_gates
+local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream
 local loaded = {}
 local function module(load)
   loaded[load] = loaded[load] or load()
@@ -266,7 +266,7 @@ local function make_ready(id, ready, task)
   if task.limit then
     may_run = limits().invite_or_wait(id, task)
   else
-    may_run = not task.locks or task_locks().take_or_wait(id, task.locks, task.priority)
+    may_run = not task.locks or task_locks().take_or_wait(id, task)
   end
   if may_run then place_ready(id, task, ready) else redis.call('HSET', key_of('task', id), TASK.state, 'limited') end
 end
@@ -275,6 +275,7 @@ end
 -- `task`: as for make_ready.
 local function unblock(id, ready, task)
   task = task or read_task(id)
+  if task.continues and module(load_upstream)(id, task) then return end
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('HSET', key_of('task', id), TASK.state, 'scheduled')

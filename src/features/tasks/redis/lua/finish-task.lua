@@ -154,6 +154,10 @@ local function release_dependents(parents, budget, ready, ended)
         if parent_state == 'completed' or rule == 'c' then
           local open = key_of('open', child)
           local removed = redis.call('SREM', open, parent)
+          if parent_state ~= 'completed' then
+            task.continues = true
+            redis.call('HSET', key_of('task', child), TASK.continues, 1)
+          end
           if mark and not task.untrusted then
             module(load_untrusted).set(child, mark)
             task.untrusted = mark

@@ -138,7 +138,7 @@ elseif task.lane then
 end
 local is_between_attempts = state == 'suspended' or state == 'retrying'
 if state == 'limited' and task.locks and not task.limit and lock_place ~= 'waits' then
-  if task_locks().take_or_wait(id, task.locks, task.priority) then place_ready(id, read_task(id), ready) end
+  if task_locks().take_or_wait(id, task) then place_ready(id, read_task(id), ready) end
   record_repair('locks')
 elseif lock_place ~= 'none' and state ~= 'limited' and state ~= 'ready' and state ~= 'running'
   and not (is_between_attempts and lock_place == 'kept') then
@@ -190,6 +190,8 @@ if state == 'blocked' then
         add_to_dependents(letter, dependency)
       end
     end
+    -- An ancestor that is not a dependency (upstream.lua).
+    if redis.call('HEXISTS', key_of('task', id), TASK.continues) == 1 then add_to_dependents('c', dependency) end
   end
   local first_tasks_wait = redis.call('EXISTS', PREFIX .. ':dependents:{' .. run .. '}') == 1
   if redis.call('EXISTS', open) == 0 and not is_open(id) and not first_tasks_wait then

@@ -21,6 +21,7 @@ if has_message and limits().has_bus_only_agent(task.capability) then return { 'p
 local function store_class()
   task.priority = class
   redis.call('HSET', key, TASK.priority, class)
+  if task.locks then task_locks().change_class(id, task) end
   redis.call('HSETNX', key, TASK.submitted_priority, previous)
   -- Earlier versions then do not compare the task with the message in which another program published it.
   redis.call('HSETNX', key, TASK.merged, 0)
@@ -55,7 +56,6 @@ elseif state == 'limited' and task.limit then
   store_class()
   if limits().wait_again(id, task, waited_at) then place_ready(id, task, ready) end
 else
-  -- Locks are granted in order of arrival, so a task that waits for them keeps its position.
   store_class()
   if is_delayed then
     redis.call('HDEL', key, TASK.confirmed_due_at)

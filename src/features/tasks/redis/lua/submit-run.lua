@@ -193,6 +193,7 @@ local function add_dependencies(key, first, last)
     after[#after + 1] = entry
     if state == 'completed' or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
+      if state ~= 'completed' then redis.call('HSET', key_in_run('task', key), TASK.continues, 1) end
       if marks[dependency] then
         local untrusted = module(load_untrusted)
         untrusted.set(join(run, key), untrusted.passed_on(join(run, dependency), marks[dependency]))

@@ -1,0 +1,40 @@
+-- A task that continues after a failed dependency starts only when everything above that dependency has ended: a task
+-- fails with its first failed dependency, while the others may still run. A lazy module; memory/upstream.ts is its model.
+
+-- The tasks that this call has found to be ended, together with everything above them.
+local is_settled = {}
+
+-- Searches the last dependencies first, which tend to end last. -> the key of an unfinished ancestor | nil
+local function find_unfinished(id, task)
+  local run, pending, seen = split(id), { id }, {}
+  while #pending > 0 do
+    local after = redis.call('LRANGE', key_of('after', table.remove(pending)), 0, -1)
+    for n = #after, 1, -1 do
+      local key = string.sub(after[n], 3)
+      local above_id = join(run, key)
+      if not seen[above_id] and not is_settled[above_id] then
+        seen[above_id] = true
+        local above = HMGET(key_of('task', above_id), TASK.state, TASK.finished_at, TASK.started_at)
+        -- A replayed ancestor may be blocked behind this task in its order key.
+        local may_be_behind = task.order_key and above.state == 'blocked'
+        if above.state and not above.finished_at and not may_be_behind then return key end
+        if not above.started_at then pending[#pending + 1] = above_id end
+      end
+    end
+  end
+  for settled in pairs(task.order_key and {} or seen) do is_settled[settled] = true end
+end
+
+-- Makes the task wait for one unfinished ancestor, after which it is checked again. -> whether it waits
+return function(id, task)
+  local key = find_unfinished(id, task)
+  if not key then
+    redis.call('HDEL', key_of('task', id), TASK.continues)
+    return false
+  end
+  local run, own_key = split(id)
+  redis.call('HSET', key_of('task', id), TASK.state, 'blocked')
+  redis.call('SADD', key_of('open', id), key)
+  redis.call('RPUSH', key_of('dependents', join(run, key)), 'c:' .. own_key)
+  return true
+end
