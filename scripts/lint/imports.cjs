@@ -80,6 +80,7 @@ const FEATURES = [
   'partitions',
   'archive',
   'configuration',
+  'recovery',
   'retention',
   'tenants',
   'composition',
@@ -94,7 +95,7 @@ const FEATURE_EXCEPTIONS = {
 };
 
 /** A feature receives the process's services and stores as an argument, so it may import these types. */
-const COMPOSITION_TYPES = ['features/instance.ts', 'features/stores.ts'];
+const COMPOSITION_TYPES = ['features/instance.ts', 'features/stores.ts', 'features/recovery/store.ts'];
 const DECLARATION =
   /^features\/(.+\/(contract|errors|events|metrics|keys)|archive\/refusal|catalog|emitter|spans)\.ts$/;
 const MEMORY_IMPLEMENTATION = /^testing\/|^features\/(tasks|admission)\/memory\/|\/memory-stores?\.ts$/;

@@ -24,6 +24,7 @@ import { Draining } from './draining.js';
 import { bindReturns, declareAgentQueues, leaveAgentQueues, waitForAgentQueues } from './intake/agent-queues.js';
 import { Intake } from './intake/intake.js';
 import { Lease } from './lease/lease.js';
+import { NOT_RENEWED } from './lease/renewal.js';
 import { Responder } from './responder.js';
 
 const MAX_WAITING = 10_000;
@@ -102,6 +103,7 @@ export class RunningAgent {
         workspaceRoot: config.WORKSPACE_DIR,
         defaults,
         values: instance.values,
+        backup: instance.backup,
         log,
         maxWaiting: options.waiting ?? MAX_WAITING,
         stopping: this.#stopRequested.signal,
@@ -219,6 +221,10 @@ export class RunningAgent {
   async #rejoin(why: string): Promise<void> {
     if (this.#rejoining) return;
     this.#rejoining = true;
+    if (why === NOT_RENEWED && (await this.#rejoinIfForgotten())) {
+      this.#rejoining = false;
+      return this.#draining.repeat();
+    }
     const { emitter, ports, taskCommands, id } = this.#instance;
     emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: 'lease_expired' });
     const resume = this.#intake.runner.leaseLost();
@@ -245,6 +251,23 @@ export class RunningAgent {
     this.#rejoining = false;
     resume();
     if (this.#stopping === undefined) await this.#draining.repeat();
+  }
+
+  /**
+   * An agent that was declared lost has a record. Without one, Redis has lost its data, and the tasks that were claimed
+   * since then are still this agent's.
+   */
+  async #rejoinIfForgotten(): Promise<boolean> {
+    const { ports, emitter } = this.#instance;
+    try {
+      if ((await ports.agents.find(this.id)) !== undefined || this.#stopping !== undefined) return false;
+      await this.#join();
+      await this.#intake.runner.abandonUnheld();
+      return true;
+    } catch (error) {
+      reportFailure(emitter, 'rejoin', error);
+      return false;
+    }
   }
 
   #catchUpSoon(): void {

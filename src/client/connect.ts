@@ -301,7 +301,9 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
     const { withConfiguration } =
       require('../features/configuration/stores.js') as typeof import('../features/configuration/stores.js');
     const report = (error: string): void => emitToAll('loop.failed', { loop: 'configuration', error });
-    joined = withConfiguration(joined, { redis, keys, postgres, report });
+    const { withRecovery } =
+      require('../features/recovery/barrier.js') as typeof import('../features/recovery/barrier.js');
+    joined = withRecovery(withConfiguration(joined, { redis, keys, postgres, report }));
   }
   return {
     bus,

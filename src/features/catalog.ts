@@ -78,6 +78,9 @@ import * as outputErrors from './output/errors.js';
 import { outputKeys } from './output/keys.js';
 import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
+import * as recoveryErrors from './recovery/errors.js';
+import { recoveryEvents } from './recovery/events.js';
+import { recoveryKeys } from './recovery/keys.js';
 import * as registryErrors from './registry/errors.js';
 import { registryEvents } from './registry/events.js';
 import { registryKeys } from './registry/keys.js';
@@ -147,6 +150,7 @@ const errors = [
   notificationErrors,
   outputErrors,
   archiveErrors,
+  recoveryErrors,
 ];
 
 /** The HTTP status and retryability of every error code. docs/errors.md is generated from it. */
@@ -192,6 +196,7 @@ export const KEYS = {
   ...notificationKeys,
   ...outputKeys,
   ...archiveKeys,
+  ...recoveryKeys,
   ...erasureKeys,
 };
 
@@ -232,6 +237,7 @@ export const EVENTS = {
   ...budgetEvents,
   ...blobEvents,
   ...archiveEvents,
+  ...recoveryEvents,
   ...overviewEvents,
   ...generalEvents,
 };

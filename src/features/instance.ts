@@ -109,12 +109,15 @@ export class Instance {
   readonly registry: Registry;
   readonly breakers: Breakers;
   readonly #stopGateWatch: Cancel;
+  readonly #detachRecovery: Cancel | undefined;
   /** The agent that runs on this instance; undefined for clients and managers. */
   agentId: string | undefined;
   /** The reasons why RabbitMQ rejects that agent's queues. The process is not ready while there are any. */
   refusals: readonly string[] = [];
   /** True on the leader: the one manager of a fleet that emits registry events. */
   isLeader = false;
+  /** On a manager: the checks that have found a problem (overview/problems.ts). */
+  failedChecks: readonly string[] = [];
   /** Warns about submitted tasks that no agent can run; undefined if the log level hides warnings. */
   offerWatch: OfferWatch | undefined;
   readonly feed: EventFeed;
@@ -165,6 +168,7 @@ export class Instance {
     if (ports.postgres !== undefined) {
       const { WorkflowBackup } = require('./workflows/backup.js') as typeof import('./workflows/backup.js');
       this.backup = new WorkflowBackup(this);
+      this.#detachRecovery = ports.recovery?.attach(this);
     }
     this.values = new Values({ blobs: () => this.blobs, config, clock, emitter, ending: this.ending });
     this.outcomes = new Outcomes({
@@ -366,6 +370,7 @@ export class Instance {
     this.#stopGateWatch();
     this.#offRegistry?.();
     this.backup?.types.stop();
+    this.#detachRecovery?.();
     // In the background: it ends with a read from Redis, which may be unavailable.
     if (this.#registryStarted.made !== undefined) void this.registry.stop();
     await this.mailbox.close();

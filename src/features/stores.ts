@@ -38,6 +38,9 @@ import type { AnswerCache } from './models/store.js';
 import type { NotificationStore } from './notifications/store.js';
 import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
+import type { Database, Recovery } from './recovery/contract.js';
+import { InstallationDatabase } from './recovery/database.js';
+import type { RecoveryStore } from './recovery/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
 import type { AgentStore } from './registry/store.js';
 import { RedisRetentionStore } from './retention/redis-store.js';
@@ -75,6 +78,12 @@ export interface Stores {
   readonly copyGates?: () => Promise<void>;
   /** Set only with PostgreSQL. */
   readonly configuration?: ConfigurationStore;
+  /** Unset in memory. */
+  readonly database?: Database;
+  /** With PostgreSQL, in a process that changes tasks. */
+  readonly recovery?: Recovery;
+  /** With PostgreSQL, by partition. */
+  readonly recoveries?: readonly RecoveryStore[];
   readonly retention: RetentionStore;
   /** With PostgreSQL: the archive of each partition. */
   readonly archives?: readonly Archive[];
@@ -196,10 +205,13 @@ export function journalOf({ redis, keys, postgres, outboxes }: Omit<StoreConnect
 /** @internal Excluded from the published types, so that a program compiles without the ioredis types. */
 export function redisStores(connections: StoreConnections): Stores {
   const { redis, keys, postgres, partition = 0 } = connections;
-  const stores = storesOn(connections);
+  const database = new InstallationDatabase(redis, keys, postgres, partition);
+  const stores = { ...storesOn(connections), database };
   if (postgres === undefined) return { ...stores, tasks: refusingArchived(stores.tasks, redis, keys) };
   const { withArchive } = require('./archive/read-through.js') as typeof import('./archive/read-through.js');
-  return withArchive(stores, { redis, keys, postgres, partition });
+  const { RedisRecoveryStore } = require('./recovery/redis-store.js') as typeof import('./recovery/redis-store.js');
+  const recovery = new RedisRecoveryStore(redis, keys, database, following(stores.retention, {}));
+  return withArchive({ ...stores, recoveries: [recovery] }, { redis, keys, postgres, partition, recovery });
 }
 
 function storesOn(connections: StoreConnections): Stores {

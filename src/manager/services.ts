@@ -23,6 +23,7 @@ import { outputMerger } from '../features/output/merger.js';
 import { outputSweeper } from '../features/output/sweeper.js';
 import { serverWatch } from '../features/overview/server-watch.js';
 import { partitionExtender } from '../features/partitions/extender.js';
+import { recoveryWatch } from '../features/recovery/watch.js';
 import { healthPoller } from '../features/registry/health-poller.js';
 import { registryJournal } from '../features/registry/journal.js';
 import { reaper } from '../features/registry/reaper.js';
@@ -54,6 +55,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
   return [
     retentionProposer(instance),
     lease(instance),
+    ...recoveryWatch(instance),
     ...configurationKeeper(instance),
     ...ledgerKeeper(instance),
     letterIndexer(instance),

@@ -114,6 +114,7 @@ export async function metricsOf(
           autonomy: async () => readAutonomy(ports.autonomy, ports.clock.now(), 2),
           ...(ports.storageUse !== undefined && { storage: ports.storageUse }),
           memory: () => ports.overviews.memory(),
+          problems: () => instance.failedChecks,
           activeLocks: () => ports.locks.count(),
           openBreakers: async () =>
             (await ports.breakers.list()).filter(({ state }) => state?.state !== 'closed').length,

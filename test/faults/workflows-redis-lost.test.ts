@@ -182,34 +182,6 @@ describeWithPostgres('after Redis has lost everything', () => {
     expect(await w.client.outcome(task)).toMatchObject({ error: { message: 'page' }, untrusted: { source: 'web' } });
   });
 
-  it.each(['completed', 'cancelled'])(
-    'a workflow that was %s after a snapshot ends in the same way again',
-    async (end) => {
-      await open(await postgresUrl());
-      const { effects, offers } = trips();
-      const agent = await w.join('ann', offers);
-      const task = await submit('one', 'event');
-      await reaches(task, 'suspended');
-      const keys = await w.redis.keys('*');
-      const snapshot = await Promise.all(keys.map((key) => w.redis.dumpBuffer(key)));
-      if (end === 'completed') await w.client.workflows.send(task, 'paid', 'cash');
-      else await w.client.cancel(task);
-      await reaches(end === 'completed' ? task : `${task.id}.undo-1`, 'completed');
-      await agent.stop();
-
-      const restore = w.redis.multi().flushall();
-      for (const [i, key] of keys.entries()) if (snapshot[i]) restore.restore(key, 0, snapshot[i]);
-      await restore.exec();
-      const { findings } = await audit(w.client.instance, { queues: false, repair: true });
-      expect(findings).toMatchObject([{ rule: 'wake', subject: task.id, mended: true }]);
-      await w.manager();
-      await w.join('bob', offers);
-      expect(await w.client.outcome(task)).toMatchObject({ status: end });
-      if (end === 'cancelled') await w.client.result(`${task.id}.undo-1`);
-      expect(effects.one).toEqual(end === 'cancelled' ? ['book', 'undo'] : ['book']);
-    },
-  );
-
   it('callers continue immediately, without a manager or an agent', async () => {
     await open(await postgresUrl());
     const { effects, offers } = trips();
@@ -260,8 +232,8 @@ describeWithPostgres('after Redis has lost everything', () => {
     await Promise.all([submit('completed', 'nothing'), submit('failed', 'failure')]);
     expect(await client.task(failed.id)).toMatchObject({ status: 'dead', error: { message: 'No seats' } });
     expect(await client.run(spec)).toEqual(run);
-    const { findings } = await audit(client.instance, { queues: false, repair: true });
-    expect(findings).toMatchObject([{ rule: 'workflow', subject: audited.id, mended: true }]);
+    const { findings } = await audit(client.instance, { queues: false });
+    expect(findings).toEqual([]);
 
     await w.manager();
     await w.join('bob', offers);

@@ -19,8 +19,6 @@ const QUEUED_MS = 8 * 3_600_000;
 const SLOW_TOOL_MS = 1500;
 const MODEL_TIMEOUT_MS = 3000;
 const POSTGRES_DOWN_MS = 3000;
-/** Processes reconnect and a manager detects the loss within this time. Until then, an empty Redis looks idle. */
-const REDIS_DETECTION_MS = 3000;
 
 /** A disturbance that is one action. */
 const strike =
@@ -41,7 +39,7 @@ async function interrupt({ evidence }: Trial, cause: string, action: () => Promi
 const replaceRedis = (data: 'none' | 'saved') =>
   strike(async (trial) => {
     await interrupt(trial, 'Redis is replaced', () => trial.installation.servers!.replaceRedis(data));
-    trial.timeline.meanwhile(interrupt(trial, 'Redis is recovering', () => delay(REDIS_DETECTION_MS)));
+    trial.timeline.meanwhile(interrupt(trial, 'Redis is recovering', trial.installation.servers!.recovered));
   });
 
 /** The calls of this moment fail until the ticket has ended. */

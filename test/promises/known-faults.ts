@@ -68,31 +68,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['budget exceeded', 'usage not recorded', 'interrupted usage not recorded'],
     witness: 'langgraph-js',
   },
-  'http-attempt-rewound': {
-    description:
-      'A rewound Redis returns an ended attempt to its HTTP or Python agent, whose steps are then refused indefinitely.',
-    ways: ['http', 'python-workflow', 'python-langgraph', 'pydantic-ai'],
-    under: ['redis-rewound'],
-    symptoms: ['work stalled'],
-    detail: /has run on http:/,
-    witness: 'http redis-rewound@answer seed=8668',
-  },
-  'ended-workflow-not-found': {
-    description: "After the loss of Redis, a tenant's API key does not find a workflow that had ended.",
-    ways: ['workflow', 'ai-sdk', 'sub-agent', 'python-workflow', 'pydantic-ai', 'amqp', 'coding'],
-    under: ['redis-lost'],
-    symptoms: ['outcome lost'],
-    witness: 'workflow redis-lost@ended',
-  },
-  'coding-commit-lost': {
-    description: 'After a loss of Redis data, a coding agent can fail because its commit is missing.',
-    ways: ['coding'],
-    under: ['redis-lost', 'redis-rewound'],
-    symptoms: ['failed without cause'],
-    detail: /GIT_FAILED/,
-    witness: 'coding kill@approval redis-lost@refund seed=4159',
-    isRace: true,
-  },
   'unknown-usage-is-zero': {
     description: 'The output of a model call that times out or is interrupted is billed, but not charged.',
     ways: WAY_NAMES.filter((way) => way !== 'langgraph-js'),

@@ -159,6 +159,60 @@ tests:
             exp_annotations:
               runbook: 'docs/runbooks.md#musterstorefull'
               summary: 'Redis uses 95% of maxmemory, and refuses new submissions.'
+  - name: MusterPostgresUnavailable
+    interval: 1m
+    input_series:
+      - series: 'muster_problems{check="PostgreSQL",instance="m1:9464",job="muster"}'
+        values: '_x6 1x20'
+    alert_rule_test:
+      - alertname: MusterPostgresUnavailable
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: MusterPostgresUnavailable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              check: 'PostgreSQL'
+              severity: 'critical'
+            exp_annotations:
+              runbook: 'docs/runbooks.md#musterpostgresunavailable'
+              summary: 'Managers cannot use PostgreSQL, so workflows wait.'
+  - name: MusterStoreLostData
+    interval: 1m
+    input_series:
+      - series: 'muster_problems{check="store loss",instance="m1:9464",job="muster"}'
+        values: '_x6 1x20'
+    alert_rule_test:
+      - alertname: MusterStoreLostData
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: MusterStoreLostData
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              check: 'store loss'
+              severity: 'critical'
+            exp_annotations:
+              runbook: 'docs/runbooks.md#musterstorelostdata'
+              summary: 'Redis has lost data within the last hour.'
+  - name: MusterServerDegraded
+    interval: 1m
+    input_series:
+      - series: 'muster_problems{check="store recovery",instance="m1:9464",job="muster"}'
+        values: '_x6 1x20'
+    alert_rule_test:
+      - alertname: MusterServerDegraded
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: MusterServerDegraded
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels:
+              check: 'store recovery'
+              severity: 'warning'
+            exp_annotations:
+              runbook: 'docs/runbooks.md#musterserverdegraded'
+              summary: 'The check store recovery has found a problem for ten minutes.'
   - name: MusterLoopsFail
     interval: 1m
     input_series:

@@ -14,11 +14,12 @@ import { announceStart } from '../../features/tasks/attempts/claim.js';
 import { type EndedAttempt, failureOf, settleAttempt, unstarted } from '../../features/tasks/attempts/settle.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
+import type { TaskBackup } from '../../features/tasks/recovery/backup.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { Offer } from '../capability.js';
-import { throughOutages } from '../durable/outage.js';
+import { isOutage, throughDatabaseOutages, throughOutages } from '../durable/outage.js';
 import type { Slot } from '../intake/slots.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import { type Ending, Lifetime } from './lifetime.js';
@@ -28,6 +29,7 @@ import { AttemptWork } from './untrusted.js';
 
 export interface ExecutorDeps extends AttemptDeps {
   readonly limitStore: LimitStore;
+  readonly backup?: TaskBackup | undefined;
   readonly random: Random;
   /** The agent's level, which may differ from that of a task. */
   readonly defaults: DefaultsLevel;
@@ -61,6 +63,10 @@ export class Executor {
     this.#offered = offered;
     this.#lifetime = new Lifetime(deps.clock, offered.task, (ms) => this.#announceGrace(ms));
     this.attempt = new Attempt(deps, offered, this.#lifetime, this.#resources);
+  }
+
+  get isWorkflow(): boolean {
+    return this.#offered.offer?.record.tags.includes(WORKFLOW_TAG) === true;
   }
 
   async call(): Promise<Executed> {
@@ -165,11 +171,24 @@ export class Executor {
 
   async #threw(thrown: unknown): Promise<AttemptEnd> {
     const resources = this.#resources;
-    const error = resources.files?.explain(thrown) ?? thrown;
+    const deferral = isOutage(thrown) ? this.#deps.backup?.deferral() : undefined;
+    if (deferral !== undefined) await this.#awaitDatabase();
+    const error = deferral ?? resources.files?.explain(thrown) ?? thrown;
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
     this.attempt.explain?.(failure);
     return failureOf(failure, this.#deps.clock.now());
+  }
+
+  /** A handler that PostgreSQL has failed runs again once, after the outage, so that it does not keep repeating its work. */
+  async #awaitDatabase(): Promise<void> {
+    const { client, steps, signal } = this.attempt;
+    const probe = async (): Promise<void> => {
+      const problem = await client.instance.ports.database!.probe();
+      if (problem !== undefined) throw problem;
+    };
+    // It rejects only if the attempt has ended otherwise.
+    await Promise.allSettled([throughDatabaseOutages(steps.host, signal, probe)]);
   }
 
   #close(end: Ending): void {
@@ -226,6 +245,7 @@ class Ended implements EndedAttempt {
   readonly maxAttempts: number;
   readonly durationMs: number;
   readonly assigns: boolean;
+  readonly isWorkflow: boolean;
   readonly defaults: DefaultsLevel;
   readonly #executor: Executor;
   readonly #slot: Slot;
@@ -246,6 +266,7 @@ class Ended implements EndedAttempt {
     this.maxAttempts = attempt.maxAttempts;
     this.durationMs = attempt.durationMs;
     this.assigns = deps.assigns();
+    this.isWorkflow = executor.isWorkflow;
     this.defaults = deps.defaults;
     this.#executor = executor;
     this.#slot = slot;

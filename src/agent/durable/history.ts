@@ -16,7 +16,7 @@ import { type Change, MAX_HISTORY, type StoredWorkflow, type WorkflowStore } fro
 import { failedWith } from './failures.js';
 import { keepHistory, takeHistory } from './history-cache.js';
 import type { Host } from './host.js';
-import { throughOutages } from './outage.js';
+import { throughDatabaseOutages, throughOutages } from './outage.js';
 
 const READ_BATCH = 5000;
 const WRITE_BATCH = 500;
@@ -80,7 +80,7 @@ export class History {
     let wasDead = false;
     let batch = firstBatch(host);
     const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });
-    const opened = await throughOutages(instance, signal, async () => {
+    const opened = await throughDatabaseOutages(host, signal, async () => {
       const taken = await writeOwn(instance, id, task, { creates, ...fence(), ...(level.defaults && { set: level }) });
       if (taken.outcome !== 'written' || taken.workflow.status === 'running') return taken;
       wasDead = taken.workflow.status === 'failed';
@@ -314,7 +314,7 @@ export class History {
    */
   #call<T>(call: () => Promise<T>): Promise<T> {
     const { instance } = this.#host.client;
-    return throughOutages(instance, instance.ending, call);
+    return throughDatabaseOutages(this.#host, instance.ending, call);
   }
 
   /** The store has lost entries that the code has seen. The next attempt starts from what is left. */

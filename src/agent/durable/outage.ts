@@ -3,11 +3,13 @@
 import { retryCall } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
+import { STORE_OUTAGES } from '../../base/errors/store-outage.js';
 import type { Instance } from '../../features/instance.js';
+import type { Host } from './host.js';
 
 const MAX_CAUSES = 10;
 const OUTAGES: ReadonlySet<unknown> = new Set([
-  'STORE_UNAVAILABLE',
+  ...STORE_OUTAGES,
   'BROKER_UNAVAILABLE',
   'THROTTLED',
   'PUBLISH_NACKED',
@@ -33,4 +35,18 @@ export function throughOutages<T>(
 ): Promise<T> {
   const onRetry = (error: unknown) => reportFailure(emitter, 'step', error);
   return retryCall({ clock: ports.clock, shouldRetry: isOutage, onRetry, signal }, call);
+}
+
+/** The same for a call to the history. While PostgreSQL is unavailable, the attempt lends its slot to plain tasks. */
+export function throughDatabaseOutages<T>(host: Host, signal: AbortSignal, call: () => Promise<T>): Promise<T> {
+  const { instance } = host.client;
+  const retry = (): Promise<T> => throughOutages(instance, signal, call);
+  if (instance.ports.postgres === undefined) return retry();
+  return call().catch(async (error) => {
+    if (!isOutage(error)) throw error;
+    const retried = retry();
+    // An agent with too many waiting handlers refuses the loan, which must not fail the call.
+    await Promise.allSettled([retried, host.lend('PostgreSQL', () => retried)]);
+    return retried;
+  });
 }

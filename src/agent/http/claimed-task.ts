@@ -10,12 +10,13 @@ import type { Instance } from '../../features/instance.js';
 import { discardUnfinished } from '../../features/output/discard.js';
 import { byOrder } from '../../features/output/segments.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
-import { failureOf } from '../../features/tasks/attempts/settle.js';
+import { failureOf, unstarted } from '../../features/tasks/attempts/settle.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
 import { levelOfTask } from '../../features/tasks/rules/level.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
+import { databaseRefusal, needsDatabase } from '../../features/workflows/needs-database.js';
 import type { InputCheck } from './input-check.js';
 
 /** Stored chunks that the code emitted outside steps, and is expected to repeat. */
@@ -81,6 +82,9 @@ export async function deliverable(
     if (task === undefined) return;
     await settleFor(await settleForDeps(instance), await heldAttempt(ports.tasks, task, holder, grant), end);
   };
+  const offered = ports.database && (await instance.agents()).offered(agentOf(holder), message.capability);
+  const refusal = needsDatabase(offered?.tags) ? await databaseRefusal(instance) : undefined;
+  if (refusal !== undefined) return settle(unstarted(failureOf(refusal, ports.clock.now())));
   const admission = await admitAttempt(instance, claimed, agentOf(holder));
   if ('end' in admission) return admission.end === 'cancelled' ? undefined : settle(admission.end);
   const passages = await resumeStream(instance, claimed);

@@ -42,6 +42,8 @@ export class Work {
   duplicateSince: number | undefined;
   /** Its slow queue has lost a turn before. It waits here for the next slot instead of being returned. */
   isOverdue = false;
+  /** Its attempt was abandoned because Redis has lost the task. */
+  isLost = false;
   /** Written by LocalTasks only. The id is unknown until the message is read. */
   state: WorkState | undefined;
   id: string | undefined;

@@ -2,7 +2,7 @@
 // breakers. The store enforces pauses and fleet-wide breakers. The agent stops reading a capability's queues while its
 // own breaker is open, and during a pause, when it also returns the tasks that it has claimed in advance.
 
-import { inBackground } from '../../base/async/service.js';
+import { inBackground, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { isProbeStuck } from '../../features/admission/stuck-probe.js';
 import { breakerRulesWith, count, openOf, ownProbeIn, reserveProbes } from '../../features/breakers/capability.js';
@@ -17,6 +17,7 @@ import type { EndedAttempt } from '../../features/tasks/attempts/settle.js';
 import { breakerResult } from '../../features/tasks/rules/attempt-result.js';
 import { isCompensation, undoneBy } from '../../features/tasks/rules/of-workflow.js';
 import { type AttemptEnd, policyOf } from '../../features/tasks/rules/verdict.js';
+import { databaseRefusal, needsDatabase } from '../../features/workflows/needs-database.js';
 import type { GatedOffer } from '../attempt/offered-task.js';
 import type { Offer } from '../capability.js';
 import type { Work } from './local-tasks.js';
@@ -24,6 +25,7 @@ import type { Scheduler } from './scheduler.js';
 
 /** The retry delay of a task that was claimed just before its capability was paused. */
 const PAUSED_RETRY_MS = 5000;
+const DATABASE_CHECK_MS = 1000;
 
 export interface OpenCapabilitiesDeps {
   readonly instance: Instance;
@@ -50,6 +52,9 @@ export class OpenCapabilities {
   readonly #probes = new Map<string, readonly Probe[]>();
   #unsubscribe: Cancel | undefined;
   #stopped = false;
+  /** Workflows and graphs stay in their queues meanwhile. */
+  #lacksDatabase = false;
+  #databaseWatch: Service | undefined;
 
   constructor(deps: OpenCapabilitiesDeps) {
     this.#deps = deps;
@@ -67,6 +72,31 @@ export class OpenCapabilities {
       for (const [name, gate] of this.#gates) if (breaker === agentBreaker(name, agentId)) this.#refresh(gate);
     });
     for (const gate of this.#gates.values()) this.#refresh(gate);
+    this.#watchDatabase();
+  }
+
+  #watchDatabase(): void {
+    const { instance, offers } = this.#deps;
+    const { database, clock } = instance.ports;
+    if (
+      database === undefined ||
+      this.#stopped ||
+      ![...offers.values()].some(({ record }) => needsDatabase(record.tags))
+    )
+      return;
+    const options = { clock, emitter: instance.emitter, everyMs: DATABASE_CHECK_MS };
+    this.#databaseWatch = repeat('database', async () => void (await this.#checkDatabase()), options);
+    void this.#databaseWatch.start();
+  }
+
+  async #checkDatabase(): Promise<Error | undefined> {
+    const { instance } = this.#deps;
+    const refusal = await databaseRefusal(instance);
+    if (this.#stopped || this.#lacksDatabase === (refusal !== undefined)) return refusal;
+    this.#lacksDatabase = refusal !== undefined;
+    if (refusal !== undefined) reportFailure(instance.emitter, 'take workflows', refusal);
+    for (const gate of this.#gates.values()) this.#refresh(gate);
+    return refusal;
   }
 
   /** Applies the complete list of paused capabilities. */
@@ -101,7 +131,10 @@ export class OpenCapabilities {
     gate.timer?.();
     if (probeIn !== undefined && probeIn > 0 && Number.isFinite(probeIn) && !this.#stopped)
       gate.timer = instance.ports.clock.after(probeIn, () => this.#refresh(gate));
-    const isBlocked = gate.paused || (probeIn !== undefined && (probeIn > 0 || gate.candidate !== undefined));
+    const isBlocked =
+      gate.paused ||
+      (this.#lacksDatabase && needsDatabase(gate.offer.record.tags)) ||
+      (probeIn !== undefined && (probeIn > 0 || gate.candidate !== undefined));
     if (isBlocked === gate.isBlocked) return;
     gate.isBlocked = isBlocked;
     scheduler.setPaused(gate.offer.name, isBlocked);
@@ -139,6 +172,10 @@ export class OpenCapabilities {
     const gate = this.#gates.get(capability);
     if (gate?.paused === true)
       return refusing(gate.offer, CapabilityPaused(capability, { details: { retry_after_ms: PAUSED_RETRY_MS } }));
+    if (this.#databaseWatch !== undefined && needsDatabase(gate?.offer.record.tags)) {
+      const refusal = await this.#checkDatabase();
+      if (refusal !== undefined) return refusing(gate!.offer, refusal);
+    }
     if (gate === undefined || breakers.known.isQuiet || isCompensation(task, parameters)) return gate?.offer;
     const isStuck = () => isProbeStuck(instance, { id: task, root, agent, awaited: work.attempt?.awaited });
     const probes = await reserveProbes(breakers, this.#scopeOf(gate, tenant), { isStuck });
@@ -188,6 +225,7 @@ export class OpenCapabilities {
 
   stop(): void {
     this.#stopped = true;
+    void this.#databaseWatch?.stop();
     this.#unsubscribe?.();
     for (const gate of this.#gates.values()) gate.timer?.();
   }

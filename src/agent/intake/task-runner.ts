@@ -263,7 +263,7 @@ export class TaskRunner {
     try {
       const agent = { id: attemptDeps.agentId, name: agentName };
       const ended = await processSpan(traced, work.place, agent, () => executor.call());
-      const isUnknown = ended.answer !== 'abandoned' && ended.answer.outcome === 'unknown';
+      const isUnknown = ended.answer === 'abandoned' ? work.isLost : ended.answer.outcome === 'unknown';
       if (isUnknown || (executor.isForgotten && work.delivery === undefined))
         executor.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
       return ended;
@@ -312,6 +312,19 @@ export class TaskRunner {
     const running = this.#deps.tasks.running(id);
     if (running === undefined) this.#deps.verifier.doubt(id);
     else running.attempt!.abandon(why);
+  }
+
+  /** Ends the attempts that Redis does not know. If it has lost their tasks too, they are stored again. */
+  async abandonUnheld(): Promise<void> {
+    const { instance, tasks, verifier } = this.#deps;
+    const store = instance.ports.tasks;
+    verifier.doubtAll();
+    for (const work of [...tasks.allRunning()]) {
+      const { id, token } = work.attempt!;
+      if ((await store.token(id, instance.id)) === token) continue;
+      work.isLost = (await store.missing([id])).length > 0;
+      work.attempt!.abandon(LeaseLost(id));
+    }
   }
 
   #abandonAll(): void {

@@ -11,6 +11,9 @@ import type { InstanceBeat } from '../../features/registry/store.js';
  */
 const AGAIN_MS = 2000;
 
+/** The cause of a loss that the store has reported. */
+export const NOT_RENEWED = 'it expired before it was renewed';
+
 export interface RenewalDeps {
   readonly beat: () => Promise<InstanceBeat['outcome']>;
   readonly leaseMs: number;
@@ -33,7 +36,7 @@ export function renew({ beat, leaseMs, clock, onLost, onFailed, takenOver, hasFa
     try {
       const outcome = await beat();
       renewedAt = clock.monotonic();
-      if (outcome === 'lost' && !over) onLost('it expired before it was renewed');
+      if (outcome === 'lost' && !over) onLost(NOT_RENEWED);
     } catch (error) {
       if (over) return;
       onFailed?.(error);

@@ -9,7 +9,7 @@ import { sleep } from '../../base/time/clock.js';
 import type { Task } from '../../features/tasks/contract.js';
 import { markOfResult } from '../../features/tasks/untrusted/contract.js';
 import { CannotUndo, UndoIncomplete } from '../../features/workflows/errors.js';
-import type { StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import type { Numbered, StepEntry, WaitEntry } from '../../features/workflows/history.js';
 import { recordEnd } from '../../features/workflows/outside.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import { failedWith } from '../durable/failures.js';
@@ -80,8 +80,13 @@ export async function undoSteps(
   // Any client may submit a task with this input.
   if (history === undefined || undoTaskOf(history) !== attempt.id || task === undefined)
     throw InvalidInput('The input', `it asks to undo workflow '${id}', which has another task for that`);
-  if (task.status === 'completed') {
-    await history.append([], { undo: '' });
+  // The code returned just after its task was cancelled.
+  if (history.workflow.ended?.as === 'completed' && task.status !== 'completed') {
+    await throughOutages(client.instance, signal, () => recordEnd(client.instance, id));
+    await history.refresh();
+  }
+  if (!hasFailed(history, task)) {
+    if (history.workflow.ended !== undefined) await history.append([], { undo: '' });
     return { undone: [] };
   }
   const undone = await new Compensation(attempt, history, task, code).run();
@@ -89,6 +94,12 @@ export async function undoSteps(
   // key.
   await history.append([{ kind: 'undo', names: undone, keepsPlaces: true }], { undo: '' });
   return { undone };
+}
+
+/** The history decides. It has no end if the workflow was replayed before its compensation had finished. */
+function hasFailed({ workflow: { ended }, progress }: History, { status, deaths = 0 }: Task): boolean {
+  if (ended !== undefined) return ended.as !== 'completed';
+  return status !== 'completed' && (deaths > 0 || status === 'cancelled' || progress.isUndoing);
 }
 
 class Compensation {
@@ -218,8 +229,11 @@ class Compensation {
     }
   }
 
-  async #undo(step: Undoable, entry: StepEntry): Promise<void> {
+  async #undo(step: Undoable, entry: Numbered<StepEntry>): Promise<void> {
+    if (this.#history.progress.undoneEnds.has(entry.number)) return void this.#undone.push(entry.name);
     const ran = await step.undo(entry);
+    if ('value' in ran && this.#attempt.client.instance.backup !== undefined)
+      await this.#history.append([{ kind: 'final', steps: [], undid: entry.number }]);
     this.#attempt.signal.throwIfAborted();
     if ('value' in ran) this.#undone.push(entry.name);
     else if (defersTask(ran.error)) throw ran.error;

@@ -1,4 +1,5 @@
 // Retries Muster's own calls to Redis, RabbitMQ and PostgreSQL during an outage. retry.ts has the backoff of tasks.
+import { isStoreOutage } from '../errors/store-outage.js';
 import { type Clock, sleep } from '../time/clock.js';
 import { type FailureEmitter, reportFailure } from './service.js';
 
@@ -48,7 +49,7 @@ export function untilStored<T>(
   { what, clock, emitter, isOver }: UntilStoredOptions,
   call: () => Promise<T>,
 ): Promise<T> {
-  const shouldRetry = (error: unknown) => (error as { code?: unknown }).code === 'STORE_UNAVAILABLE' && !isOver();
+  const shouldRetry = (error: unknown) => isStoreOutage(error) && !isOver();
   return retryCall({ clock, shouldRetry, onRetry: (error) => reportFailure(emitter, what, error) }, call);
 }
 

@@ -1,6 +1,6 @@
 // TLS from the settings, with clear errors for unusable files. Certificates are always verified: no setting turns that
 // off, and NODE_TLS_REJECT_UNAUTHORIZED has no effect.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { InvalidConfig } from '../errors/errors.js';
 import type { Config } from '../process/config.js';
@@ -39,6 +39,12 @@ export function clientTls(config: Config): ClientTls {
     rejectUnauthorized: true,
     minVersion: 'TLSv1.2',
   };
+}
+
+/** The CAs for the `sslrootcert` of a PostgreSQL URL. Without that file, the CAs of the other connections apply. */
+export function withRootCertificate(file: string | undefined): Pick<ClientTls, 'ca'> {
+  if (file === undefined || file === 'system' || !existsSync(file)) return {};
+  return { ca: read('The sslrootcert of MUSTER_POSTGRES_URL', file, 'certificate') };
 }
 
 /** undefined: the API serves plain HTTP. */

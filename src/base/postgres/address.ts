@@ -13,6 +13,8 @@ export interface PostgresAddress {
   /** Options sent to the server at login, which some providers require. */
   readonly options?: string;
   readonly tls: boolean;
+  /** The parameter `sslrootcert`: a file with CAs, or 'system'. */
+  readonly rootCertificate?: string;
 }
 
 /** The sslmode values without TLS. All others use TLS and always verify the certificate. */
@@ -44,6 +46,7 @@ export function parsePostgresUrl(url: string): PostgresAddress | string {
       password: searchParams.get('password') || decodeURIComponent(password),
       database: decodeURIComponent(pathname.slice(1)),
       options: searchParams.get('options') ?? '',
+      rootCertificate: searchParams.get('sslrootcert') ?? '',
     };
     return {
       host: searchParams.get('host') || decodeURIComponent(hostname).replace(/^\[|\]$/g, ''),

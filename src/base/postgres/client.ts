@@ -3,7 +3,8 @@
 import type { Pool, PoolClient } from 'pg';
 import { Closed, InvalidConfig, PostgresUnavailable } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
-import { type ClientTls, clientTls } from '../net/tls.js';
+import { isStoreOutage } from '../errors/store-outage.js';
+import { type ClientTls, clientTls, withRootCertificate } from '../net/tls.js';
 import type { Config } from '../process/config.js';
 import { loadError } from '../process/packages.js';
 import { type PostgresAddress, parsePostgresUrl, placeOf } from './address.js';
@@ -29,6 +30,9 @@ export type Query = <Row extends object = Record<string, unknown>>(
   values?: readonly unknown[],
 ) => Promise<Row[]>;
 
+/** Runs before each use of a connection, and rejects if it must not be used. */
+export type Guard = (query: Query, connection: object) => Promise<void>;
+
 /** Kept small, since a fleet has many processes and a server allows about 100 connections. */
 const MAX_CONNECTIONS = 4;
 const CONNECT_MS = 10_000;
@@ -49,9 +53,12 @@ export class Postgres {
   readonly schema: string;
   /** The address without credentials, for messages. */
   readonly where: string;
+  /** The error of the latest statement, if PostgreSQL was unavailable to it. */
+  failure: Error | undefined;
   readonly #options: PostgresOptions;
   readonly #address: PostgresAddress;
   #pool: Pool | undefined;
+  #guard: Guard | undefined;
   #closed = false;
 
   constructor(options: PostgresOptions) {
@@ -61,6 +68,11 @@ export class Postgres {
     this.#address = address;
     this.where = placeOf(address);
     this.schema = `"${options.prefix.replaceAll('"', '""')}"`;
+  }
+
+  /** A client that only reads can do no harm, and may lack the rights that a guard needs. */
+  guardWith(guard: Guard): void {
+    if (this.#options.onlyReads !== true) this.#guard = guard;
   }
 
   /** Tables of a feature, which are created when they are first used. */
@@ -97,8 +109,11 @@ export class Postgres {
   async #withRetries<T>(work: (client: PoolClient) => Promise<T>): Promise<T> {
     for (let tries = 1; ; tries++) {
       try {
-        return await this.#connected(work);
+        const result = await this.#connected(work);
+        this.failure = undefined;
+        return result;
       } catch (error) {
+        if (isStoreOutage(error)) this.failure = error as Error;
         if (!isConflict(error)) throw error;
         if (tries === MAX_TRIES) throw PostgresUnavailable(this.where, errorMessage(error), { cause: error });
       }
@@ -120,6 +135,7 @@ export class Postgres {
     });
     let isBroken = false;
     try {
+      await this.#guard?.(queryOn(client), client);
       return await work(client);
     } catch (error) {
       // An error response leaves the connection usable, unless it is to a replica: after a failover, a new one leads to
@@ -133,10 +149,10 @@ export class Postgres {
 
   #open(): Pool {
     const { tls, name } = this.#options;
-    const { tls: withTls, ...address } = this.#address;
+    const { tls: withTls, rootCertificate, ...address } = this.#address;
     const pool = new (load().Pool)({
       ...address,
-      ssl: withTls ? { ...tls } : false,
+      ssl: withTls && { ...tls, ...withRootCertificate(rootCertificate) },
       application_name: name,
       max: MAX_CONNECTIONS,
       connectionTimeoutMillis: CONNECT_MS,

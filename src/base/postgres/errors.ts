@@ -13,6 +13,9 @@ export function stateOf(error: unknown): string | undefined {
 /** A serialization failure or deadlock: PostgreSQL rolled the transaction back. */
 export const isConflict = (error: unknown): boolean => ['40001', '40P01'].includes(stateOf(error) ?? '');
 
+/** The table or its schema does not exist. */
+export const isMissing = (error: unknown): boolean => ['42P01', '3F000'].includes(stateOf(error) ?? '');
+
 export const isReadOnly = (error: unknown): boolean => stateOf(error) === '25006';
 
 const textOf = (error: unknown): string =>
@@ -39,8 +42,8 @@ export function connectError(where: string, error: unknown): MusterError {
   );
 }
 
-/** Connection and system errors, exhausted resources, a shutdown, a read-only replica, or a lock or idle timeout. */
-const UNAVAILABLE = /^(08|53|57|58)|^(25006|25P03|55P03)$/;
+/** Connection and internal errors, exhausted resources, a shutdown, a read-only replica, or a lock or idle timeout. */
+const UNAVAILABLE = /^(08|53|57|58|XX)|^(25006|25P03|55P03)$/;
 
 /** The error for a query that failed. */
 export function queryError(where: string, error: unknown): unknown {

@@ -1,9 +1,9 @@
 // A feature's tables: created on first use, and migrated by the first process that knows a newer version.
 
 import { Memoized } from '../async/memoized.js';
-import { NotSupported } from '../errors/errors.js';
+import { NotSupported, PostgresUnavailable } from '../errors/errors.js';
 import type { Postgres, Query } from './client.js';
-import { stateOf } from './errors.js';
+import { isMissing } from './errors.js';
 
 /**
  * The SQL that migrates from the previous version. Qualify each table with `schema`, as in `CREATE TABLE
@@ -14,9 +14,12 @@ import { stateOf } from './errors.js';
  */
 export type Version = (schema: string) => string;
 
-/** A SQL expression for PostgreSQL's current time in ms. Tests can override it with `now`. */
+/**
+ * A SQL expression for PostgreSQL's current time in ms. It is constant within a statement, so that a comparison with it
+ * can use an index. Tests can override it with `now`.
+ */
 export const timeOf = (now?: () => number): string =>
-  now === undefined ? '(extract(epoch FROM clock_timestamp()) * 1000)::bigint' : `${now()}::bigint`;
+  now === undefined ? '(extract(epoch FROM statement_timestamp()) * 1000)::bigint' : `${now()}::bigint`;
 
 export class Tables {
   /** The qualifier for table names in queries. */
@@ -37,13 +40,19 @@ export class Tables {
   }
 
   /** As Postgres.query(). A client that only reads finds no rows in tables that have not been created yet. */
-  query: Query = async (text, values) => ((await this.#ready.get()) ? this.#postgres.query(text, values) : []);
+  query: Query = async (text, values) =>
+    (await this.#ready.get()) ? this.#postgres.query<never>(text, values).catch(this.#rethrow) : [];
 
   /** As Postgres.transaction(). */
   async transaction<T>(work: (query: Query) => Promise<T>): Promise<T> {
     await this.#ready.get();
-    return this.#postgres.transaction(work);
+    return this.#postgres.transaction(work).catch(this.#rethrow);
   }
+
+  /** Tables that existed are missing while a backup is being restored. */
+  readonly #rethrow = (error: Error): never => {
+    throw isMissing(error) ? PostgresUnavailable(this.#postgres.where, error.message, { cause: error }) : error;
+  };
 
   async #prepare(): Promise<boolean> {
     const { schema } = this;
@@ -86,6 +95,6 @@ export class Tables {
 
 /** 0 if the table of versions or its schema does not exist yet. */
 function ifMissing(error: unknown): number {
-  if (['42P01', '3F000'].includes(stateOf(error) ?? '')) return 0;
+  if (isMissing(error)) return 0;
   throw error;
 }

@@ -27,6 +27,7 @@ export interface GeneralSources {
   storage?(): Now<Readonly<Record<string, number>>>;
   /** The memory of the fullest Redis node. */
   memory?(): Now<MemoryUse | undefined>;
+  readonly problems?: () => readonly string[];
 }
 
 const read = readingFrom<GeneralSources>();
@@ -132,6 +133,12 @@ export const storeMemory = gauge(
   'Used fraction of maxmemory on the fullest Redis node. New work is refused from 0.9. Absent without maxmemory.',
   {},
   read('memory', (memory) => (memory === undefined || memory.max === 0 ? [] : [[{}, fractionOf(memory)]])),
+);
+export const problems = gauge(
+  'muster_problems',
+  '1 for each check that finds a problem with the servers, as `muster doctor` names it. Reported by managers.',
+  { check: { cap: 20 } },
+  read('problems', (checks) => checks.map((check) => [{ check }, 1])),
 );
 export const scrapeFailures = counter(
   'muster_scrape_failures_total',

@@ -4,12 +4,14 @@ import type { Redis } from 'ioredis';
 import type { Postgres } from '../../base/postgres/client.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
+import { pausesWork } from '../recovery/contract.js';
+import type { RecoveryStore, TaskFacts } from '../recovery/store.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
 import type { TaskStore } from '../tasks/store.js';
 import { Marks } from './marks.js';
 import { ArchiveTables, type ExpiredTree } from './postgres-store.js';
 import { ArchiveReader } from './reader.js';
-import { MAX_RECORD_BYTES, unpack } from './record.js';
+import { type TaskLine, TOO_LARGE, unpack } from './record.js';
 import { type Claim, RedisTrees, type WholeTree } from './redis-trees.js';
 import { toRow } from './rows.js';
 import type { Archive, Archiving } from './store.js';
@@ -20,6 +22,7 @@ export interface ArchiveDeps {
   readonly keys: Keys;
   readonly postgres: Postgres;
   readonly partition: number;
+  readonly recovery: RecoveryStore;
   /** The tasks in Redis. */
   readonly tasks: Pick<TaskStore, 'covered' | 'unpublishedDeadLetters'>;
   /** The retention period in ms, as this process knows it. */
@@ -43,7 +46,7 @@ export class PostgresArchive implements Archive {
     this.marks = new Marks(redis, keys);
     this.tables = new ArchiveTables(postgres, partition);
     this.#trees = new RedisTrees(redis, keys, retentionMs);
-    this.reader = new ArchiveReader(this.tables, this.marks, this.#trees);
+    this.reader = new ArchiveReader(this.tables, this.marks, this.#trees, deps.recovery);
   }
 
   async holds(id: string): Promise<boolean> {
@@ -58,6 +61,42 @@ export class PostgresArchive implements Archive {
     return this.marks.check((after) => this.tables.runsAfter(after, 2 * PAGE));
   }
 
+  restore(id: string): Promise<boolean> {
+    return this.reader.restore(id);
+  }
+
+  async rootsOf(runs: readonly string[]): Promise<readonly string[]> {
+    return [...new Set(Array.from((await this.tables.rootsOf(runs)).values(), ({ root }) => root))];
+  }
+
+  async catchUp(root: string): Promise<void> {
+    const { recovery } = this.#deps;
+    const tasks = await this.#storedTasks(root);
+    const facts = await Promise.all(tasks.map(({ id }) => recovery.facts(id)));
+    if (!(await this.holds(root)) && !isOutdated(tasks, facts)) return;
+    // The mark makes the next pass continue here, if this one is interrupted.
+    await this.#trees.reserve(root, root, true);
+    // Ending the tasks removes them from the queues, timers and limits.
+    for (const { id, outcome } of tasks.toSorted((a, b) => Number(a.fields.finished_at) - Number(b.fields.finished_at)))
+      await recovery.conclude(id, JSON.parse(outcome!));
+    await this.reader.restore(root);
+  }
+
+  async unindexedCapabilities(): Promise<ReadonlySet<string>> {
+    const capabilities = new Set<string>();
+    for (const { root, letters } of await this.tables.withLetters()) {
+      if (await this.#hasLetter(letters)) continue;
+      for (const { fields } of await this.#storedTasks(root))
+        if (fields.state === 'dead') capabilities.add(fields.capability!);
+    }
+    return capabilities;
+  }
+
+  async #storedTasks(root: string): Promise<TaskLine[]> {
+    const [record = null] = await this.tables.records([root]);
+    return (await unpack(record)).lines.filter((line) => line.kind === 'task');
+  }
+
   completeTerms(): Promise<boolean> {
     return this.tables.addTenantTerms(rowsOfRecord);
   }
@@ -68,6 +107,9 @@ export class PostgresArchive implements Archive {
 
   async moveDue(afterMs: number, keepsAnswers = false): Promise<Archiving> {
     const { now, more, trees: claims, interrupted, shared } = await this.#trees.claim(afterMs);
+    // An outdated tree must not replace its record.
+    const { loss, stage } = await this.#deps.recovery.check();
+    if (loss !== undefined && pausesWork(stage)) return { trees: 0, tasks: 0, skipped: [], more: false };
     const skipped = shared.map((root) => ({ root, why: 'one of its runs also has tasks of another tree' }));
     let batch: { claim: Claim; tree: WholeTree }[] = [];
     let [trees, tasks, size] = [0, 0, 0];
@@ -84,7 +126,7 @@ export class PostgresArchive implements Archive {
     for await (const { claim, tree, bytes } of this.#trees.read(claims)) {
       if (tree === undefined) {
         await this.#trees.skip(claim);
-        skipped.push({ root: claim.root, why: `it has more than ${MAX_RECORD_BYTES / 2 ** 20} MiB` });
+        skipped.push({ root: claim.root, why: TOO_LARGE });
       } else if (await this.#isSettled(claim, tree)) {
         batch.push({ claim, tree: await this.#withCancellations(tree) });
         size += bytes;
@@ -152,6 +194,8 @@ export class PostgresArchive implements Archive {
     drained: Purge['drained'],
   ): Promise<'replayable' | 'queued' | undefined> {
     if (await this.#hasLetter(letters)) return 'replayable';
+    // After a loss, the index may still lack them.
+    if (letters.length > 0 && (await this.#deps.recovery.check()).stage !== 'done') return 'replayable';
     const { redis, keys } = this.#deps;
     const unknown = drained === undefined ? [] : queued.filter((capability) => !drained.includes(capability));
     const counts = unknown.length === 0 ? [] : await withStoreErrors(() => redis.hmget(keys.leftovers, ...unknown));
@@ -178,8 +222,7 @@ export class PostgresArchive implements Archive {
   }
 
   async hasOnly(root: string, tenant: string): Promise<boolean> {
-    const [record = null] = await this.tables.records([root]);
-    return (await unpack(record)).lines.every((line) => line.kind !== 'task' || line.fields.tenant === tenant);
+    return (await this.#storedTasks(root)).every(({ fields }) => fields.tenant === tenant);
   }
 
   async erase(root: string): Promise<void> {
@@ -198,4 +241,18 @@ export class PostgresArchive implements Archive {
       if (deleted > 0) await this.marks.remove([]);
     }
   }
+}
+
+/** Whether Redis lacks an end that the record has. A replay, or a new task with the same id, makes Redis the newer copy. */
+function isOutdated(stored: readonly TaskLine[], inRedis: readonly (TaskFacts | undefined)[]): boolean {
+  let lacksEnd = false;
+  for (const [i, { fields }] of stored.entries()) {
+    const task = inRedis[i];
+    if (task === undefined) continue;
+    const deaths = Number(fields.deaths ?? 0);
+    const isReplayed = fields.state === 'dead' && deaths > 0 && task.deaths === deaths && task.state !== 'dead';
+    if (isReplayed || task.deaths > deaths || task.submittedAt > Number(fields.finished_at)) return false;
+    lacksEnd ||= task.state !== fields.state || task.deaths < deaths;
+  }
+  return lacksEnd;
 }

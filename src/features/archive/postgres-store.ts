@@ -179,7 +179,8 @@ export class ArchiveTables {
         `SELECT record FROM ${schema}.archived_trees WHERE part = $1 AND root = ANY($2) ORDER BY root FOR UPDATE`,
         [part, roots],
       );
-      const runs = (await Promise.all(trees.map(({ record }) => rowsOf(record)))).flat();
+      let runs: readonly RunRow[] = [];
+      for (const { record } of trees) runs = runs.concat(await rowsOf(record));
       await query(
         `WITH runs AS (
           UPDATE ${schema}.archived_runs AS old SET listed = given.listed, facts = given.facts, terms = given.terms
@@ -256,7 +257,9 @@ export class ArchiveTables {
       FROM ${this.#schema}.archived_runs AS r WHERE part = $1 AND run > $2 ORDER BY run LIMIT $3`,
       [this.#part, after, limit],
     );
-    const pairs = rows.flatMap(({ run, root, is_replayed }) => (is_replayed ? [] : [run, root, root, root]));
+    const pairs = rows.flatMap(({ run, root, is_replayed }) =>
+      is_replayed ? [] : run === root ? [run, root] : [run, root, root, root],
+    );
     return { pairs, last: rows.length < limit ? undefined : rows.at(-1)!.run };
   }
 
@@ -310,6 +313,12 @@ export class ArchiveTables {
       [...range, candidates],
     );
     return rarest!.name;
+  }
+
+  /** Reads the whole table, so it is only for a recovery. */
+  withLetters(): Promise<Pick<ExpiredTree, 'root' | 'letters'>[]> {
+    const text = `SELECT root, letters FROM ${this.#schema}.archived_trees WHERE part = $1 AND letters <> '{}'`;
+    return this.#tables.query(text, [this.#part]);
   }
 
   /** The trees that were last needed before a time, in that order. */
@@ -368,7 +377,8 @@ export class ArchiveTables {
   async deleteChunks(before: number, limit: number): Promise<number> {
     const rows = await this.#tables.query(
       `DELETE FROM ${this.#schema}.archived_chunks WHERE ctid = ANY(ARRAY(
-        SELECT ctid FROM ${this.#schema}.archived_chunks WHERE part = $1 AND finished_at < $2 LIMIT $3 FOR UPDATE SKIP LOCKED
+        SELECT ctid FROM ${this.#schema}.archived_chunks WHERE part = $1 AND finished_at < $2
+        ORDER BY finished_at LIMIT $3 FOR UPDATE SKIP LOCKED
       )) RETURNING 1`,
       [this.#part, Math.floor(before), limit],
     );

@@ -10,6 +10,7 @@ import { rowsOfTask, toStepRow } from '../costs/redis-store.js';
 import { totalOf } from '../costs/rules.js';
 import type { CostStore } from '../costs/store.js';
 import type { OutputStore } from '../output/store.js';
+import type { RecoveryStore } from '../recovery/store.js';
 import type { Stores } from '../stores.js';
 import { ArchiveAccess } from './access.js';
 import { PostgresArchive } from './archive.js';
@@ -22,6 +23,7 @@ export interface ArchiveConnections {
   readonly keys: Keys;
   readonly postgres: Postgres;
   readonly partition: number;
+  readonly recovery: RecoveryStore;
 }
 
 export function withArchive(stores: Stores, connections: ArchiveConnections): Stores {

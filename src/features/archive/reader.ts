@@ -2,9 +2,10 @@
 
 import { batched } from '../../base/async/batch.js';
 import { Cache } from '../../base/cache.js';
-import { errorRecord } from '../../base/errors/record.js';
+import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { splitTaskId } from '../../base/names.js';
 import { systemClock } from '../../base/time/clock.js';
+import type { RecoveryStore } from '../recovery/store.js';
 import type { Location, Marks } from './marks.js';
 import { ArchivedOutput, joinOutput } from './output.js';
 import type { ArchiveTables, PackedTree } from './postgres-store.js';
@@ -18,9 +19,9 @@ const CACHE = { maxBytes: 32 * 1024 * 1024, maxAgeMs: 10_000 };
 const MAX_COUNTED_BYTES = 0.45 * CACHE.maxBytes;
 /** Parsed JSON takes about this many times its size. */
 const HEAP_FACTOR = 3;
-/** How long a read waits for PostgreSQL while marks may be missing, and how long it then does without. */
-const DOUBT_WAIT_MS = 1000;
-const DOUBT_PAUSE_MS = 10_000;
+/** How long a read waits for PostgreSQL while nothing shows a loss, and how long it then does without. */
+const DOUBT_WAIT_MS = 5000;
+const DOUBT_PAUSE_MS = 30_000;
 
 interface Loaded<T> {
   readonly value: T;
@@ -31,11 +32,13 @@ export class ArchiveReader {
   readonly #tables: ArchiveTables;
   readonly #marks: Marks;
   readonly #trees: RedisTrees;
+  readonly #recovery: RecoveryStore;
   readonly #cache = new Cache<Promise<unknown>>(systemClock, CACHE);
   readonly #restoring = new Map<string, Promise<void>>();
   #doubtsAgainAt = 0;
 
-  constructor(tables: ArchiveTables, marks: Marks, trees: RedisTrees) {
+  constructor(tables: ArchiveTables, marks: Marks, trees: RedisTrees, recovery: RecoveryStore) {
+    this.#recovery = recovery;
     this.#tables = tables;
     this.#marks = marks;
     this.#trees = trees;
@@ -101,12 +104,13 @@ export class ArchiveReader {
   }
 
   /**
-   * Until a manager has checked the marks, any id that Redis does not know may be archived. Most are new, so work that
-   * does not need PostgreSQL must not wait for it.
+   * Until a manager has checked the marks, any id that Redis does not know may be archived. After a loss, only
+   * PostgreSQL can tell. A new installation has no marks either, and its plain tasks must run without PostgreSQL.
    */
   async #doubtful(id: string): Promise<string | undefined> {
-    if (performance.now() < this.#doubtsAgainAt) return undefined;
-    const answer = await withinOrUnavailable(this.#stored(id), DOUBT_WAIT_MS);
+    const { loss } = await this.#recovery.check();
+    if (loss === undefined && performance.now() < this.#doubtsAgainAt) return undefined;
+    const answer = await (loss === undefined ? withinOrUnavailable(this.#stored(id), DOUBT_WAIT_MS) : this.#stored(id));
     if (answer === 'unavailable') this.#doubtsAgainAt = performance.now() + DOUBT_PAUSE_MS;
     return answer === 'unavailable' || answer?.isReplayed ? undefined : answer?.root;
   }
@@ -153,8 +157,7 @@ async function outputOf(packed: PackedTree | undefined): Promise<{ lines: Output
 function withinOrUnavailable<T>(query: Promise<T>, ms: number): Promise<T | 'unavailable'> {
   return new Promise<T | 'unavailable'>((resolve, reject) => {
     const cancel = systemClock.after(ms, () => resolve('unavailable'));
-    const onError = (error: unknown): void =>
-      errorRecord(error).code === 'STORE_UNAVAILABLE' ? resolve('unavailable') : reject(error);
+    const onError = (error: unknown): void => (isStoreOutage(error) ? resolve('unavailable') : reject(error));
     void query.then(resolve, onError).finally(cancel);
   });
 }

@@ -1,15 +1,26 @@
 // The record of an archived tree. docs/reference/archive.md describes the format for other programs.
 
+import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
-import { gunzip, gzip, gzipSync } from 'node:zlib';
+import { getHeapStatistics } from 'node:v8';
+import { createGzip, gunzip, gzipSync } from 'node:zlib';
 import { NotSupported } from '../../base/errors/errors.js';
 import type { Field, Values } from '../../base/redis/fields.js';
 import type { Channel } from '../output/store.js';
 import type { CoveredTask } from '../tasks/cancellation/store.js';
 
 const FORMAT = 1;
-/** A process holds a whole record while it reads or writes any part of it, so larger trees stay in Redis. */
-export const MAX_RECORD_BYTES = 128 * 1024 * 1024;
+const MAX_RECORD_BYTES = 128 * 1024 * 1024;
+/** The heap that a task takes apart from its strings, and that a character of those may take. */
+const TASK_BYTES = 4096;
+const CHARACTER_BYTES = 2;
+const HEAP_BYTES = getHeapStatistics().heap_size_limit;
+
+/** A process holds a whole record while it reads any part of it, so a tree may take a quarter of the heap. */
+export const fits = (characters: number, tasks: number): boolean =>
+  characters <= MAX_RECORD_BYTES && characters * CHARACTER_BYTES + tasks * TASK_BYTES <= HEAP_BYTES / 4;
+export const TOO_LARGE = `it has more than ${MAX_RECORD_BYTES / 2 ** 20} MiB, or needs more than a quarter of the manager's heap`;
 
 export type Hash = Readonly<Record<string, string>>;
 /** Member, score, member, score, ... */
@@ -115,15 +126,33 @@ export function toRecord(lines: readonly Line[]): TreeRecord {
   };
 }
 
-const [compress, decompress] = [promisify(gzip), promisify(gunzip)];
+const decompress = promisify(gunzip);
 /** Below this size, a call to the thread pool costs more than the compression. */
 const MAX_SYNC_BYTES = 16_384;
 
 /** JSON Lines in gzip. null if there are no lines. */
 export async function pack(lines: readonly Line[]): Promise<Buffer | null> {
   if (lines.length === 0) return null;
-  const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
-  return text.length > MAX_SYNC_BYTES ? compress(text) : gzipSync(text, { chunkSize: 1024, memLevel: 4 });
+  const pieces = piecesOf(lines);
+  const first = pieces.next().value!;
+  if (first.length <= MAX_SYNC_BYTES) return gzipSync(first, { chunkSize: 1024, memLevel: 4 });
+  function* all(): Generator<string> {
+    yield first;
+    yield* pieces;
+  }
+  return pipeline(all, createGzip(), (packed) => buffer(packed));
+}
+
+/** The text of the lines, which is never held whole. Only the last piece can be as short as MAX_SYNC_BYTES. */
+function* piecesOf(lines: readonly Line[]): Generator<string, undefined> {
+  let piece = '';
+  for (const line of lines) {
+    piece += `${JSON.stringify(line)}\n`;
+    if (piece.length <= MAX_SYNC_BYTES) continue;
+    yield piece;
+    piece = '';
+  }
+  if (piece !== '') yield piece;
 }
 
 export async function unpack(packed: Buffer | null): Promise<{ lines: Line[]; bytes: number }> {

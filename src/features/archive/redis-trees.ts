@@ -13,8 +13,8 @@ import { type Command, deleting, inParts, type Layout, layoutsOf, pairs, toPrope
 import { positionOf } from './output.js';
 import {
   asStored,
+  fits,
   type Hash,
-  MAX_RECORD_BYTES,
   type OutputLine,
   type RunLine,
   type Scored,
@@ -48,7 +48,7 @@ export interface WholeTree extends TreeRecord {
   readonly output: readonly OutputLine[];
 }
 
-/** `tree` is unset if it exceeds MAX_RECORD_BYTES. */
+/** `tree` is unset if it is too large. */
 export interface ReadTree {
   readonly claim: Claim;
   readonly tree?: WholeTree;
@@ -135,9 +135,9 @@ export class RedisTrees {
       for (const id of ids) {
         const group = (await groups.next()).value;
         bytes += group.bytes;
-        if (bytes <= MAX_RECORD_BYTES) addTask(id, group.properties, tasks, output);
+        if (fits(bytes, ids.length)) addTask(id, group.properties, tasks, output);
       }
-      yield bytes > MAX_RECORD_BYTES ? { claim, bytes: 0 } : { claim, tree: { ...head, tasks, output }, bytes };
+      yield !fits(bytes, ids.length) ? { claim, bytes: 0 } : { claim, tree: { ...head, tasks, output }, bytes };
     }
   }
 
@@ -216,9 +216,9 @@ export class RedisTrees {
     return steps.with(-1, { ...steps.at(-1)!, ends: true });
   }
 
-  /** Resolves to the token, or to undefined if the tree is in Redis. */
-  async reserve(root: string, id: string): Promise<string | undefined> {
-    return ((await this.#run(scripts.reserve, root, id)) as string) || undefined;
+  /** Resolves to the token, or to undefined if the tree is in Redis and not outdated. */
+  async reserve(root: string, id: string, isOutdated = false): Promise<string | undefined> {
+    return ((await this.#run(scripts.reserve, root, id, isOutdated ? 1 : 0)) as string) || undefined;
   }
 
   /** Stops early if another process has restored or reserved the tree. */

@@ -1,5 +1,3 @@
-// The interface of the archive. Invariant: a finished tree is in Redis or, once it is marked there, whole in PostgreSQL.
-// The other stores read it from either place, and restore it before they change it (read-through.ts).
 import type { Purge, Reviewed } from '../retention/contract.js';
 
 export interface Archiving {
@@ -25,6 +23,14 @@ export interface Archive {
   watchEnds(ms: number, afterMs: number): Promise<boolean>;
   /** Restores some of the marks that Redis may have lost. Resolves to whether all are there. */
   checkMarks(): Promise<boolean>;
+  /** Returns the tree of a run or task to Redis, if it is archived. */
+  restore(id: string): Promise<unknown>;
+  /** The roots of the stored trees that have any of these runs. */
+  rootsOf(runs: readonly string[]): Promise<readonly string[]>;
+  /** Replaces a tree in Redis with its stored copy, if Redis has returned to a time before the tree ended. */
+  catchUp(root: string): Promise<void>;
+  /** The capabilities of the dead tasks that keep a tree, and whose dead letters are not in the index. */
+  unindexedCapabilities(): Promise<ReadonlySet<string>>;
   /** Updates the terms of some trees that an earlier version archived. Resolves to whether more may remain. */
   completeTerms(): Promise<boolean>;
   /** Archives some of the trees that ended at least `afterMs` ago. `keepsAnswers`: see RetentionPolicy. */

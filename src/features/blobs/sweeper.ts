@@ -91,6 +91,7 @@ async function useOf(
   // A history may have no task, or outlive it in PostgreSQL.
   if ((await ports.workflows.find(root)) !== undefined) return 'used';
   if ((await withLetters()).has(root)) return 'used';
+  if ((await ports.recovery?.isComplete()) === false) return 'unknown';
   const mayBeLost = (await ports.tasks.lastDataLoss()) >= usedAt && ports.clock.now() < usedAt + LOST_TREE_MS;
   return mayBeLost ? 'unknown' : 'gone';
 }

@@ -223,7 +223,8 @@ export class PostgresConversationStore implements Omit<ConversationStore, 'onCha
 
   sweep(limit: number) {
     const expired = `SELECT id FROM ${this.#conversations}
-      WHERE open_turns = 0 AND updated + retention <= (SELECT ${this.#now}) LIMIT $1 FOR UPDATE SKIP LOCKED`;
+      WHERE open_turns = 0 AND updated + retention <= ${this.#now}
+      ORDER BY updated + retention LIMIT $1 FOR UPDATE SKIP LOCKED`;
     return this.#delete(`id = ANY (ARRAY(${expired}))`, [limit]);
   }
 

@@ -201,7 +201,9 @@ export class PostgresChargeStore implements ChargeStore {
     };
     // A budget that is still in use needs all its charges.
     const isUnused = `NOT EXISTS (SELECT FROM ${schema}.budgets WHERE root = old.root)`;
-    return (await remove('budgets', 'at < $1')) || remove('charges', `day < $1 AND ${isUnused}`);
+    return (
+      (await remove('budgets', 'at < $1 ORDER BY at')) || remove('charges', `day < $1 AND ${isUnused} ORDER BY day`)
+    );
   }
 }
 

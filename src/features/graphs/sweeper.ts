@@ -34,7 +34,12 @@ export async function* reviewGraphs(instance: Instance, retentionMs?: number): A
 async function check({ ports }: Instance, thread: string, retentionMs: number | undefined): Promise<void> {
   const { graphs, tasks, clock } = ports;
   const task = await tasks.find(thread);
-  if (task === undefined) return graphs.delete(thread);
+  if (task === undefined) {
+    // A task that Redis has lost returns when its message is claimed.
+    const lostAt = retentionMs === undefined ? 0 : await tasks.lastDataLoss();
+    const leftMs = lostAt === 0 ? 0 : lostAt + retentionMs! - clock.now();
+    return leftMs > 0 ? graphs.keep(thread, leftMs) : graphs.delete(thread);
+  }
   if (retentionMs === undefined) return;
   const age = task.finished_at === undefined ? 0 : clock.now() - Date.parse(task.finished_at);
   // A task outlives its retention period while its run is in progress.

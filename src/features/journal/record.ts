@@ -1,5 +1,7 @@
 // Records an operator's action in the journal, whether it succeeds or is refused.
+
 import { errorRecord } from '../../base/errors/record.js';
+import { isStoreOutage } from '../../base/errors/store-outage.js';
 import type { Journal, NewJournalEntry } from './store.js';
 
 export type JournalAction = Omit<NewJournalEntry, 'outcome' | 'details'>;
@@ -31,4 +33,4 @@ export async function recorded<T>(
   return done;
 }
 
-export const isStoreUnavailable = (error: unknown): boolean => errorRecord(error).code === 'STORE_UNAVAILABLE';
+export const isStoreUnavailable = (error: unknown): boolean => isStoreOutage(error);

@@ -2,7 +2,7 @@
 import { event } from '../../base/telemetry/define-event.js';
 
 export const overviewEvents = {
-  /** A manager found that a node, replica or Sentinel is down, or that Redis may evict data. */
+  /** A manager found a problem that `muster status` lists, such as a server that is down or a loss of data. */
   'server.degraded': event<{
     readonly check: string;
     readonly cause: string;

@@ -64,6 +64,10 @@ export class MemoryOverviewStore implements OverviewStore {
     return new Map(openings.flatMap(([agent, { slots, urgent }]) => (urgent > slots ? [[agent, urgent - slots]] : [])));
   }
 
+  async lastLoss(): Promise<number> {
+    return 0;
+  }
+
   async countApprovals(): Promise<number> {
     this.#tasks.checkAvailable();
     return waitingForApproval(this.#tasks.model, Number.POSITIVE_INFINITY).tasks.length;

@@ -2,19 +2,17 @@
 
 import { agentOf } from '../../base/instances.js';
 import { systemClock } from '../../base/time/clock.js';
-import { formatProblems } from '../formats/rules.js';
 import { pendingActions } from '../sessions/pending.js';
 import type { StoreReader } from '../stores.js';
 import { withPaths } from '../tasks/tree-view/paths.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { isWatched } from '../triggers/rules.js';
-import { archiveProblems } from './archive.js';
 import { Failures } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
+import { probeServers, readProblems } from './problems.js';
 import { ReadyCount } from './ready-count.js';
 import { type Fleet, MAX_NEEDS, MINUTES, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
-import { serverProblems } from './servers.js';
 import { readSpentTenants } from './spent-tenants.js';
 import { readReserved } from './stalls.js';
 
@@ -33,10 +31,10 @@ export class FleetReader {
   readonly #ready = new ReadyCount();
   #servers: { readonly atMs: number; readonly problems: readonly ServerProblem[] } | undefined;
 
-  async #serverProblems({ overviews, config }: StoreReader): Promise<readonly ServerProblem[]> {
+  async #serverProblems(stores: StoreReader): Promise<readonly ServerProblem[]> {
     const atMs = systemClock.monotonic();
     if (this.#servers === undefined || atMs - this.#servers.atMs > SERVERS_MS)
-      this.#servers = { atMs, problems: await serverProblems(overviews, config) };
+      this.#servers = { atMs, problems: await probeServers(stores, stores.config) };
     return this.#servers.problems;
   }
 
@@ -62,8 +60,6 @@ export class FleetReader {
       actions,
       notificationRules,
       limited,
-      readers,
-      ofArchive,
       spentTenants,
       mismatched,
       missing,
@@ -81,13 +77,11 @@ export class FleetReader {
       overviews.countApprovals(),
       throughput.read(minute - MINUTES + 1, minute),
       stores.triggers.list(),
-      this.#serverProblems(stores),
+      readProblems(stores, stores.config, this.#serverProblems(stores)),
       stores.locks.list({}, MAX_LOCKS),
       pendingActions(stores.sessions),
       stores.notifications.list(),
       stores.limits.backlog(),
-      stores.formats.readers(),
-      archiveProblems(stores),
       readSpentTenants(stores.budgets, MAX_TENANTS),
       stores.mismatches.recent(),
       stores.mismatches.missing(),
@@ -116,7 +110,7 @@ export class FleetReader {
         ...states.map(({ state }) => state?.by),
       ]),
       ...failures,
-      servers: [...servers, ...ofArchive, ...formatProblems(readers, stores.config.MUSTER_POSTGRES_URL !== undefined)],
+      servers,
       reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
       approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),

@@ -5,6 +5,7 @@ import { type MemoryUse, memoryOf } from '../../base/redis/memory.js';
 import { loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
+import { EPOCH } from '../tasks/keys.js';
 import { CHANGED_CODE_ERRORS } from '../tasks/rules/verdict.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
@@ -105,6 +106,10 @@ export class RedisOverviewStore implements OverviewStore {
       }
       return reserved;
     }, 'openings');
+  }
+
+  async lastLoss(): Promise<number> {
+    return Number(await withStoreErrors(() => this.#redis.hget(this.#keys.epoch, EPOCH.lost_at.stored), 'epoch'));
   }
 
   countApprovals(): Promise<number> {

@@ -239,11 +239,21 @@ function serverNeeds({ broker, managers }: Fleet): Need[] {
   return needs;
 }
 
-function degradedNeed({ cause, effect, next, command }: ServerProblem): Need {
+function degradedNeed({ check, cause, effect, next, command, isUnavailable }: ServerProblem): Need {
+  const note = `${effect[0]!.toUpperCase()}${effect.slice(1)}.`;
+  if (isUnavailable)
+    return {
+      kind: 'server_away',
+      title: `${check} is unavailable`,
+      detail: cause,
+      note,
+      count: 0,
+      command: 'muster doctor',
+    };
   return {
     kind: 'server_degraded',
     title: cause,
-    note: `${effect[0]!.toUpperCase()}${effect.slice(1)}.${command === undefined ? '' : ` Next: ${next}.`}`,
+    note: command === undefined ? note : `${note} Next: ${next}.`,
     count: 0,
     command: command ?? 'muster doctor',
   };

@@ -19,6 +19,8 @@ export interface ServerProblem {
   readonly next: string;
   /** The command that the overview suggests. Default: `muster doctor`. */
   readonly command?: string;
+  /** The server that `check` names cannot be used, and `cause` is its error. */
+  readonly isUnavailable?: true;
 }
 
 export interface NodeMemory extends MemoryUse {

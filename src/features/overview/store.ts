@@ -27,6 +27,8 @@ export interface OverviewStore {
   server(): Promise<RedisServer | undefined>;
   /** The memory of the Redis that holds a partition. Default: the fullest one. undefined for the in-memory store. */
   memory(partition?: number): Promise<NodeMemory | undefined>;
+  /** When a manager last found that Redis was emptied or had older data, in Unix ms. 0: never. */
+  lastLoss(): Promise<number>;
   /** Counts up to `limit` ready tasks from offset `skip`, P0 first. */
   countReady(skip: number, limit: number): Promise<ReadyPage>;
   /** Counts the tasks that wait for another attempt after one of CHANGED_CODE_ERRORS. */

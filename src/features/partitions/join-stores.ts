@@ -36,6 +36,7 @@ export function joinStores(
     costs: joinCostStores(each('costs')),
     output: joinOutputStores(each('output')),
     ...(first.tenantData && { tenantData: partitions.flatMap(({ tenantData = [] }) => tenantData) }),
+    ...(first.recoveries && { recoveries: partitions.flatMap(({ recoveries = [] }) => recoveries) }),
     ...(first.archives && { archives: partitions.flatMap(({ archives = [] }) => archives) }),
   };
   return copyingGates(joined, partitions, report);
@@ -190,6 +191,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
       });
       return all.flat().sort((a, b) => fractionOf(b) - fractionOf(a))[0];
     },
+    lastLoss: async () => Math.max(0, ...(await router.available((store) => store.lastLoss()))),
     keyLabel: (id) => router.first.keyLabel(id),
     async countReady(skip, limit) {
       const answers = await router.all((store) => store.countReady(skip, limit));

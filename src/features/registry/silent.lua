@@ -11,7 +11,9 @@ end
 local silent = redis.call('ZRANGEBYSCORE', INSTANCES, '-inf', ms(now), 'WITHSCORES', 'LIMIT', 0, 1000)
 local answers = {}
 local lost_at = #silent > 0 and tonumber(redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '')
+-- Without an epoch, Redis was emptied and no manager has noticed yet.
 local is_after_loss = lost_at and now < lost_at + tonumber(ARGV[3])
+  or tonumber(ARGV[3]) > 0 and not redis.call('HGET', PREFIX .. ':epoch', EPOCH.number)
 for i = 1, #silent, 2 do
   local instance, lease = silent[i], tonumber(silent[i + 1])
   if lease > GONE then redis.call('ZADD', INSTANCES, EXPIRED, instance) end

@@ -28,6 +28,7 @@ export interface PurgeOptions {
 /** Safe to repeat after a failure, and to run concurrently. Rejects with INVALID_INPUT for a time in the future. */
 export async function purge(instance: Instance, { dryRun, onProgress, ...given }: PurgeOptions): Promise<PurgeReport> {
   const { schedules, clock } = instance.ports;
+  await instance.ports.recovery?.completed();
   const now = await schedules.now();
   const before = 'at' in given.before ? given.before.at : now - given.before.ageMs;
   if (before > now + MAX_SKEW_MS)

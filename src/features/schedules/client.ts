@@ -118,6 +118,7 @@ export class Schedules {
       const context = { owner: '', traceparent, root: id, hops: 0 };
       const digest = scheduleDigest(name, moment);
       const { backup } = this.#instance;
+      if (key !== undefined) await this.#instance.ports.recovery?.recall([id]);
       await backup?.prepare(task, key !== undefined);
       const budget = scheduledBudget(spec);
       const answer = await schedules.fire(step, task, context, digest, budget);

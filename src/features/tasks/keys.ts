@@ -278,6 +278,7 @@ export const EPOCH = defineHash('EPOCH', {
   number: number('n', 'number of detected losses, including the first start'),
   redis_process: text('run', 'run_id of the Redis process'),
   noticed_at: time('at', 'ms; nothing after this was lost'),
+  lost_at: time('lost', 'ms; the latest loss that was certain, which a restart alone is not'),
   redispatch_until: time('todo', 'ms; tasks whose messages RabbitMQ confirmed until then must be dispatched again'),
   taken_until: time('held', 'ms until which one manager holds the redispatch lease'),
   latest_time: time('seen', 'ms; the latest time of the Redis clock'),

@@ -4,7 +4,6 @@
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { StoreUnavailable } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
-import { splitTaskId } from '../../base/names.js';
 import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { placeOf } from '../tasks/lineage.js';
@@ -12,11 +11,13 @@ import type { SubmittedWith, TaskBackup } from '../tasks/recovery/backup.js';
 import { undoneBy } from '../tasks/rules/of-workflow.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import type { ApprovalAnswer, NewTask } from '../tasks/store-types.js';
+import { recoveryStoreOf } from './conclusions.js';
 import { WorkflowNotSaved } from './errors.js';
+import { deferralFor } from './needs-database.js';
 import { recordEnd } from './outside.js';
 import { writeOwn } from './ownership.js';
 import { answerInHistory } from './recovered-approvals.js';
-import { recover, recoverBudget, type Submission, submissionOf } from './recovery.js';
+import { recover, type Submission, submissionOf } from './recovery.js';
 import type { Change, SubmissionStore } from './store.js';
 import { WorkflowTypes } from './workflow-types.js';
 
@@ -60,7 +61,8 @@ export class WorkflowBackup implements TaskBackup {
       const { id, body, dependencies, unique } = task;
       try {
         if (isRepeat && (await this.#instance.ports.workflows.find(id))?.isSaved === true) return;
-        await this.#save(id, { ...how, body, dependencies }, unique?.digest);
+        const facts = task.orderKey === undefined ? undefined : await recoveryStoreOf(this.#instance, id).facts(id);
+        await this.#save(id, { ...how, body, dependencies, position: facts?.orderPosition }, unique?.digest);
         // A submitter that replaced the input in the meantime found nothing to update.
         if (unique?.debounce !== undefined) await this.inputReplaced(id, task.capability);
       } catch (error) {
@@ -98,25 +100,24 @@ export class WorkflowBackup implements TaskBackup {
     return recover(this.#instance, id);
   }
 
-  async recoverUnfinished(run?: string, signal?: AbortSignal): Promise<void> {
-    if (run !== undefined) await recover(this.#instance, run, { onlyUnfinished: true });
-    const failures: unknown[] = [];
-    for await (const ids of this.unfinished(run)) {
-      if (signal?.aborted) return;
-      const missing = await this.#instance.ports.tasks.missing(ids);
-      const recovered = missing.map((id): Promise<unknown> => recover(this.#instance, id, { onlyUnfinished: true }));
-      recovered.push(this.#recoverBudgets(ids.filter((id) => !missing.includes(id))));
-      // A workflow that cannot be recovered does not block the others.
-      for (const each of await Promise.allSettled(recovered))
-        if (each.status === 'rejected') failures.push(each.reason);
-    }
-    if (failures.length > 0) throw failures[0];
+  async recoverUnfinished(run: string): Promise<void> {
+    const recoverOne = (id: string) => recover(this.#instance, id, { onlyUnfinished: true });
+    await recoverOne(run);
+    for await (const ids of this.unfinished(run)) await Promise.all(ids.map(recoverOne));
   }
 
-  /** After a failover or a restore from a backup, Redis may have a workflow, but not its latest charges. */
-  async #recoverBudgets(ids: readonly string[]): Promise<void> {
-    const roots = await this.#instance.ports.charges?.budgeted(ids.map((id) => splitTaskId(id).run));
-    for (const root of roots ?? []) await recoverBudget(this.#instance, root);
+  async saveResult(...[id, token, { output, isBlob }]: Parameters<TaskBackup['saveResult']>): Promise<void> {
+    const facts = await recoveryStoreOf(this.#instance, id).facts(id);
+    // Redis has lost the attempt, and with it any mark of its result. The next attempt returns the result again.
+    if (facts?.token !== token) return;
+    const { untrusted } = facts;
+    const mark = untrusted === undefined ? '' : `,"untrusted":${untrusted}`;
+    await this.#submissions.saveResult(id, token, `{"${isBlob ? 'output_blob' : 'output'}":${output}${mark}}`);
+  }
+
+  deferral(): Error | undefined {
+    const failure = this.#instance.ports.database?.failure;
+    return failure && deferralFor(failure);
   }
 
   /** Pages of ids, see SubmissionStore.unfinished. */

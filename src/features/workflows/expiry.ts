@@ -21,7 +21,8 @@ export async function hasDeadLetter(
   { id, hasTask, status, ended }: StoredWorkflow,
 ): Promise<boolean> {
   if (!hasTask || status !== 'failed') return false;
-  return (await ports.letters.find(deadLetterIdOf(id, ended?.death ?? 1))) !== undefined;
+  const letter = await ports.letters.find(deadLetterIdOf(id, ended?.death ?? 1));
+  return letter !== undefined || (await ports.recovery?.isComplete()) === false;
 }
 
 /** A receipt lasts as long as the workflow that it names. */

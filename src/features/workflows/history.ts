@@ -179,6 +179,8 @@ export interface FinalEntry {
   readonly mismatches?: readonly Mismatch[];
   /** A strict workflow is held before this step. */
   readonly heldAt?: string;
+  /** The step whose end has this position was undone. Recorded only in PostgreSQL, which outlasts the compensation task. */
+  readonly undid?: number;
 }
 
 /** An attempt whose code has thrown, and how often its task had died before. */
@@ -303,6 +305,8 @@ export class Progress {
   readonly askedAgain = new Map<string, number>();
   /** How many times steps were undone. */
   undone = 0;
+  /** See FinalEntry.undid. */
+  readonly undoneEnds = new Set<number>();
   /** The position of the last `undo` entry. */
   undoneAt = 0;
   /** The steps that were undone the last time. */
@@ -459,6 +463,11 @@ export class Progress {
     }
   }
 
+  /** Whether a compensation has undone a step, and has not finished. */
+  get isUndoing(): boolean {
+    return [...this.steps.values()].some(({ number }) => this.undoneEnds.has(number));
+  }
+
   /** The attempt whose failed steps an entry 'reinstate' would bring back. */
   get failingAttempt(): FailingAttempt | undefined {
     return this.#revocable?.after;
@@ -540,7 +549,8 @@ export class Progress {
     return [...this.steps.values()].find(({ number }) => number === entry) ?? { number: entry };
   }
 
-  #note({ steps, holder, handsOff, patch, mismatches = [], heldAt }: FinalEntry, number: number): void {
+  #note({ steps, holder, handsOff, patch, mismatches = [], heldAt, undid }: FinalEntry, number: number): void {
+    if (undid !== undefined) this.undoneEnds.add(undid);
     for (const name of steps) this.#final.add(name);
     if (holder !== undefined) this.owners.passTo(holder);
     this.isShared ||= holder !== undefined || handsOff === true;

@@ -2,6 +2,7 @@
 // deletes histories together with their tasks. Every manager runs this; each workflow is checked by only one manager.
 
 import { inBackground, repeat, type Service } from '../../base/async/service.js';
+import { partitionOf } from '../../base/partitions.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Instance } from '../instance.js';
 import type { Task } from '../tasks/contract.js';
@@ -24,26 +25,7 @@ const MIN_CHECK_MS = 60_000;
 const MAX_CHECK_MS = 600_000;
 
 export function workflowKeeper(instance: Instance): Service {
-  const { ports, emitter, backup } = instance;
-  /** Redis may have lost its data while no manager was running. */
-  let mayHaveLost = true;
-  const recoverAll = async (signal: AbortSignal): Promise<void> => {
-    // Load the types while Redis has its registry, so that workflows can be distinguished from plain tasks after a
-    // loss.
-    await backup?.types.load();
-    if (!mayHaveLost) return;
-    mayHaveLost = false;
-    await backup?.recoverUnfinished(undefined, signal).catch((error) => {
-      mayHaveLost = true;
-      throw error;
-    });
-  };
-  const recovery = repeat('recover workflows', recoverAll, {
-    clock: ports.clock,
-    emitter,
-    everyMs: INTERVAL_MS,
-    reportsOnce: true,
-  });
+  const { ports, emitter } = instance;
   const checkDue = async (signal: AbortSignal): Promise<void> => {
     for (let checked = BATCH; checked === BATCH && !signal.aborted; ) {
       const due = await ports.workflows.due(BATCH);
@@ -61,18 +43,13 @@ export function workflowKeeper(instance: Instance): Service {
       off = emitter.on(
         (event) => {
           if (event.event === 'task.dead') inBackground(emitter, 'workflows', recordEnd(instance, event.task));
-          if (event.event !== 'store.rewound') return;
-          mayHaveLost = true;
-          recovery.runNow();
         },
-        (name) => name === 'task.dead' || name === 'store.rewound',
+        (name) => name === 'task.dead',
       );
-      if (backup !== undefined) void recovery.start();
       return loop.start();
     },
     stop() {
       off?.();
-      void recovery.stop();
       return loop.stop();
     },
   };
@@ -83,7 +60,12 @@ async function check(instance: Instance, workflow: StoredWorkflow, retention: nu
   const { id, hasTask, status, startedAt } = workflow;
   const now = ports.clock.now();
   const keep = (ms: number): Promise<void> => ports.workflows.scheduleCheck(id, now + ms);
+  // The task may outlive its retention period, and is then checked at growing intervals.
+  const untilExpiry = (endedAt: number): number => Math.min(Math.abs(endedAt + retention - now), retention) + 1000;
   if (await hasReceiver(instance, workflow)) return keep(Math.max(MIN_CHECK_MS, retention));
+  // Reading an archived task loads its whole tree.
+  if (workflow.ended !== undefined && (await ports.archives?.[partitionOf(id)]?.holds(id)))
+    return keep(untilExpiry(workflow.ended.at));
   const task = hasTask ? await ports.tasks.find(id) : undefined;
   if (task === undefined) {
     if (isUnfinished(workflow) && (await recover(instance, id, { onlyUnfinished: true }))) return keep(MIN_CHECK_MS);
@@ -98,9 +80,7 @@ async function check(instance: Instance, workflow: StoredWorkflow, retention: nu
   if (workflow.isSaved === true) await completeRecovery(instance, workflow, task);
   if (isFinalState(task.status)) {
     await recordEndOf(instance, workflow, task);
-    const left = Date.parse(task.finished_at!) + retention - now;
-    // The task may outlive its retention period, and is then checked at growing intervals.
-    return keep((left > 0 ? left : Math.min(-left, retention)) + 1000);
+    return keep(untilExpiry(Date.parse(task.finished_at!)));
   }
   if (workflow.isSaved !== true && workflow.isHidden !== true) await backup?.saveLate(task);
   if (workflow.isUnread === true) await wakeForMessages(instance, task);

@@ -51,6 +51,12 @@ const VERSIONS: readonly Version[] = [
       key text COLLATE "C",
       PRIMARY KEY (workflow, key)
     )`,
+  (schema) => `
+    CREATE TABLE ${schema}.workflow_results (
+      workflow text COLLATE "C" PRIMARY KEY REFERENCES ${schema}.workflows ON DELETE CASCADE,
+      token bigint NOT NULL,
+      result text NOT NULL
+    )`,
 ];
 
 const CHECK_MS = 60_000;
@@ -192,5 +198,29 @@ function submissionsIn(tables: Tables): SubmissionStore {
         ORDER BY id LIMIT $2`,
         [after, limit, prefix],
       ),
+    open: () => ids(`SELECT id FROM ${schema}.workflows WHERE NOT is_over`, []),
+    concluded: (after, limit) =>
+      ids(`SELECT id FROM ${schema}.workflows WHERE id > $1 AND is_over ORDER BY id LIMIT $2`, [after, limit]),
+    // '/' follows '.', which separates a run from the key of a task. OFFSET keeps the planner from scanning the table.
+    inRuns: (runs) =>
+      ids(
+        `SELECT id FROM unnest($1::text[]) AS run, LATERAL (
+          SELECT id FROM ${schema}.workflows WHERE id >= run AND id < run || '/' OFFSET 0
+        ) AS found WHERE id = run OR starts_with(id, run || '.')`,
+        [runs],
+      ),
+    failedTypes: () =>
+      ids(`SELECT DISTINCT type AS id FROM ${schema}.workflows WHERE strpos(workflow, '"status":"failed"') > 0`, []),
+    async saveResult(id, token, text) {
+      await tables.query(
+        `INSERT INTO ${schema}.workflow_results AS old SELECT id, $2, $3 FROM ${schema}.workflows WHERE id = $1
+        ON CONFLICT (workflow) DO UPDATE SET token = $2, result = $3 WHERE old.token < $2`,
+        [id, token, text],
+      );
+    },
+    async result(id, token) {
+      const text = `SELECT result FROM ${schema}.workflow_results WHERE workflow = $1 AND token = $2`;
+      return (await tables.query<{ result: string }>(text, [id, token]))[0]?.result;
+    },
   };
 }

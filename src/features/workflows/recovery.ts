@@ -6,7 +6,6 @@ import { joinTaskId, splitTaskId } from '../../base/names.js';
 import { isoTime } from '../../base/time/clock.js';
 import { openBudget } from '../budgets/open.js';
 import { restoreBudget } from '../budgets/restore.js';
-import { ORDER_KEY_PREFIX } from '../conversations/contract.js';
 import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { inherit, originBelow } from '../tasks/lineage.js';
@@ -14,18 +13,19 @@ import { NO_LIMITS, prepareForeign, prepareTask } from '../tasks/prepare.js';
 import type { SubmittedWith } from '../tasks/recovery/backup.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
-import type { Untrusted } from '../tasks/untrusted/contract.js';
+import { conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
 import { WorkflowNotRecovered } from './errors.js';
 import { adopt } from './ownership.js';
 import { readProgress } from './read-progress.js';
 import { isCancelledByCaller, isOver } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 
-export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies'> {}
+export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies'> {
+  /** Its position in its order key, which orders the submissions of one millisecond. */
+  readonly position?: number | undefined;
+}
 
-/**
- * The task of a failed or cancelled workflow is scheduled for this time, so that it cannot start before it is ended.
- */
+/** The task of a workflow that has ended is scheduled for this time, so that it cannot start before it is concluded. */
 const NEVER = Date.UTC(9999, 0);
 
 export async function submissionOf({ ports }: Instance, id: string): Promise<Submission | undefined> {
@@ -49,16 +49,22 @@ export async function isRecoverable({ backup, ports }: Instance, history: Stored
 }
 
 /**
- * Resolves to whether the task is stored now. A workflow that completed runs again from its history, which repeats no
- * step and yields its result.
+ * Resolves to whether the task is stored now. `mayReplay`: a workflow that completed without storing its result runs
+ * again from its history, which repeats no step.
  */
-export async function recover(instance: Instance, id: string, { onlyUnfinished = false } = {}): Promise<boolean> {
+export async function recover(
+  instance: Instance,
+  id: string,
+  { onlyUnfinished = false, mayReplay = true } = {},
+): Promise<boolean> {
   const { ports, emitter, taskCommands } = instance;
   if ((await ports.tasks.missing([id])).length === 0) return true;
   const history = await ports.workflows.find(id);
   if (history === undefined || (onlyUnfinished && !isUnfinished(history))) return false;
   const submission = (await isRecoverable(instance, history)) ? await submissionOf(instance, id) : undefined;
   if (submission === undefined) return false;
+  const isConcluded = (await conclusionOf(instance, history)) !== undefined;
+  if (!isConcluded && history.ended !== undefined && !mayReplay) return false;
 
   if (history.isHidden !== true) instance.backup?.types.markWorkflow(history.type);
   const { run, key } = splitTaskId(id);
@@ -72,11 +78,7 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   await recoverBudget(instance, submission.root || run);
   if (budget !== undefined && (await ports.tasks.findRun(run)) === undefined)
     await openBudget(ports.budgets, run, submission);
-  // The submission lacks a mark that the workflow acquired later. One that runs again gets it from its history.
-  const runsAgain = history.ended === undefined || history.ended.as === 'completed';
-  const acquired = runsAgain ? undefined : (await readProgress(ports.workflows, history)).untrusted;
-  const task = taskOf(history, submission, ports.clock.now(), acquired);
-  await recoverEarlierTurn(instance, task);
+  const task = { ...taskOf(history, submission, ports.clock.now()), ...(isConcluded && { notBefore: NEVER }) };
   let isHeld = found.includes(false);
   let stored = isHeld ? 'unknown_dependency' : await store(instance, task, submission);
   if (stored === 'unknown_dependency') {
@@ -94,12 +96,14 @@ export async function recover(instance: Instance, id: string, { onlyUnfinished =
   return true;
 }
 
-/** The turns of a conversation must take their positions in its order key in their own order. */
-async function recoverEarlierTurn(instance: Instance, { id, orderKey }: NewTask): Promise<void> {
-  if (!orderKey?.startsWith(ORDER_KEY_PREFIX)) return;
-  const open = await instance.ports.conversations.openTurns(orderKey.slice(ORDER_KEY_PREFIX.length));
-  const earlier = open[open.findIndex(({ task }) => task === id) - 1];
-  if (earlier !== undefined) await recover(instance, earlier.task);
+/** Call before a task is stored from its message. If its workflow has recorded its end, it is stored with that end. */
+export async function recoverStep(instance: Instance, task: NewTask, context: SubmitContext): Promise<void> {
+  const { tasks, workflows } = instance.ports;
+  const history = await workflows.find(task.lineage!.parent!);
+  const conclusion = history && (await readStepTasks(instance, history)).tasks.get(task.id);
+  if (conclusion?.status !== 'completed') return;
+  await tasks.submit({ ...withoutConditions(task), notBefore: NEVER }, context, 'adopted');
+  await recoveryStoreOf(instance, task.id).conclude(task.id, conclusion);
 }
 
 /** Call before the tasks of the root can run again. */
@@ -113,27 +117,42 @@ export async function recoverBudget({ ports }: Instance, root: string): Promise<
  * ended.
  */
 export async function completeRecovery(instance: Instance, history: StoredWorkflow, task: Task): Promise<void> {
-  const { ports, taskCommands } = instance;
+  const { ports } = instance;
   const { id, ended, undo } = history;
   if (!(await adopt(instance, history, task))) return;
   if (undo !== undefined && ended?.as !== 'completed' && (await ports.tasks.missing([undo])).length > 0)
-    await storeUndoTask(instance, task, undo);
-  if (ended === undefined || ended.as === 'completed' || isFinalState(task.status)) return;
+    await storeUndoTask(instance, task, history);
+  if (ended === undefined || isFinalState(task.status)) return;
   if (task.due_at !== isoTime(NEVER) && !isCancelledByCaller(history)) {
     // The task or one of its dependencies was replayed. If an attempt has begun since the history was read, the token
     // is stale.
-    if (task.status !== 'running')
+    if (task.status !== 'running' && ended.as !== 'completed')
       await ports.workflows.write(id, { token: history.token, set: { status: 'running', ended: null } });
     return;
   }
-  const state = ended.as === 'cancelled' ? 'cancelled' : 'dead';
-  const { reason = state === 'dead' ? 'not_retryable' : 'cancelled_by_request', error } = ended;
-  const { released } = await ports.tasks.cancel(id, { state, reason, code: error?.code, note: error?.message });
-  await taskCommands.dispatchReleased(released);
+  const conclusion = await conclusionOf(instance, history);
+  if (conclusion !== undefined) await recoveryStoreOf(instance, id).conclude(id, conclusion);
+}
+
+/** For a task that has ended. It keeps its tenant and its place in its tree, by which it is found and authorized. */
+function withoutConditions(task: NewTask): NewTask {
+  const { id, capability, priority, body, maxAttempts, defaults, tenant, lineage } = task;
+  return {
+    id,
+    capability,
+    priority,
+    body,
+    maxAttempts,
+    defaults,
+    tenant,
+    lineage,
+    dependencies: [],
+    requiresApproval: false,
+  };
 }
 
 /** Rebuilds the task, without the start conditions that it has already met. */
-function taskOf(history: StoredWorkflow, submission: Submission, now: number, acquired?: Untrusted): NewTask {
+function taskOf(history: StoredWorkflow, submission: Submission, now: number): NewTask {
   const { id, isHidden, isApproved, ended, owner = now, firstOwner = owner } = history;
   const { body, traceparent, dependencies } = submission;
   const { notBefore, risk, requiresApproval, unique, ...task } = {
@@ -141,23 +160,7 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number, ac
     body,
     ...(isHidden !== true && { defaults: history.defaults ?? BASE_LEVEL }),
   };
-  if (ended !== undefined) {
-    const { capability, priority, maxAttempts, defaults } = task;
-    const untrusted = task.lineage?.untrusted ?? acquired;
-    const marked = untrusted && { lineage: { untrusted } };
-    const bare = {
-      id,
-      capability,
-      priority,
-      body,
-      maxAttempts,
-      defaults,
-      dependencies: [],
-      requiresApproval: false,
-      ...marked,
-    };
-    return ended.as === 'completed' ? bare : { ...bare, notBefore: NEVER };
-  }
+  if (ended !== undefined) return withoutConditions({ ...task, requiresApproval });
   const hasStarted = isHidden !== true;
   const until = typeof unique?.until === 'number' ? firstOwner + unique.until - now : unique?.until;
   const holdsKey = typeof until === 'number' ? until > 0 : until === 'finished' || (until === 'started' && !hasStarted);
@@ -192,7 +195,8 @@ async function store(instance: Instance, task: NewTask, how: SubmittedWith): Pro
 }
 
 /** The task that agent/workflow/undo-task.ts submitted. */
-async function storeUndoTask(instance: Instance, workflow: Task, id: string): Promise<void> {
+async function storeUndoTask(instance: Instance, workflow: Task, history: StoredWorkflow): Promise<void> {
+  const id = history.undo!;
   const { capability, priority, key, run, root = run, traceparent = '' } = workflow;
   const { hops = 0, labels = {}, body = '{}' } = (await submissionOf(instance, workflow.id)) ?? {};
   const message = JSON.parse(body) as TaskMessage;
@@ -207,7 +211,9 @@ async function storeUndoTask(instance: Instance, workflow: Task, id: string): Pr
     workflow_type: labels.workflow_type,
     ...lineage,
   };
-  const dependencies = [{ key, rule: 'continue' }] as const;
+  // A workflow that was replayed during its compensation waits for the rest of it.
+  const hasBegun = history.ended === undefined && (await readProgress(instance.ports.workflows, history)).isUndoing;
+  const dependencies = hasBegun ? [] : ([{ key, rule: 'continue' }] as const);
   const task = { ...prepareTask(id, spec, traceparent, NO_LIMITS), dependencies };
   const stored = await store(instance, task, { traceparent, root, hops: hops + 1, digest: '', labels });
   if (typeof stored !== 'string') instance.taskCommands.release(stored);

@@ -203,6 +203,17 @@ export interface SubmissionStore {
   holder(unique: string): Promise<string | undefined>;
   /** Ids in order, including all hidden and listed workflows that have not ended or may have steps to undo. */
   unfinished(after: string, limit: number, prefix?: string): Promise<readonly string[]>;
+  /** The ids of all hidden and listed workflows that have not ended. The cost does not depend on the others. */
+  open(): Promise<readonly string[]>;
+  /** The ids of the workflows that have ended, in order. */
+  concluded(after: string, limit: number): Promise<readonly string[]>;
+  /** The ids of the histories of these runs or standalone tasks. */
+  inRuns(runs: readonly string[]): Promise<readonly string[]>;
+  /** Includes the type of every history that has failed. */
+  failedTypes(): Promise<readonly string[]>;
+  /** Stores what the attempt with this token has returned, if the workflow has a history here. */
+  saveResult(id: string, token: number, text: string): Promise<void>;
+  result(id: string, token: number): Promise<string | undefined>;
 }
 
 /** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown; repeating the call is safe. */

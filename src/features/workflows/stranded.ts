@@ -5,6 +5,7 @@ import { sleep } from '../../base/time/clock.js';
 import type { WorkflowAudit } from '../audit/audit.js';
 import { type Finding, RULES } from '../audit/rules/invariants.js';
 import type { Instance } from '../instance.js';
+import type { Task } from '../tasks/contract.js';
 import { RESUMED } from '../tasks/rules/of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
 import type { Progress } from './history.js';
@@ -94,13 +95,17 @@ async function check(instance: Instance, id: string): Promise<Finding | undefine
     const again = canOutliveTask(instance, id) ? 'under the same id or idempotency key continues' : 'repeats';
     return { ...lost, next: `'muster workflow show ${id}' lists its steps. Submitting it again ${again} them.` };
   }
-  const targets = task.waiting_for.filter((target) => [EVENT, INBOX, APPROVAL].some((kind) => target.startsWith(kind)));
-  if (targets.length === 0) return undefined;
-  const progress = await readProgress(ports.workflows, history);
-  const arrived = targets.find((target) => hasArrived(target, history, progress));
+  if (!task.waiting_for.some(isMessage)) return undefined;
+  const arrived = arrivedFor(task, history, await readProgress(ports.workflows, history));
   if (arrived === undefined) return undefined;
   return wake(`attempt ${task.attempt} was suspended for '${arrived}', which is in its history`);
 }
+
+const isMessage = (target: string): boolean => [EVENT, INBOX, APPROVAL].some((kind) => target.startsWith(kind));
+
+/** A target for which the task is suspended, although its history has it. */
+export const arrivedFor = (task: Task, history: StoredWorkflow, progress: Progress): string | undefined =>
+  task.waiting_for.find((target) => isMessage(target) && hasArrived(target, history, progress));
 
 function hasArrived(target: string, history: StoredWorkflow, progress: Progress): boolean {
   if (target.startsWith(`${EVENT}:${RESUMED}`)) return !history.isPaused || target !== resumeTarget(history);

@@ -186,15 +186,16 @@ describeWithPostgres('configuration', () => {
     const { tasks } = (await operator(POSTGRES_DOWN)).client.instance.ports;
     const claim = () => tasks.claim({ id: 'unknown', holder: 'ann-abc123', redelivered: false });
     expect(await claim()).toMatchObject({ outcome: 'unknown' });
+    const recover = () => w.client.instance.ports.recovery!.recall(['unknown']);
     const { configuration } = w.client.instance.ports;
-    await configuration!.restore();
+    await Promise.all([recover(), configuration!.restore()]);
     await claim();
     await restore();
     await expect(claim()).rejects.toMatchObject({
       code: 'STORE_UNAVAILABLE',
-      message: expect.stringContaining('Redis has lost the configuration'),
+      message: expect.stringContaining('is being recovered from PostgreSQL'),
     });
-    await configuration!.restore();
+    await Promise.all([recover(), configuration!.restore()]);
     expect(await claim()).toMatchObject({ outcome: 'unknown' });
   });
 

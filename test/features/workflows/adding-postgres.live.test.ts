@@ -128,12 +128,12 @@ describeWithPostgres('adding PostgreSQL', () => {
   });
 
   it('resumes a workflow that was submitted with PostgreSQL and begun by an agent without it', async () => {
-    await startManager(withPostgres);
     const old = await w.join('ann', offers);
     const client = await w.connect('client', withPostgres);
     const id = await suspended(client, 'order', 'mixed');
     expect(await client.instance.ports.workflows.submissions!.find(id)).toBeDefined();
     await old.stop();
+    await startManager(withPostgres);
     await w.join('ben', offers, {}, withPostgres);
     await pay(client, id);
     expect(await listed(client)).toEqual([id]);

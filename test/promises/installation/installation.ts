@@ -31,6 +31,8 @@ export interface Installation {
     saveRedis(): Promise<void>;
     /** Kills Redis, and starts one that has no data, or the data of saveRedis(). */
     replaceRedis(data: 'none' | 'saved'): Promise<void>;
+    /** Resolves when Redis agrees with PostgreSQL again. */
+    recovered(): Promise<unknown>;
     setPostgresDown(isDown: boolean): void;
   };
   close(): Promise<void>;

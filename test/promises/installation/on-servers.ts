@@ -61,6 +61,11 @@ export async function openOnServers(folder: string): Promise<Installation> {
     servers: {
       saveRedis: () => redis.save(),
       replaceRedis: (data) => redis.replace(data),
+      recovered: () =>
+        eventually(
+          () => world.client.instance.ports.recovery!.isComplete().catch(String),
+          (isComplete) => isComplete === true,
+        ),
       setPostgresDown(isDown) {
         postgres.refuse(isDown);
         if (isDown) postgres.cut();

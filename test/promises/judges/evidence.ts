@@ -61,6 +61,7 @@ export type Entry =
   | { readonly kind: 'obstacle'; readonly customer: Customer; readonly cause: 'outage' | 'timeout' }
   /** An operator has replayed all dead letters, after the last outage. */
   | { readonly kind: 'replay' }
+  | { readonly kind: 'compensation'; readonly customer: Customer }
   /** Work is known to wait for this, and `why` is Muster's explanation. */
   | { readonly kind: 'wait'; readonly cause: 'approval' | 'agent'; readonly why: string }
   /** Work did not end although nothing was in its way. */

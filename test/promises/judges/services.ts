@@ -13,7 +13,7 @@ import {
 } from './evidence.js';
 import { type Prompt, type Reply, replyTo } from './model.js';
 
-type Tool = Effect['tool'] | 'look_up' | 'track';
+type Tool = Effect['tool'] | 'look_up' | 'track' | 'reopen';
 type BankRequest = Partial<Payment> & { readonly customer: Customer; readonly key: string; readonly by?: 'cheque' };
 
 export interface Call {
@@ -35,6 +35,7 @@ export async function startServices(evidence: Evidence, orders: Record<Customer,
   function transact(tool: Tool, { customer, key, account, usd }: BankRequest): string {
     if (tool === 'track') return `The parcel of ${customer} is in transit.`;
     if (tool === 'look_up') return `ORDER-${customer} account ${orders[customer].account} usd ${orders[customer].usd}`;
+    if (tool === 'reopen') return `Ticket ${evidence.push({ kind: 'compensation', customer })} is open again.`;
     if (!key) throw new Error(`The call of ${tool} has no idempotency key.`);
     const effects = entriesOf(evidence, 'effect');
     const first = effects.find((effect) => effect.key === key);

@@ -29,6 +29,7 @@ export const SYMPTOMS = {
   'interrupted usage not recorded': 'Truth',
   'answer differs from the bank': 'Truth',
   'outcome changed': 'Truth',
+  'completed work undone': 'Truth',
   'effect after cancellation': 'Truth',
   'failed without cause': 'Truth',
   'work lost': 'Truth',
@@ -155,6 +156,7 @@ function* answers(evidence: Evidence, customer: Customer): Findings {
   if (report === undefined) throw new Error(`The evidence has no report for ${customer}.`);
   const paid = receiptsIn(JSON.stringify(entriesOf(evidence, 'effect'))).join(' ');
   const isCompleted = report.status === 'completed';
+  if (isCompleted && entriesOf(evidence, 'compensation').length > 0) yield ['completed work undone', report.text];
   if (isCompleted && receiptsIn(report.text).join(' ') !== paid)
     yield ['answer differs from the bank', `'${report.text}', but the bank has ${paid || 'nothing'}`];
 

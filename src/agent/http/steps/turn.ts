@@ -35,6 +35,9 @@ const MAX_WAIT_MS = 20_000;
 export async function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
   if (request.end?.as === 'interrupted') return recordInterrupted(from, request);
   const host = await RemoteHost.open(from);
+  // Another API process may have granted the attempt.
+  const problem = request.versions && (await from.client.instance.ports.database?.problem());
+  if (problem !== undefined) throw problem;
   const steps = openSteps(from.client.instance, from.attempt, request);
   if (steps === undefined) return { forgotten: true };
   try {
@@ -43,8 +46,12 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
   } catch (error) {
     if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
     // If the agent still holds the attempt, only this turn has lost the history.
-    await httpAgentsOf(from.client.instance).running(from.attempt);
-    return { stale: true };
+    const { instance } = from.client;
+    const { settle } = await httpAgentsOf(instance).running(from.attempt);
+    if (((await instance.ports.workflows.find(host.id))?.token ?? 0) <= host.token) return { stale: true };
+    // A later attempt has the history, so Redis has returned to an earlier state. No turn of this attempt can succeed.
+    await settle({ kind: 'handed_back' });
+    throw error;
   }
 }
 

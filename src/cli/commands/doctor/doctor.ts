@@ -8,7 +8,7 @@ import type { Bus } from '../../../base/bus/port.js';
 import { deadLetterQueue, malformedQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import { clientTls } from '../../../base/net/tls.js';
-import { openPostgres } from '../../../base/postgres/client.js';
+import { openPostgres, type Postgres } from '../../../base/postgres/client.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import { type Config, loadConfig } from '../../../base/process/config.js';
 import { redactUrl } from '../../../base/redis/address.js';
@@ -18,11 +18,10 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Partitions } from '../../../client/partitions.js';
 import { RedisKeyStore } from '../../../features/access/redis-store.js';
 import { keysFor } from '../../../features/catalog.js';
-import { formatProblems } from '../../../features/formats/rules.js';
-import { archiveProblems } from '../../../features/overview/archive.js';
+import { postgresProblems } from '../../../features/overview/postgres.js';
+import { readProblems } from '../../../features/overview/problems.js';
 import { ReadyCount } from '../../../features/overview/ready-count.js';
-import { REDIS_CLI } from '../../../features/overview/server-rules.js';
-import { serverProblems } from '../../../features/overview/servers.js';
+import { REDIS_CLI, type ServerProblem } from '../../../features/overview/server-rules.js';
 import { readReserved, stallsOf } from '../../../features/overview/stalls.js';
 import { redisStores, type Stores } from '../../../features/stores.js';
 import { isRunByManagers } from '../../../features/tasks/rules/of-managers.js';
@@ -30,7 +29,6 @@ import { countReady } from '../../../features/tasks/views/ready.js';
 import { type Output, paint } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
 import { checkBroker, checkStore, readPartitions } from '../../runtime/connections.js';
-import { inspectPostgres } from '../doctor-postgres.js';
 import { inspectBlobs } from './blobs.js';
 import { defaultsFindings } from './defaults.js';
 import {
@@ -61,17 +59,22 @@ export async function doctor(output: Output): Promise<number> {
   const findings: Finding[] = [settingsFinding(config)];
   const { AMQP_URL, REDIS_URL } = config;
   if (AMQP_URL !== undefined && REDIS_URL !== undefined) {
+    const postgres = openPostgres(config, 'muster-doctor');
     const [bus, store] = await Promise.all([
       inspectBroker(AMQP_URL, config, findings),
-      inspectStore(REDIS_URL, config, findings),
+      inspectStore(REDIS_URL, config, postgres, findings),
     ]);
-    findings.push(...loginFindings(config), ...(await checkBrokerSettings(config)), ...(await inspectPostgres(config)));
+    findings.push(...loginFindings(config), ...(await checkBrokerSettings(config)));
     try {
+      if (postgres !== undefined && store === undefined)
+        findings.push(...(await postgresProblems(postgres)).map(findingOf));
+      if (postgres !== undefined && findings.every(({ check }) => check !== 'PostgreSQL'))
+        findings.push(await postgresVersion(postgres));
       if (store !== undefined) findings.push(await inspectBlobs(store.stores, config));
       if (store !== undefined)
         findings.push(
           ...(await inspectPartitions(store)),
-          ...(await inspectFormats(config, store)),
+
           ...(await inspectFleet(config, store, bus)),
           ...defaultsFindings(await store.stores.agents.all(), config.MUSTER_DEFAULTS),
           ...(await notificationFindings(store.stores)),
@@ -83,7 +86,7 @@ export async function doctor(output: Output): Promise<number> {
         );
     } finally {
       store?.close();
-      await bus?.close();
+      await Promise.all([bus?.close(), postgres?.close()]);
     }
   }
   const status = findings.some(({ level }) => level === 'unreachable')
@@ -160,7 +163,12 @@ interface OpenStores {
 }
 
 /** Adds findings about Redis. Returns its stores, or undefined if Redis is unreachable. */
-async function inspectStore(url: string, config: Config, findings: Finding[]): Promise<OpenStores | undefined> {
+async function inspectStore(
+  url: string,
+  config: Config,
+  postgres: Postgres | undefined,
+  findings: Finding[],
+): Promise<OpenStores | undefined> {
   const { MUSTER_PREFIX: prefix } = config;
   let redis: Redis | undefined;
   let partitions: Partitions | undefined;
@@ -172,8 +180,6 @@ async function inspectStore(url: string, config: Config, findings: Finding[]): P
     await checkStore(url);
     redis = await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-doctor' });
     const keys = keysFor(keyPrefix(redis, prefix));
-    // Only so that the stores know of the archive. Nothing here connects to it.
-    const postgres = openPostgres(config, 'muster-doctor');
     const stores = redisStores({ redis, subscriber: redis, keys, postgres });
     const { info, clusterNodes } = (await stores.overviews.server())!;
     const before = Date.now();
@@ -189,8 +195,7 @@ async function inspectStore(url: string, config: Config, findings: Finding[]): P
     findings.push(...storeFindings({ where: redactUrl(url), info, skewMs, shards }));
     const joined = partitions?.join(stores) ?? stores;
     findings.push(...memoryFindings(await joined.overviews.memory()));
-    for (const { command: _, ...problem } of await serverProblems(joined.overviews, config))
-      findings.push({ ...problem, level: 'warning' });
+    findings.push(...(await readProblems(joined, config)).map(findingOf));
     if (first !== undefined && clusterNodes === undefined) findings.push(NODES_UNCHECKED);
     // A no-op script that Redis rejects whenever it rejects writes. Some clusters reject scripts that name no key.
     const named = [slotKey(keys.prefix) ?? []].flat();
@@ -233,9 +238,13 @@ async function inspectPartitions({ stores: { partitions } }: OpenStores): Promis
     : partitionFindings(partitions.count, partitions.used, await partitions.unaware());
 }
 
-async function inspectFormats(config: Config, { stores }: OpenStores): Promise<Finding[]> {
-  const problems = formatProblems(await stores.formats.readers(), config.MUSTER_POSTGRES_URL !== undefined);
-  return [...problems, ...(await archiveProblems(stores))].map((problem) => ({ ...problem, level: 'warning' }));
+function findingOf({ check, cause, effect, next, isUnavailable }: ServerProblem): Finding {
+  return { check, level: isUnavailable ? 'unreachable' : 'warning', cause, effect, next };
+}
+
+async function postgresVersion({ query, where }: Postgres): Promise<Finding> {
+  const [row] = await query('SHOW server_version');
+  return { check: 'PostgreSQL', level: 'ok', cause: `${row!.server_version} at ${where}` };
 }
 
 async function inspectFleet(config: Config, { redis, stores }: OpenStores, bus: Bus | undefined): Promise<Finding[]> {

@@ -1,12 +1,12 @@
 #!lua flags=allow-oom
 -- Reserves an archived tree for restoring it. This stops a process that is still deleting it.
 --
--- ARGV[2..3]: its root, and the id by which it was found
+-- ARGV[2..4]: its root; the id by which it was found; 1 if a copy in Redis is outdated | 0
 -- Reply: the token | '': the tree is in Redis
 local root, id = ARGV[2], ARGV[3]
 -- A manager completes an interrupted restore after this time. Any process that needs the tree does so earlier.
 local RESTORE_MS = 60000
-if not is_marked(root) and is_in_redis(root) then
+if ARGV[4] == '0' and not is_marked(root) and is_in_redis(root) then
   -- Redis has gone back to a time before this run was submitted.
   unmark(id)
   return ''

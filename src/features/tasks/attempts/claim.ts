@@ -7,6 +7,7 @@ import type { Bus, Delivery, IncomingMessage } from '../../../base/bus/port.js';
 import { type DefaultsLevel, levelField } from '../../../base/defaults.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { agentOf } from '../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../base/partitions.js';
 import { toClass, toPriority } from '../../../base/priority.js';
@@ -464,7 +465,7 @@ async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promi
 /** Retrying until a full order key has room would delay the tasks of other keys. */
 export function isWorthRetrying(error: unknown): boolean {
   const { retryable, code } = error as { retryable?: boolean; code?: string };
-  return retryable === true && code !== 'ORDER_KEY_FULL';
+  return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL';
 }
 
 /**

@@ -81,6 +81,7 @@ export async function settleFor(
     offered: deps.offered(capability, holder),
     durationMs: began === undefined ? 0 : Math.max(0, deps.clock.now() - began),
     assigns: deps.taskCommands.assigns,
+    isWorkflow: deps.backup !== undefined && (await deps.backup.types.isWorkflow(capability)) === true,
     isOverdue: end.kind === 'timed_out',
     // Retry only once: the caller is waiting for the response and will repeat its report.
     shouldRetry: (tries) => tries < 2,
@@ -116,6 +117,7 @@ export async function settleForDeps(instance: Instance): Promise<SettleForDeps> 
     random,
     emitter,
     values: instance.values,
+    backup: instance.backup,
     offered: (capability, holder) => registry.retryPolicy(capability, holder),
     counted: (...attempt) => {
       // The task is already settled, so the caller need not wait.

@@ -19,6 +19,7 @@ import type { Values } from '../../values/values.js';
 import type { TaskCommands } from '../commands.js';
 import type { TaskMessage } from '../contract.js';
 import { attemptFields } from '../events.js';
+import type { TaskBackup } from '../recovery/backup.js';
 import { undoneBy } from '../rules/of-workflow.js';
 import { type AttemptEnd, DEFERRING_CODES, policyOf, verdictOf } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
@@ -33,6 +34,8 @@ export interface SettleDeps {
   readonly random: Random;
   readonly emitter: Emitter;
   readonly values: Values;
+  /** Set with PostgreSQL. */
+  readonly backup?: TaskBackup | undefined;
 }
 
 /** An attempt that has ended. */
@@ -53,6 +56,7 @@ export interface EndedAttempt {
   readonly failedAttempts: number;
   readonly maxAttempts: number;
   readonly durationMs: number;
+  readonly isWorkflow?: boolean;
   /** The agent's level of defaults, for a task that it takes next. */
   readonly defaults?: DefaultsLevel | undefined;
   /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
@@ -81,6 +85,10 @@ export async function settleAttempt(
 ): Promise<SettleAnswer> {
   const { id, token, holder, message, offered, failedAttempts, maxAttempts, assigns = false } = attempt;
   const { tasks, clock, random, emitter } = deps;
+  const backup = attempt.isWorkflow === true ? deps.backup : undefined;
+  // A workflow cannot proceed without PostgreSQL, so the timeout is not its failure.
+  const deferral = end.kind === 'timed_out' ? backup?.deferral() : undefined;
+  if (deferral !== undefined) return settleAttempt(deps, attempt, failureOf(deferral, clock.now()));
   let rateLimited: number | undefined;
   if (end.kind === 'failed' && end.rateLimited === true) {
     // Before settling, which would pass the slot of the limit to the next task.
@@ -105,6 +113,9 @@ export async function settleAttempt(
   };
   for (let tries = 1; ; tries++) {
     try {
+      // First, so that no caller sees a result that a loss of Redis could take back.
+      if (backup !== undefined && verdict.do === 'complete' && undoneBy(message.parameters) === undefined)
+        await backup.saveResult(id, token, verdict);
       let answer = await tasks.settle(settlement);
       if (answer.outcome === 'stale' && tries > 1) answer = await recoverSettlement(tasks, attempt, verdict, answer);
       if (answer.outcome === 'settled') announce(emitter, verdict, answer, attempt);

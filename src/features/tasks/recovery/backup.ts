@@ -14,6 +14,8 @@ export interface SubmittedWith extends BudgetTerms {
 }
 
 export interface TaskBackup {
+  /** undefined: no agent is known to offer the capability. */
+  readonly types: { isWorkflow(capability: string): Promise<boolean | undefined> };
   /**
    * Call before storing a task. Recovers the workflow that holds its unique key and, with `mayBeKnown`, the workflow
    * with its id.
@@ -25,8 +27,12 @@ export interface TaskBackup {
   inputReplaced(id: string, capability: string): Promise<void>;
   /** Restores a workflow's task if Redis has lost it. Resolves to whether the task is now stored. */
   recover(id: string): Promise<boolean>;
-  /** Recovers all workflows, or those of one run, that are unfinished or have steps to undo. */
-  recoverUnfinished(run?: string): Promise<void>;
+  /** Recovers the workflows of a run that are unfinished or have steps to undo. */
+  recoverUnfinished(run: string): Promise<void>;
+  /** Call before a workflow is completed in Redis. `output`: JSON of the result or, with `isBlob`, of its reference. */
+  saveResult(id: string, token: number, result: { readonly output: string; readonly isBlob?: boolean }): Promise<void>;
+  /** While PostgreSQL is known to be unavailable: the error that defers a task. */
+  deferral(): Error | undefined;
   /** Whether the history with this id shows that its workflow completed. */
   hasCompleted(id: string): Promise<boolean>;
   /** Records that the approval required to start the task was granted. */

@@ -58,6 +58,9 @@ export const taskReader = (name: string, ...shared: (string | LuaModule)[]) =>
 /** For the erasure of a tenant. */
 export const ERASE = taskScript('erase', ARCHIVE_MARKS, ...EXPIRING);
 
+/** For the recovery from PostgreSQL. */
+export const CONCLUDE = taskScript('conclude', SUSPENDED, ...FINISHING);
+
 export const scripts = {
   submit: taskScript(
     'submit',

@@ -18,6 +18,7 @@ export const DEFERRING_CODES: readonly unknown[] = [
   'CAPABILITY_PAUSED',
   'DEADLOCK',
   'INPUT_UNAVAILABLE',
+  'DATABASE_UNAVAILABLE',
   ...CHANGED_CODE_ERRORS,
 ];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */

@@ -34,6 +34,8 @@ export async function startErasure(instance: Instance, tenant: string, options: 
   const { dryRun, actor, actorLabel } = options;
   const [store] = dataOf(instance);
   const now = async (): Promise<string> => new Date(await ports.schedules.now()).toISOString();
+  // A recovery would bring back what it has not reached yet.
+  await ports.recovery?.completed();
   const at = await now();
   const erasure: Erasure = {
     tenant,

@@ -38,6 +38,7 @@ if cause ~= '' then
   redis.call('HSET', epoch_key, EPOCH.noticed_at, redispatch_until, EPOCH.redispatch_until, redispatch_until,
     EPOCH.taken_until, 0)
 end
+if cause == 'emptied' or cause == 'rewound' then redis.call('HSET', epoch_key, EPOCH.lost_at, now) end
 if now > latest_time then redis.call('HSET', epoch_key, EPOCH.latest_time, now) end
 -- Renewed with each call, so the key expires only after its manager is gone.
 redis.call('SET', pulse_key, new, 'PX', HEARTBEAT_TTL_MS)

@@ -1,13 +1,15 @@
-// Checks PostgreSQL for `muster doctor`, if it is configured.
+// Checks that PostgreSQL responds, is the installation's database, and lets this user do its work.
 
-import { errorRecord } from '../../base/errors/record.js';
-import { openPostgres, type Postgres } from '../../base/postgres/client.js';
-import type { Config } from '../../base/process/config.js';
-import { list } from '../../features/tasks/rules/why-snapshot.js';
-import type { Finding } from './doctor/findings.js';
+import { errorMessage } from '../../base/errors/record.js';
+import type { Postgres } from '../../base/postgres/client.js';
+import { systemClock } from '../../base/time/clock.js';
+import type { Database } from '../recovery/contract.js';
+import { list } from '../tasks/rules/why-snapshot.js';
+import type { ServerProblem } from './server-rules.js';
+
+const TIMEOUT_MS = 4000;
 
 interface Rights {
-  readonly version: string;
   readonly user: string;
   readonly isReplica: boolean;
   readonly isReadOnly: boolean;
@@ -18,7 +20,7 @@ interface Rights {
   readonly denied: readonly string[];
 }
 
-const RIGHTS = `SELECT current_setting('server_version') AS version, quote_ident(current_user) AS "user",
+const RIGHTS = `SELECT quote_ident(current_user) AS "user",
     pg_is_in_recovery() AS "isReplica", current_setting('transaction_read_only')::boolean AS "isReadOnly",
     own IS NOT NULL AS "hasSchema",
     coalesce(has_schema_privilege(own, 'USAGE') AND has_schema_privilege(own, 'CREATE'),
@@ -27,22 +29,30 @@ const RIGHTS = `SELECT current_setting('server_version') AS version, quote_ident
       WHERE relnamespace = own AND relkind = 'r' AND NOT has_table_privilege(pg_class.oid, needed) ORDER BY 1) AS denied
   FROM (SELECT to_regnamespace($1)::oid AS own) AS schema`;
 
-export async function inspectPostgres(config: Config): Promise<Finding[]> {
-  const postgres = openPostgres(config, 'muster-doctor');
-  if (postgres === undefined) return [];
-  const check = 'PostgreSQL';
-  const effect = 'workflow and graph state cannot be stored';
+export async function postgresProblems(postgres: Postgres | undefined, database?: Database): Promise<ServerProblem[]> {
+  const about = { check: 'PostgreSQL', effect: 'workflow and graph state cannot be stored' };
   try {
-    const [rights] = await postgres.query<Rights>(RIGHTS, [postgres.schema]);
-    const problem = problemOf(rights!, postgres);
-    if (problem === undefined) return [{ check, level: 'ok', cause: `${rights!.version} at ${postgres.where}` }];
-    return [{ check, level: 'warning', cause: problem.cause, effect, next: problem.next }];
+    if (postgres === undefined) {
+      if ((await database?.probe()) === undefined) return [];
+      const cause = 'The installation uses PostgreSQL, but this process has no MUSTER_POSTGRES_URL';
+      return [{ ...about, cause, next: 'set it to the database of the managers' }];
+    }
+    const problem = problemOf(await readRights(postgres), postgres);
+    return problem === undefined ? [] : [{ ...about, ...problem }];
   } catch (error) {
-    const { message: cause } = errorRecord(error);
-    return [{ check, level: 'unreachable', cause, effect, next: 'check MUSTER_POSTGRES_URL' }];
-  } finally {
-    await postgres.close();
+    return [{ ...about, cause: errorMessage(error), next: 'check MUSTER_POSTGRES_URL', isUnavailable: true }];
   }
+}
+
+function readRights(postgres: Postgres): Promise<Rights> {
+  return new Promise((resolve, reject) => {
+    const late = () =>
+      reject(new Error(`PostgreSQL at ${postgres.where} has not responded for ${TIMEOUT_MS / 1000} s.`));
+    postgres
+      .query<Rights>(RIGHTS, [postgres.schema])
+      .finally(systemClock.after(TIMEOUT_MS, late))
+      .then(([rights]) => resolve(rights!), reject);
+  });
 }
 
 function problemOf(

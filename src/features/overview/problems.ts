@@ -1,0 +1,65 @@
+// The one list of the installation's problems, which `muster status`, `muster doctor`, the dashboard, the managers' logs
+// and the metric `muster_problems` show.
+import type { Config } from '../../base/process/config.js';
+import { isoTime } from '../../base/time/clock.js';
+import { formatProblems } from '../formats/rules.js';
+import { pausesWork, type RecoveryState, STAGES } from '../recovery/contract.js';
+import type { Stores } from '../stores.js';
+import { archiveProblems } from './archive.js';
+import { postgresProblems } from './postgres.js';
+import type { ServerProblem } from './server-rules.js';
+import { serverProblems } from './servers.js';
+
+/** How long a loss of Redis data is listed. */
+const RECENT_MS = 3_600_000;
+
+/** The problems that take connections to other servers to find, so that a frequent caller may cache them. */
+export async function probeServers(stores: Stores, config: Config): Promise<ServerProblem[]> {
+  const { database, overviews } = stores;
+  return (
+    await Promise.all([postgresProblems(database?.postgres, database), serverProblems(overviews, config)])
+  ).flat();
+}
+
+/** Rejects with STORE_UNAVAILABLE if Redis does not respond. */
+export async function readProblems(
+  stores: Stores,
+  config: Config,
+  probed: Promise<readonly ServerProblem[]> = probeServers(stores, config),
+): Promise<ServerProblem[]> {
+  const hasPostgres = config.MUSTER_POSTGRES_URL !== undefined;
+  const formats = stores.formats.readers().then((readers) => formatProblems(readers, hasPostgres));
+  return (await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats])).flat();
+}
+
+async function lossProblems({ recoveries = [], overviews, schedules }: Stores): Promise<ServerProblem[]> {
+  const [states, noticedAt, now] = await Promise.all([
+    Promise.all(recoveries.map((store) => store.check())),
+    overviews.lastLoss(),
+    schedules.now(),
+  ]);
+  const recovering = states.filter(({ loss, stage }) => loss !== undefined && stage !== 'done').slice(0, 1);
+  // A restart alone is no loss.
+  const lostAt = Math.max(noticedAt, ...states.map(({ loss }) => (loss && loss.cause !== 'restarted' ? loss.at : 0)));
+  const problems = recovering.map(recoveryProblem);
+  if (lostAt > 0 && now < lostAt + RECENT_MS)
+    problems.push({
+      check: 'store loss',
+      cause: `Redis lost data at ${isoTime(lostAt).slice(11, 16)} UTC`,
+      effect: `accepted ${states.length > 0 ? 'plain tasks that were not archived' : 'tasks and workflows'} may be missing, or may run again`,
+      next: 'check the persistence of Redis, and submit missing work again with its idempotency keys',
+      command: 'muster audit',
+    });
+  return problems;
+}
+
+function recoveryProblem({ stage, checked }: RecoveryState): ServerProblem {
+  const number = STAGES.indexOf(stage as never) + 1;
+  const progress = `stage ${number} of ${STAGES.length} (${stage}), ${checked.toLocaleString('en-US')} checked`;
+  return {
+    check: 'store recovery',
+    cause: 'Redis is recovering from PostgreSQL',
+    effect: `${pausesWork(stage) ? 'no task starts' : 'work continues, but lists may be incomplete'}; ${progress}`,
+    next: 'wait; if there is no progress, check that a manager runs and reaches PostgreSQL',
+  };
+}

@@ -1,0 +1,53 @@
+-- Detects that Redis may have lost data, begins a pass if so, and reads the state of the recovery.
+--
+-- ARGV[2..]:
+--   process: run_id of the Redis process
+--   seen: the highest `beat` that the caller has read while work was not paused | 0
+--   database: the id of the installation's database, if the caller knows it | ''
+-- Reply: JSON of the hash, with `now`
+local PREFIX, process, seen, database = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
+local KEY, BEAT_MS = PREFIX .. ':waiters:#recovery', 100
+local seconds, micros = unpack(redis.call('TIME'))
+local now_us = seconds * 1000000 + micros
+local now = math.floor(now_us / 1000)
+
+local state, stored = {}, redis.call('HGETALL', KEY)
+for i = 1, #stored, 2 do state[stored[i]] = stored[i + 1] end
+-- A login that may only read gets the same reply.
+local function set(fields)
+  for name, value in pairs(fields) do
+    state[name] = type(value) == 'number' and string.format('%.0f', value) or value
+    if MAY_WRITE then redis.pcall('HSET', KEY, name, state[name]) end
+  end
+end
+
+local beat, cause = tonumber(state.beat) or 0, nil
+if beat < seen then
+  cause = state.pass and 'rewound' or 'emptied'
+elseif state.pass and state.process ~= process and (state.database or state.open == '1') then
+  cause = 'restarted'
+end
+-- An earlier pass may have used another database.
+local is_named = database ~= '' and not state.database
+-- An id begins with the pass in which it was made (database.ts). Otherwise Redis has had it before.
+if is_named and string.match(database, '^%d+') ~= state.pass then cause = cause or 'emptied' end
+local noticed_at = redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '0'
+
+if cause or is_named or state.process ~= process then
+  -- The jump keeps other processes from reporting the same loss.
+  beat = math.max(now_us, beat + 1000000, seen + 1000000)
+  set({ intact_until = state.database and (state.open == '1' and state.beat_at or state.intact_until) or 0 })
+  set({ pass = beat, beat = beat, beat_at = now, process = process, noticed_at = noticed_at })
+  set({ stage = 'configuration', cursor = '', checked = 0, open = 0, held_until = 0 })
+  if is_named then set({ database = database }) end
+  if cause then set({ cause = cause, lost_at = now }) end
+  if cause and MAY_WRITE then redis.pcall('HDEL', PREFIX .. ':once:#archived', '#checked') end
+elseif state.stage == 'done' and state.noticed_at ~= noticed_at then
+  -- The marks count as complete only for the loss that the epoch names (archive/lua/common.lua).
+  set({ stage = 'archive', noticed_at = noticed_at })
+elseif MAY_WRITE and math.abs(now - state.beat_at) >= BEAT_MS then
+  set({ beat = beat + 1, beat_at = now })
+end
+if state.open ~= '1' and state.noticed_at ~= noticed_at then set({ noticed_at = noticed_at }) end
+state.now = string.format('%.0f', now)
+return cjson.encode(state)

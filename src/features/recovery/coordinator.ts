@@ -1,0 +1,175 @@
+// Decides which process runs a pass, and how long the callers of this process wait for it.
+import { reportFailure } from '../../base/async/service.js';
+import { errorMessage } from '../../base/errors/record.js';
+import { overlay } from '../../base/overlay.js';
+import { partitionOf } from '../../base/partitions.js';
+import { type Cancel, systemClock as clock, sleep } from '../../base/time/clock.js';
+import type { Instance } from '../instance.js';
+import type { Stores } from '../stores.js';
+import { recover } from '../workflows/recovery.js';
+import { pausesWork, type Recovery, type RecoveryState } from './contract.js';
+import { Recovering } from './errors.js';
+import type { RecoveryStore } from './store.js';
+
+/** How long a call waits for a pass. */
+const WAIT_MS = 10_000;
+/** The same while nothing shows a loss. The call then continues. */
+const FIRST_WAIT_MS = 5000;
+const POLL_MS = 25;
+/** Other processes leave a pass to the managers for this long, since they may exit at any time. */
+const MANAGER_FIRST_MS = 1500;
+const RETRY_MS = 500;
+
+interface Partition {
+  readonly number: number;
+  readonly store: RecoveryStore;
+  isRunning?: boolean;
+  /** When this process may try to run the pass again, on the monotonic clock. */
+  retryAt: number;
+  /** Why its latest try failed. */
+  failure?: unknown;
+  /** The first pass took too long. */
+  isOverdue?: boolean;
+  /** The poll that the waiting calls share. */
+  next?: Promise<RecoveryState> | undefined;
+}
+
+export class Coordinator implements Recovery {
+  readonly #stores: Stores;
+  readonly #partitions: readonly Partition[];
+  readonly #instances = new Set<Instance>();
+  #manager: { readonly instance: Instance; readonly signal: AbortSignal } | undefined;
+
+  /** `stores`: without the barrier. */
+  constructor(stores: Stores) {
+    this.#stores = stores;
+    this.#partitions = stores.recoveries!.map((store, number) => ({ number, store, retryAt: 0 }));
+  }
+
+  attach(instance: Instance): Cancel {
+    this.#instances.add(instance);
+    return () => void this.#instances.delete(instance);
+  }
+
+  /** An instance whose calls bypass the barrier. undefined: all have closed. */
+  get insider(): Instance | undefined {
+    const instance = this.#manager?.instance ?? this.#instances.values().next().value;
+    return instance && overlay(instance, { ports: { ...instance.ports, tasks: this.#stores.tasks } });
+  }
+
+  async lead(instance: Instance, signal: AbortSignal): Promise<void> {
+    this.#manager = { instance, signal };
+    for (const partition of this.#reachable) {
+      const { stage } = await partition.store.check();
+      if (stage !== 'done' || !partition.store.namesDatabase) this.#run(partition);
+    }
+  }
+
+  /** Whether the latest check let work on this id continue, and no connection has broken since. */
+  wasOpen(id: string): boolean {
+    const known = this.#of(id).store.known;
+    return known !== undefined && !pausesWork(known.stage);
+  }
+
+  /** Waits until work on this id may continue. Rejects with STORE_UNAVAILABLE. */
+  open(id: string): Promise<RecoveryState> {
+    return this.#wait(this.#of(id), pausesWork);
+  }
+
+  /** The same for work on all partitions. */
+  openAll(): Promise<RecoveryState[]> {
+    return Promise.all(this.#reachable.map((partition) => this.#wait(partition, pausesWork)));
+  }
+
+  /** Recreates the workflow with this id if the pass may not have reached it. Resolves to whether Redis may have changed. */
+  async recallWorkflow(id: string): Promise<boolean> {
+    const before = this.#of(id).store.known;
+    const { loss, stage, pass } = await this.open(id);
+    if (loss === undefined) return false;
+    const { insider } = this;
+    if (stage === 'done' || insider === undefined) return before?.stage !== 'done' || before.pass !== pass;
+    await recover(insider, id);
+    return true;
+  }
+
+  async recall(ids: readonly string[]): Promise<void> {
+    const recallOne = async (id: string): Promise<void> => {
+      if (await this.recallWorkflow(id)) await this.#stores.archives![this.#of(id).number]!.restore(id);
+    };
+    await Promise.all([...new Set(ids)].map(recallOne));
+  }
+
+  async isComplete(): Promise<boolean> {
+    const states = await Promise.all(this.#partitions.map(({ store }) => store.check()));
+    return states.every(({ stage }) => stage === 'done');
+  }
+
+  async completed(): Promise<void> {
+    for (const partition of this.#partitions)
+      if ((await this.#wait(partition, pausesWork)).loss !== undefined)
+        await this.#wait(partition, (stage) => stage !== 'done');
+  }
+
+  /** The task store rejects an id whose partition this process does not know. */
+  #of(id: string): Partition {
+    return this.#partitions[partitionOf(id)] ?? this.#partitions[0]!;
+  }
+
+  /** The other partitions continue while one is unavailable. */
+  get #reachable(): readonly Partition[] {
+    return this.#partitions.filter(({ store }) => store.isConnected || this.#partitions.length === 1);
+  }
+
+  async #wait(partition: Partition, waitsIn: (stage: RecoveryState['stage']) => boolean): Promise<RecoveryState> {
+    const began = clock.monotonic();
+    let state = await partition.store.check();
+    for (; waitsIn(state.stage); state = await this.#poll(partition)) {
+      const { loss, now, stage } = state;
+      const waitedMs = clock.monotonic() - began;
+      const isOwnTurn = pausesWork(stage) && (loss === undefined || Math.abs(now - loss.at) >= MANAGER_FIRST_MS);
+      if (this.#manager !== undefined || isOwnTurn) this.#run(partition);
+      const { failure } = partition;
+      if (loss === undefined) {
+        // Plain tasks of a new installation do not depend on PostgreSQL.
+        partition.isOverdue ||= waitedMs >= FIRST_WAIT_MS;
+        if (failure !== undefined || partition.isOverdue || this.#instances.size === 0) return state;
+      } else if (waitedMs >= (failure === undefined ? WAIT_MS : 2 * RETRY_MS) || this.#instances.size === 0)
+        throw Recovering(
+          failure === undefined ? `it is at the stage '${stage}'` : errorMessage(failure).replace(/\.$/, ''),
+        );
+    }
+    return state;
+  }
+
+  #poll(partition: Partition): Promise<RecoveryState> {
+    partition.next ??= sleep(clock, POLL_MS).then(() => {
+      partition.next = undefined;
+      return partition.store.check();
+    });
+    return partition.next;
+  }
+
+  /** Continues the pass in the background, unless a process is doing so. */
+  #run(partition: Partition): void {
+    const { insider: instance } = this;
+    if (partition.isRunning || instance === undefined || clock.monotonic() < partition.retryAt) return;
+    const { runPass } = require('./pass.js') as typeof import('./pass.js');
+    const { store, number } = partition;
+    const signal = this.#manager?.signal ?? instance.ending;
+    partition.isRunning = true;
+    void runPass({ instance, store, partition: number, isManager: this.#manager !== undefined, signal })
+      .then(
+        () => {
+          partition.failure = undefined;
+        },
+        (error) => {
+          if (partition.failure === undefined && !signal.aborted) reportFailure(instance.emitter, 'recovery', error);
+          partition.failure = error;
+        },
+      )
+      .finally(() => {
+        partition.isRunning = false;
+        partition.retryAt = clock.monotonic() + RETRY_MS;
+      });
+  }
+}

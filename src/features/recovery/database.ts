@@ -1,0 +1,102 @@
+// Proves that this process has the installation's database. The first manager gives the database an id, and Redis holds a
+// copy. Invariant: no statement runs on a connection whose database has another id than that copy.
+import type { Redis } from 'ioredis';
+import type { Postgres, Query } from '../../base/postgres/client.js';
+import { isMissing } from '../../base/postgres/errors.js';
+import type { Version } from '../../base/postgres/tables.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { systemNames } from '../../base/time/clock.js';
+import type { Keys } from '../catalog.js';
+import type { Database } from './contract.js';
+import { WrongDatabase } from './errors.js';
+
+const VERSIONS: readonly Version[] = [
+  (schema) => `CREATE TABLE ${schema}.installation (part smallint PRIMARY KEY, id text NOT NULL)`,
+];
+
+export class InstallationDatabase implements Database {
+  /** The id that Redis has, or had before it was emptied. */
+  expected: string | undefined;
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+  readonly postgres: Postgres | undefined;
+  readonly #partition: number;
+  /** By connection: the value of `expected` for which it was verified. */
+  readonly #verified = new WeakMap<object, string>();
+  #proven: string | undefined;
+  #probing: Promise<Error | undefined> | undefined;
+
+  constructor(redis: Redis, keys: Keys, postgres: Postgres | undefined, partition = 0) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.postgres = postgres;
+    this.#partition = partition;
+    if (partition === 0) postgres?.guardWith((query, connection) => this.#verify(query, connection));
+  }
+
+  get failure(): Error | undefined {
+    return this.postgres?.failure;
+  }
+
+  async problem(): Promise<Error | undefined> {
+    const { failure } = this;
+    if (failure === undefined) return this.#proven === (this.expected ?? '') ? undefined : this.probe();
+    // A PostgreSQL that hangs must not delay the caller, who sees the result with a later call.
+    void this.probe();
+    return failure;
+  }
+
+  probe(): Promise<Error | undefined> {
+    this.#probing ??= this.#probe().finally(() => {
+      this.#probing = undefined;
+    });
+    return this.#probing;
+  }
+
+  async #probe(): Promise<Error | undefined> {
+    try {
+      if (this.postgres !== undefined) await this.postgres.query('SELECT 1');
+      else if ((await this.#readExpected()) !== '') return WrongDatabase('this process has no MUSTER_POSTGRES_URL');
+      return undefined;
+    } catch (error) {
+      return error as Error;
+    }
+  }
+
+  /** undefined: no manager has used this database. */
+  async storedId(query: Query = this.postgres!.query): Promise<string | undefined> {
+    const text = `SELECT id FROM ${this.postgres!.schema}.installation WHERE part = $1`;
+    try {
+      return (await query<{ id: string }>(text, [this.#partition]))[0]?.id;
+    } catch (error) {
+      if (isMissing(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Gives the database an id, unless it has one. The id begins with the pass, which thereby knows that it is the first. */
+  async identify(pass: string): Promise<string> {
+    const tables = this.postgres!.tables('installation', VERSIONS);
+    const text = `INSERT INTO ${tables.schema}.installation VALUES ($1, $2) ON CONFLICT DO NOTHING`;
+    await tables.query(text, [this.#partition, `${pass} ${systemNames.name(16)}`]);
+    return (await this.storedId())!;
+  }
+
+  async #readExpected(): Promise<string> {
+    const read = () => this.#redis.hget(this.#keys.recovery, 'database');
+    this.expected ??= (await withStoreErrors(read, 'recovery')) ?? this.expected;
+    return this.expected ?? '';
+  }
+
+  async #verify(query: Query, connection: object): Promise<void> {
+    if (this.#verified.get(connection) === (this.expected ?? '')) return;
+    const expected = await this.#readExpected();
+    const found = expected === '' ? '' : await this.storedId(query);
+    if (found !== expected) {
+      const what = found === undefined ? 'has none of its data' : 'belongs to another installation';
+      throw WrongDatabase(`the database at ${this.postgres!.where} ${what}`);
+    }
+    this.#verified.set(connection, expected);
+    this.#proven = expected;
+  }
+}

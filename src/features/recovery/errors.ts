@@ -1,0 +1,21 @@
+// Errors of a process that cannot rely on PostgreSQL, or on Redis agreeing with it.
+import { defineError } from '../../base/errors/muster-error.js';
+
+export const Recovering = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (why: string) =>
+    `Redis may have lost data, and is being recovered from PostgreSQL: ${why}. Nothing was changed. Next: try again; 'muster status' shows the progress.`,
+);
+export const WrongDatabase = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (problem: string) =>
+    `This installation keeps its workflows in PostgreSQL, but ${problem}. Next: set MUSTER_POSTGRES_URL to the database of the managers. If that is lost, see docs/operations/storage.md#the-installations-database.`,
+);
+/** Defers a task without using up an attempt. */
+export const DatabaseUnavailable = defineError(
+  'DATABASE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (why: string) => `The task waits for an agent that can use PostgreSQL. ${why}`,
+);

@@ -1,0 +1,128 @@
+// The RecoveryStore on Redis.
+import type { Redis } from 'ioredis';
+import { batched } from '../../base/async/batch.js';
+import { loadReader, loadScript, runScript } from '../../base/redis/script.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
+import type { Keys } from '../catalog.js';
+import type { TaskState } from '../tasks/contract.js';
+import { TASK } from '../tasks/keys.js';
+import { type TaskConnection, type TaskStoreOptions, taskConnection } from '../tasks/redis/connection.js';
+import { CONCLUDE } from '../tasks/redis/scripts.js';
+import { markJson } from '../tasks/untrusted/rules.js';
+import { pausesWork, type RecoveryState } from './contract.js';
+import type { InstallationDatabase } from './database.js';
+import type { Conclusion, PassProgress, RecoveryStore, TaskFacts } from './store.js';
+
+const check = loadReader('features/recovery', 'check');
+const hold = loadScript('features/recovery', 'hold');
+const PAGE = 1000;
+const FACTS = [TASK.state, TASK.untrusted, TASK.token, TASK.deaths, TASK.submitted_at, TASK.order_position].map(
+  ({ stored }) => stored,
+);
+
+export class RedisRecoveryStore implements RecoveryStore {
+  known: RecoveryState | undefined;
+  namesDatabase = false;
+  readonly #connection: TaskConnection;
+  readonly #database: InstallationDatabase;
+  /** The run_id of the Redis process, until the connection breaks. */
+  #process: string | undefined;
+  /** See check.lua. */
+  #seen = 0;
+
+  constructor(redis: Redis, keys: Keys, database: InstallationDatabase, options: TaskStoreOptions) {
+    this.#connection = taskConnection(redis, keys, options);
+    this.#database = database;
+    redis.on('close', () => {
+      this.#process = undefined;
+      this.known = undefined;
+    });
+  }
+
+  get isConnected(): boolean {
+    return this.#connection.redis.status === 'ready';
+  }
+
+  check(): Promise<RecoveryState> {
+    return this.#checkTogether(undefined);
+  }
+
+  readonly #checkTogether = batched(10_000, async (callers: readonly undefined[]) => {
+    const state = await this.#check();
+    return callers.map(() => state);
+  });
+
+  async #check(): Promise<RecoveryState> {
+    const { redis, keys } = this.#connection;
+    this.#process ??= /^run_id:(\w+)/m.exec(await withStoreErrors(() => redis.info('server'), 'info'))?.[1] ?? '';
+    const process = this.#process;
+    const reply = await runScript(redis, check, [keys.prefix, process, this.#seen, this.#database.expected ?? '']);
+    // The command was queued while the connection was down, so it has named the previous process.
+    if (this.#process !== process) return this.#check();
+    const stored = JSON.parse(reply as string);
+    if (stored.open === '1') this.#seen = Math.max(this.#seen, Number(stored.beat));
+    this.#database.expected = stored.database ?? this.#database.expected;
+    this.namesDatabase = stored.database !== undefined;
+    this.known = {
+      now: Number(stored.now),
+      pass: stored.pass,
+      stage: stored.stage,
+      cursor: stored.cursor,
+      checked: Number(stored.checked),
+      intactUntil: Number(stored.intact_until),
+      loss: stored.cause && { at: Number(stored.lost_at), cause: stored.cause },
+    };
+    return this.known;
+  }
+
+  async checkWithDatabase(isManager: boolean): Promise<RecoveryState> {
+    const { redis, keys } = this.#connection;
+    const { pass, now, loss } = await this.check();
+    const isNamed = this.namesDatabase;
+    const id = await (isManager && !isNamed ? this.#database.identify(pass) : this.#database.storedId());
+    if (!isNamed && loss === undefined && id?.startsWith(`${pass} `) === false)
+      await withStoreErrors(() => redis.hset(keys.recovery, { cause: 'emptied', lost_at: now }), 'recovery');
+    if (isManager) this.#database.expected ??= id;
+    return this.check();
+  }
+
+  async hold(pass: string, holder: string, ms: number, progress?: PassProgress): Promise<boolean> {
+    const { redis, keys } = this.#connection;
+    const fields = progress && Object.entries({ ...progress, open: pausesWork(progress.stage) ? 0 : 1 }).flat();
+    return (await runScript(redis, hold, [keys.prefix, pass, holder, ms, ...(fields ?? [])])) === 1;
+  }
+
+  runsAfter(cursor: string): ReturnType<RecoveryStore['runsAfter']> {
+    const { redis, keys } = this.#connection;
+    const from = cursor === '' ? '-inf' : `(${cursor}`;
+    return withStoreErrors(async () => {
+      const scored = await redis.zrangebyscore(keys.runs, from, '+inf', 'WITHSCORES', 'LIMIT', 0, PAGE);
+      const last = scored.at(-1) ?? '-inf';
+      // Read again, so that the page has all runs of its last millisecond.
+      return { ids: await redis.zrangebyscore(keys.runs, from, last), cursor: last, isLast: scored.length < 2 * PAGE };
+    }, 'recovery');
+  }
+
+  async facts(id: string): Promise<TaskFacts | undefined> {
+    const { redis, keys } = this.#connection;
+    const [state, mark, ...numbers] = await withStoreErrors(() => redis.hmget(keys.task(id), ...FACTS), 'recovery');
+    const [token = 0, deaths = 0, submittedAt = 0, orderPosition = 0] = numbers.map(Number);
+    return state === null
+      ? undefined
+      : { state: state as TaskState, token, deaths, submittedAt, orderPosition, untrusted: mark ?? undefined };
+  }
+
+  async conclude(id: string, conclusion: Conclusion): Promise<void> {
+    const { status, reason = '', output = null, output_blob, error, untrusted, death } = conclusion;
+    await this.#connection.execute(CONCLUDE, [
+      id,
+      status,
+      reason,
+      status === 'completed' ? JSON.stringify(output_blob ?? output) : '',
+      output_blob === undefined ? 'output' : 'output_blob',
+      JSON.stringify(error) ?? '',
+      untrusted === undefined ? '' : markJson(untrusted),
+      death || '',
+    ]);
+  }
+}

@@ -1,0 +1,28 @@
+#!lua flags=allow-oom
+-- Gives an unfinished task the outcome that PostgreSQL has recorded for it. Managers dispatch the tasks that this makes
+-- ready.
+--
+-- ARGV[4..]; '' where unset:
+--   id
+--   state: "completed" | "dead" | "cancelled"
+--   reason
+--   output: JSON
+--   field: "output" | "output_blob"
+--   err: JSON
+--   mark: JSON, if it is untrusted
+--   death: which death of the task this is
+local id, state, reason, output, field, err, mark, death = unpack(ARGV, 4, 11)
+local task = read_task(id)
+if not task.state or task.state == 'completed' or task.state == 'dead' or task.state == 'cancelled' then return 0 end
+if mark ~= '' and not task.untrusted then
+  module(load_untrusted).set(id, mark)
+  task.untrusted = mark
+end
+if death ~= '' then redis.call('HSET', key_of('task', id), TASK.deaths, death - 1) end
+local ready, parents = {}, {}
+end_task(id, state, reason, output ~= '' and output, err ~= '' and err, parents, task, field)
+local _, budget = release_dependents(parents, BUDGET, ready, {})
+admit_freed(budget, ready)
+resume_waiters(ready)
+flush_notices()
+return 1

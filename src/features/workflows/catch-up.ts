@@ -1,0 +1,53 @@
+// Brings a task up to date with its history in PostgreSQL, after Redis has returned to an earlier state.
+import type { Instance } from '../instance.js';
+import type { Conclusion } from '../recovery/store.js';
+import { isFinalState } from '../tasks/rules/states.js';
+import { conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
+import { adopt } from './ownership.js';
+import { completeRecovery } from './recovery.js';
+import { isCancelledByCaller } from './rules.js';
+import type { StoredWorkflow } from './store.js';
+import { arrivedFor } from './stranded.js';
+
+/** `intactUntil`: Redis reflects the changes of the history from before this time. Idempotent. */
+export async function catchUp(instance: Instance, history: StoredWorkflow, intactUntil: number): Promise<void> {
+  const { ports, taskCommands } = instance;
+  const { id, ended, hasTask, token, updatedAt } = history;
+  const store = recoveryStoreOf(instance, id);
+  const facts = hasTask && updatedAt >= intactUntil ? await store.facts(id) : undefined;
+  if (facts === undefined || facts.state === 'completed') return;
+  const hasRunSince = token > facts.token;
+  if (isFinalState(facts.state) && !hasRunSince) return;
+  const task = await ports.tasks.find(id);
+  if (task === undefined || !(await adopt(instance, history, task))) return;
+
+  const { progress, tasks } = await readStepTasks(instance, history);
+  for (const [step, conclusion] of tasks) await concludeStep(instance, step, conclusion);
+  if (facts.state === 'dead') await revive(instance, id);
+  // Otherwise the task was replayed after that end.
+  const isEndLost = ended?.as === 'completed' || isCancelledByCaller(history) || (ended?.death ?? 0) > facts.deaths;
+  const conclusion = isEndLost ? await conclusionOf(instance, history) : undefined;
+  if (conclusion !== undefined) await store.conclude(id, conclusion);
+  else if (facts.state === 'blocked' && (history.isApproved === true || hasRunSince)) await ports.tasks.approve(id);
+  else if (facts.state === 'suspended' && (hasRunSince || arrivedFor(task, history, progress) !== undefined))
+    taskCommands.release(await ports.tasks.wake(id));
+  if (history.isSaved === true) await completeRecovery(instance, history, (await ports.tasks.find(id)) ?? task);
+}
+
+async function concludeStep(instance: Instance, id: string, conclusion: Conclusion): Promise<void> {
+  const store = recoveryStoreOf(instance, id);
+  const facts = await store.facts(id);
+  if (facts === undefined || facts.state === 'completed' || facts.state === 'cancelled') return;
+  // It has died in this Redis too, and may have been replayed since.
+  if (conclusion.status !== 'completed' && facts.deaths > 0) return;
+  // Its own history knows more, such as the tasks of its steps.
+  const own = await instance.ports.workflows.find(id);
+  if (own !== undefined) await catchUp(instance, own, 0);
+  if (conclusion.status === 'completed' && facts.state === 'dead') await revive(instance, id);
+  if (conclusion.status === 'completed' || own?.isSaved !== true) await store.conclude(id, conclusion);
+}
+
+/** Repeats a replay that Redis has lost. */
+async function revive({ ports }: Instance, id: string): Promise<void> {
+  while ((await ports.tasks.redrive({ id })).outcome === 'more');
+}

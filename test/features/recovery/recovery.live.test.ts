@@ -1,0 +1,198 @@
+// Redis is emptied, or returns to a random earlier moment. What has ended in PostgreSQL has ended, and no effect repeats.
+import { capability, NonRetryableError, workflow } from 'muster';
+import { readProblems } from '../../../src/features/overview/problems.js';
+import { Chance } from '../../../src/testing/index.js';
+import { eventually } from '../../support/eventually.js';
+import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
+import { testSeeds } from '../../support/seeds.js';
+import { TcpProxy } from '../../support/tcp-proxy.js';
+import { type Settings, type World, world } from '../../support/world.js';
+import { archiveAll } from '../archive/work.js';
+
+jest.setTimeout(90_000);
+
+const FATES = ['completed', 'dead', 'cancelled', 'waiting'] as const;
+type Snapshot = readonly (readonly [Buffer, Buffer])[];
+
+describeWithPostgres('the recovery', () => {
+  let w: World;
+  let effects: Record<string, string[]>;
+  let onEffect: (effect: string) => unknown;
+  const record = async (name: string, effect: string): Promise<null> => {
+    await onEffect(effect);
+    effects[name] = [...(effects[name] ?? []), effect];
+    return null;
+  };
+  const offers = [
+    workflow('order', async ({ name }: { name: string }, flow) => {
+      await flow.step('book', () => record(name, 'book'), { undo: () => record(name, 'unbook') });
+      await flow.task('charge', 'charge', { name }, { undo: () => record(name, 'refund') });
+      if ((await flow.event('fate')) === 'dead') throw new NonRetryableError('Sold out');
+      await flow.step('ship', () => record(name, 'ship'));
+      return `shipped ${name}`;
+    }),
+    workflow('append', (input, flow) => flow.step('append', () => record('log', String(Object(input).n)))),
+    capability('charge').handle((input) => record(Object(input).name, 'charge')),
+  ];
+
+  async function open(settings: Settings = {}): Promise<void> {
+    effects = {};
+    onEffect = () => undefined;
+    w = await world({ settings: { MUSTER_POSTGRES_URL: await postgresUrl(), ...settings } });
+    await w.manager();
+    await recovered();
+  }
+  afterEach(() => w.close());
+
+  const recovered = () => eventually(() => w.client.instance.ports.recovery!.isComplete(), Boolean);
+  const submit = (name: string) => w.client.submit('order', { name }, { idempotencyKey: name, tenant: 'acme' });
+  const waitsForFate = (id: string) =>
+    eventually(
+      () => w.client.task(id),
+      (task) => task?.waiting_for.includes('#event:fate') === true,
+    );
+  const checks = async () =>
+    (await readProblems(w.client.instance.ports, w.client.instance.config)).map(({ check }) => check);
+
+  function snapshot(): Promise<Snapshot> {
+    const dump =
+      "local all = redis.call('KEYS', ARGV[1]) for i, key in ipairs(all) do all[i] = { key, redis.call('DUMP', key) } end return all";
+    return w.redis.callBuffer('EVAL', dump, 0, `${w.keyPrefix}:*`) as Promise<Snapshot>;
+  }
+
+  async function replaceRedis(data: Snapshot = []): Promise<void> {
+    const drop = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('DEL', key) end";
+    const all = w.redis.multi().eval(drop, 0, `${w.keyPrefix}:*`);
+    for (const [key, dump] of data) all.restore(key, 0, dump);
+    // As after a failover, the data comes from another process.
+    if (data.length > 0) all.hset(`${w.keyPrefix}:waiters:#recovery`, 'process', 'previous');
+    await all.exec();
+  }
+
+  it.each(testSeeds(2))('keeps every end, and repeats no effect (seed %i)', async (seed) => {
+    const chance = new Chance(seed);
+    await open();
+    const snapshots: Snapshot[] = [];
+    onEffect = async () => snapshots.push(await snapshot());
+    const agent = await w.join('ann', offers, { concurrency: 8 });
+    const place = async (fate: (typeof FATES)[number], name: string) => {
+      const { id } = await submit(name);
+      await waitsForFate(id);
+      if (fate === 'cancelled') await w.client.cancel(id);
+      else if (fate !== 'waiting') await w.client.workflows.send(id, 'fate', fate);
+      if (fate !== 'waiting') await w.client.result(`${id}.undo-1`);
+      return { id, name, fate };
+    };
+    const early = await Promise.all(FATES.map((fate) => place(fate, `early ${fate}`)));
+    await archiveAll(w);
+    const orders = [...early, ...(await Promise.all(FATES.map((fate) => place(fate, `late ${fate}`))))];
+    await agent.stop();
+    onEffect = () => undefined;
+
+    const half = snapshots.length / 2;
+    const losses = [[], chance.one(snapshots.slice(0, half)), chance.one(snapshots.slice(half))];
+    for (const data of [...losses, chance.one(losses)]) {
+      await replaceRedis(data);
+      for (const { id, name, fate } of orders) {
+        await submit(name);
+        const end = fate === 'completed' ? { status: fate, result: `shipped ${name}` } : { status: fate };
+        expect(await w.client.task(id)).toMatchObject({
+          parameters: { name },
+          tenant: 'acme',
+          ...(fate !== 'waiting' && end),
+        });
+      }
+      await recovered();
+    }
+    expect(await checks()).toEqual(['store loss']);
+
+    await w.join('bob', offers);
+    for (const { id } of orders.filter(({ fate }) => fate === 'waiting'))
+      await w.client.workflows.send(id, 'fate', 'completed');
+    await eventually(
+      () => w.client.tasks({ limit: 100 }),
+      (tasks) => tasks.every(({ finished_at }) => finished_at !== undefined),
+    );
+    const expected = orders.map(({ name, fate }) => [
+      name,
+      ['book', 'charge', ...(fate === 'dead' || fate === 'cancelled' ? ['refund', 'unbook'] : ['ship'])],
+    ]);
+    expect(effects).toEqual(Object.fromEntries(expected));
+  });
+
+  it('keeps an order key in order, although the first manager stops during the pass', async () => {
+    await open();
+    const numbers = Array.from({ length: 30 }, (_, n) => String(n));
+    const { tasks } = await w.client.run({
+      tasks: numbers.map((n) => ({ key: `n${n}`, capability: 'append', parameters: { n }, order_key: 'log' })),
+    });
+    await replaceRedis();
+    await w.until('workflow.recovered');
+    await w.stopManagers();
+    await w.manager();
+    await w.join('ann', offers);
+    await Promise.all(tasks.map((id) => w.client.result(id)));
+    expect(effects.log).toEqual(numbers);
+  });
+
+  it('continues a compensation after its last finished step', async () => {
+    await open({ MUSTER_DRAIN_MS: 0 });
+    const agent = await w.join('ann', offers);
+    const { id } = await submit('one');
+    await new Promise<void>((resolve) => {
+      onEffect = (effect) => effect === 'unbook' && new Promise(() => resolve());
+      void w.client.workflows.send(id, 'fate', 'dead');
+    });
+    onEffect = () => undefined;
+    void agent.stop();
+    await replaceRedis();
+    await recovered();
+    await w.join('bob', offers);
+    await w.client.result(`${id}.undo-1`);
+    expect(effects.one).toEqual(['book', 'charge', 'refund', 'unbook']);
+  });
+
+  it('leaves workflows queued on an agent with no database, or another one', async () => {
+    await open();
+    const { postgres } = w.client.instance.ports;
+    await postgres!.query(`CREATE DATABASE ${postgres!.schema}`);
+    const other = Object.assign(new URL(await postgresUrl()), { pathname: w.prefix }).href;
+    await w.join('none', offers, {}, { MUSTER_POSTGRES_URL: undefined });
+    await w.join('other', offers, {}, { MUSTER_POSTGRES_URL: other });
+    const task = await w.client.submit('append', { n: 1 });
+    for (const why of ['has no MUSTER_POSTGRES_URL', 'has none of its data'])
+      await w.until('loop.failed', ({ loop, error }) => loop === 'take workflows' && error.includes(why));
+    await w.client.result(await w.client.submit('charge', { name: 'plain' }));
+    await w.join('right', offers);
+    expect(await w.client.outcome(task)).toMatchObject({
+      status: 'completed',
+      agent: expect.stringMatching(/^right-/),
+    });
+  });
+
+  it('runs plain tasks in the slot of a workflow that waits for PostgreSQL, and fails no task', async () => {
+    const proxy = await TcpProxy.start(await postgresUrl());
+    await open({ MUSTER_POSTGRES_URL: proxy.url });
+    const list = capability('list').handle(async (_, { client }) => (await client.workflows.list()).length);
+    await w.join('ann', [...offers, list], { concurrency: 1 });
+    const once = { retry: { max_attempts: 1 } };
+    const task = await w.client.submit('append', { n: 1 }, { ...once, requiresApproval: true });
+    const isStarted = new Promise((resolve) => {
+      onEffect = () => new Promise((resume) => resolve(resume));
+    });
+    await w.client.approve(task);
+    const resume = (await isStarted) as () => void;
+    onEffect = () => undefined;
+    proxy.refuse(true);
+    proxy.cut();
+    resume();
+    const listing = await w.client.submit('list', {}, once);
+    await w.until('task.started', { task: listing.id });
+    await w.client.result(await w.client.submit('charge', { name: 'plain' }));
+    expect(await checks()).toEqual(['PostgreSQL']);
+    proxy.refuse(false);
+    await Promise.all([w.client.result(task), w.client.result(listing)]);
+    expect(effects).toEqual({ log: ['1'], plain: ['charge'] });
+    await proxy.stop();
+  });
+});
