@@ -1,14 +1,17 @@
 // `npm run soak -- --minutes M`: runs a manager, an API and an agent with small heaps under a mixed load, on private
-// servers. It samples what each process, Redis and RabbitMQ hold, and reports what kept growing. Exits with 1 if
-// anything did, or if a process exited.
+// servers. It samples what each process and store holds, and reports what kept growing. Exits with 1 if
+// anything did, or if a process exited. `--slower N` divides the load by N.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { capability } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
+import { workflow } from '../../src/agent/workflow/workflow.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { freePorts } from '../../src/local/ports.js';
@@ -17,13 +20,19 @@ import { strangerAt } from '../support/amqp.js';
 import { growing, type Sample } from './growth.js';
 
 const SAMPLE_MS = 5000;
-const HEAP_MB = 64;
+const HEAP_MB = 96;
 /** Bounded by a retention time or count (docs/reference/redis-keys.md) that a run is too short to reach. */
 const BOUNDED = ['discarded', 'redriven', 'journal', 'feed-numbers', 'feed-sources'].map((kind) => `muster:${kind}`);
+/** The same for tables and blobs. They are reported, but may grow. */
+const LASTING = /^postgres: (rows in (journal|charges|budgets)|MB)$|^blobs|^redis: .*blob/;
 const ROOT = join(__dirname, '../..');
 
 const { values } = parseArgs({
-  options: { minutes: { type: 'string', default: '20' }, agent: { type: 'boolean', default: false } },
+  options: {
+    minutes: { type: 'string', default: '20' },
+    slower: { type: 'string', default: '1' },
+    agent: { type: 'boolean', default: false },
+  },
 });
 
 /** What the long-lived agent does: some tasks succeed, some fail once, some die. */
@@ -35,7 +44,14 @@ async function runAgent(): Promise<void> {
     return { done: context.id };
   });
   const echo = capability('echo').handle((input) => input);
-  await agent('worker', [work, echo], { concurrency: 8 }).start();
+  const order = workflow('order', async ({ n }: { n: number }, flow) => {
+    await flow.step('book', () => flow.context.spend({ usd: 0.01 }), { undo: () => null });
+    await flow.task('pack', 'work', {});
+    await flow.sleep('settle', 2000);
+    if (n % 5 === 0) throw Object.assign(new Error('on purpose'), { retryable: false });
+    return 'x'.repeat(n % 4 === 0 ? 100_000 : 10);
+  });
+  await agent('worker', [work, echo, order], { concurrency: 8 }).start();
 }
 
 class Soak {
@@ -48,8 +64,12 @@ class Soak {
   #api = '';
 
   async run(minutes: number): Promise<number> {
-    this.#services = await startServices({ directory: join(this.#directory, 'servers'), managementPlugin: true });
-    mkdirSync(join(this.#directory, 'tmp'));
+    this.#services = await startServices({
+      directory: join(this.#directory, 'servers'),
+      managementPlugin: true,
+      postgres: true,
+    });
+    for (const name of ['tmp', 'blobs']) mkdirSync(join(this.#directory, name));
     const [manager, api, http, worker] = (await freePorts([undefined, undefined, undefined, undefined])) as [
       number,
       number,
@@ -61,6 +81,10 @@ class Soak {
       AMQP_URL: this.#services.amqpUrl!,
       REDIS_URL: this.#services.redisUrl!,
       MUSTER_RETENTION_MS: '60000',
+      MUSTER_POSTGRES_URL: this.#services.postgresUrl!,
+      MUSTER_ARCHIVE_AFTER_MS: '15000',
+      MUSTER_BLOBS: pathToFileURL(join(this.#directory, 'blobs')).href,
+      MUSTER_BLOB_THRESHOLD: '65536',
       MUSTER_LOG_LEVEL: 'silent',
       MUSTER_FEED_LENGTH: '2000',
     };
@@ -109,7 +133,7 @@ class Soak {
         const began = Date.now();
         await step(n).catch((error: Error) => errors.set(error.message, (errors.get(error.message) ?? 0) + 1));
         turns += 1;
-        await delay(Math.max(0, ms - (Date.now() - began)));
+        await delay(Math.max(0, Math.min(until, began + ms * Number(values.slower)) - Date.now()));
       }
     };
     await Promise.all([
@@ -124,6 +148,7 @@ class Soak {
         });
         await client.runOutcome(id);
       }),
+      every(1000, async (n) => client.outcome(await client.submit('order', { n }, { idempotencyKey: `order-${n}` }))),
       every(200, () => client.request('echo', 'echo', { hello: 1 })),
       every(500, () => client.publish('soak.tick', { at: Date.now() })),
       every(1000, () => this.#overHttp()),
@@ -135,7 +160,7 @@ class Soak {
         await stranger.waitForConfirms();
       }),
       every(60_000, (n) => (n === 0 ? Promise.resolve() : this.#discard())),
-      every(SAMPLE_MS, () => this.#sample()),
+      every(SAMPLE_MS, () => this.#sample(client)),
     ]);
     await client.close();
     process.stderr.write(`${turns} steps of load; failed: ${JSON.stringify([...errors])}\n`);
@@ -186,7 +211,7 @@ class Soak {
     await new Promise((resolve) => child.once('exit', resolve));
   }
 
-  async #sample(): Promise<void> {
+  async #sample(client: Client): Promise<void> {
     const counts: Record<string, number> = {};
     for (const [name, { child, metrics }] of this.#processes) {
       const text = await (await fetch(`http://127.0.0.1:${metrics}/metrics`)).text();
@@ -202,7 +227,8 @@ class Soak {
           Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1] ?? 0) / 1024;
     }
     counts['temporary files'] = readdirSync(join(this.#directory, 'tmp'), { recursive: true }).length;
-    Object.assign(counts, await this.#inRedis(), await this.#inRabbit());
+    Object.assign(counts, await this.#inRedis(), await this.#inRabbit(), await this.#inPostgres(client));
+    counts['blobs: files and folders'] = readdirSync(join(this.#directory, 'blobs'), { recursive: true }).length;
     this.#samples.push({ at: Date.now(), counts });
   }
 
@@ -226,6 +252,17 @@ class Soak {
     }
   }
 
+  async #inPostgres({ instance: { ports } }: Client): Promise<Record<string, number>> {
+    const { query } = ports.postgres!;
+    const counts: Record<string, number> = {};
+    for (const [store, bytes] of Object.entries(await ports.storageUse!())) counts[`${store}: MB`] = bytes / 2 ** 20;
+    for (const { relname } of await query('SELECT relname FROM pg_stat_user_tables'))
+      counts[`postgres: rows in ${relname}`] = Number(
+        (await query(`SELECT count(*) FROM muster.${relname}`))[0]!.count,
+      );
+    return counts;
+  }
+
   async #inRabbit(): Promise<Record<string, number>> {
     const { username, password, origin } = new URL(this.#services.managementUrl!);
     const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` };
@@ -241,9 +278,14 @@ class Soak {
   }
 
   #verdict(): number {
-    const grown = growing(this.#samples);
+    const grown = growing(this.#samples).filter(({ name }) => !LASTING.test(name));
     const last = this.#samples.at(-1)?.counts ?? {};
-    for (const [name, count] of Object.entries(last).sort()) process.stdout.write(`${name}: ${Math.round(count)}\n`);
+    process.stdout.write('After a third, two thirds and all of the time:\n');
+    const shown = [1, 2, 3].map((third) => this.#samples[Math.ceil((this.#samples.length * third) / 3) - 1]);
+    for (const name of Object.keys(last).sort())
+      process.stdout.write(
+        `${name}: ${shown.map((sample) => Math.round((sample!.counts[name] ?? 0) * 10) / 10).join(', ')}\n`,
+      );
     for (const failure of this.#failures) process.stdout.write(`FAILED ${failure}\n`);
     for (const { name, thirds } of grown)
       process.stdout.write(`GROWS ${name}: ${thirds.map((median) => Math.round(median * 10) / 10).join(', ')}\n`);

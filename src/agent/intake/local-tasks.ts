@@ -131,6 +131,11 @@ export class LocalTasks {
     return this.#byId.get(id)?.findLast((work) => work.state === 'running');
   }
 
+  /** An attempt whose number a new grant repeats. Numbers repeat only after Redis has lost data. */
+  forgotten({ id, attempt }: ClaimedTask['grant']): Work | undefined {
+    return this.#byId.get(id)?.find((work) => work.attempt !== undefined && work.attempt.attempt >= attempt);
+  }
+
   allRunning(): Work[] {
     return [...this.#byId.values()].flat().filter((work) => work.state === 'running');
   }

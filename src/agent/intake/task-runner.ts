@@ -31,6 +31,7 @@ import type { Scheduler } from './scheduler.js';
 import type { Slot } from './slots.js';
 
 const ACK_AFTER_MS = 600_000;
+const ENDED_POLL_MS = 50;
 
 export interface TaskRunnerDeps {
   readonly instance: Instance;
@@ -85,6 +86,8 @@ export class TaskRunner {
     try {
       if (!(await (first.task === undefined ? this.#claim(first, 'claiming') : this.#verifyPrefetched(first)))) return;
       while (work !== undefined) {
+        const forgotten = tasks.forgotten(work.task!.grant);
+        if (forgotten !== undefined) await this.#end(forgotten);
         // A cancellation or the loss of the lease can overtake the response that grants the task.
         if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
         const { answer, slotFree } = await this.#perform(work, slot);
@@ -110,6 +113,12 @@ export class TaskRunner {
       if (work !== undefined) tasks.remove(work);
       if (successor !== undefined) tasks.remove(successor);
     }
+  }
+
+  /** Abandons an attempt and waits for its handler, which would otherwise write into the workspace of the next one. */
+  async #end(work: Work): Promise<void> {
+    if (work.state === 'running') work.attempt!.abandon(LeaseLost(work.attempt!.id));
+    while (work.state !== undefined) await sleep(this.#deps.instance.ports.clock, ENDED_POLL_MS);
   }
 
   /** Claims a task before it has a slot, and passes it to the scheduler. Never rejects. */

@@ -1,10 +1,11 @@
 // The directory behind `context.workspace`. Each attempt has its own path, unless it takes over the path that an earlier
 // attempt recorded. That attempt may still be cleaning up, so a file beside the path names the new owner.
+
 import { randomUUID } from 'node:crypto';
 import { lstatSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { reportFailure } from '../../base/async/service.js';
 import type { Emitter } from '../../features/emitter.js';
 
@@ -31,6 +32,8 @@ export class Directory {
   }
 
   get path(): string {
+    // After Redis has lost data, an attempt can have the number of an earlier one.
+    if (!this.isMade && exists(this.#path)) this.takeOver(basename(this.#path));
     if (!this.isMade) {
       mkdirSync(this.#path, { recursive: true });
       this.isMade = true;

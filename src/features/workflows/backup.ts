@@ -9,6 +9,7 @@ import type { Task, TaskMessage } from '../tasks/contract.js';
 import { placeOf } from '../tasks/lineage.js';
 import type { SubmittedWith, TaskBackup } from '../tasks/recovery/backup.js';
 import { undoneBy } from '../tasks/rules/of-workflow.js';
+import { APPROVAL } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import type { ApprovalAnswer, NewTask } from '../tasks/store-types.js';
 import { recoveryStoreOf } from './conclusions.js';
@@ -159,8 +160,11 @@ export class WorkflowBackup implements TaskBackup {
       const [task, body] = await Promise.all([ports.tasks.find(id), ports.tasks.body(id)]);
       const saved = await submissionOf(this.#instance, id);
       if (history === undefined || task === undefined || body === undefined || saved === undefined) return;
-      if (body !== saved.body)
-        await ports.workflows.write(id, { submission: { text: JSON.stringify({ ...saved, body }) } });
+      if (body !== saved.body) {
+        const editNeedsApproval = task.waiting_for.includes(APPROVAL);
+        const submission = { text: JSON.stringify({ ...saved, body, editNeedsApproval } satisfies Submission) };
+        await ports.workflows.write(id, { submission, ...(editNeedsApproval && { set: { isApproved: null } }) });
+      }
       if (history.ended?.as === 'failed' && !isFinalState(task.status))
         await ports.workflows.write(id, { token: history.token, set: { status: 'running', ended: null } });
     };

@@ -1,10 +1,11 @@
 // Brings a task up to date with its history in PostgreSQL, after Redis has returned to an earlier state.
+
 import type { Instance } from '../instance.js';
 import type { Conclusion } from '../recovery/store.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
 import { adopt } from './ownership.js';
-import { completeRecovery } from './recovery.js';
+import { completeRecovery, submissionOf } from './recovery.js';
 import { isCancelledByCaller } from './rules.js';
 import type { StoredWorkflow } from './store.js';
 import { arrivedFor } from './stranded.js';
@@ -47,7 +48,10 @@ async function concludeStep(instance: Instance, id: string, conclusion: Conclusi
   if (conclusion.status === 'completed' || own?.isSaved !== true) await store.conclude(id, conclusion);
 }
 
-/** Repeats a replay that Redis has lost. */
-async function revive({ ports }: Instance, id: string): Promise<void> {
-  while ((await ports.tasks.redrive({ id })).outcome === 'more');
+/** Repeats a replay that Redis has lost, with the input that it had. */
+async function revive(instance: Instance, id: string): Promise<void> {
+  const { tasks } = instance.ports;
+  const [saved, body] = await Promise.all([submissionOf(instance, id), tasks.body(id)]);
+  const edit = saved?.editNeedsApproval !== undefined && saved.body !== body && { body: saved.body };
+  while ((await tasks.redrive({ id, ...edit })).outcome === 'more');
 }

@@ -23,6 +23,8 @@ import type { StoredWorkflow } from './store.js';
 export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'dependencies'> {
   /** Its position in its order key, which orders the submissions of one millisecond. */
   readonly position?: number | undefined;
+  /** Set if a replay has changed the input: whether that needs a new approval, although the workflow has started. */
+  readonly editNeedsApproval?: boolean;
 }
 
 /** The task of a workflow that has ended is scheduled for this time, so that it cannot start before it is concluded. */
@@ -164,7 +166,8 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
   const hasStarted = isHidden !== true;
   const until = typeof unique?.until === 'number' ? firstOwner + unique.until - now : unique?.until;
   const holdsKey = typeof until === 'number' ? until > 0 : until === 'finished' || (until === 'started' && !hasStarted);
-  const needsApproval = requiresApproval && !hasStarted && isApproved !== true;
+  const needsApproval =
+    requiresApproval && (!hasStarted || submission.editNeedsApproval === true) && isApproved !== true;
   return {
     ...task,
     requiresApproval: needsApproval,

@@ -31,6 +31,13 @@ describeWithPostgres('PostgreSQL over TLS', () => {
     expect(await isEncrypted(connect({}, ''))).toBe(false);
   });
 
+  it('trusts the authority in sslrootcert, and no other', async () => {
+    const trusting = (file: string, more = {}) => connect(more, `?sslmode=require&sslrootcert=${file}`);
+    expect(await isEncrypted(trusting(ours.ca, { MUSTER_TLS_CA: another.ca }))).toBe(true);
+    for (const file of [another.ca, 'system', 'missing.pem'])
+      await expect(isEncrypted(trusting(file))).rejects.toThrow(/certificate/);
+  });
+
   it('rejects a certificate from an unknown authority in every mode', async () => {
     const refused = { code: 'STORE_UNAVAILABLE', message: expect.stringMatching(/certificate.*MUSTER_TLS_/) };
     await expect(connect({ MUSTER_TLS_CA: another.ca }).query('SELECT 1')).rejects.toMatchObject(refused);

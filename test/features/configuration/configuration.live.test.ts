@@ -195,7 +195,8 @@ describeWithPostgres('configuration', () => {
       code: 'STORE_UNAVAILABLE',
       message: expect.stringContaining('is being recovered from PostgreSQL'),
     });
-    await Promise.all([recover(), configuration!.restore()]);
+    await w.manager();
+    await w.client.instance.ports.recovery!.completed();
     expect(await claim()).toMatchObject({ outcome: 'unknown' });
   });
 

@@ -1,10 +1,11 @@
 // Redis is emptied, or returns to a random earlier moment. What has ended in PostgreSQL has ended, and no effect repeats.
+
 import { capability, NonRetryableError, workflow } from 'muster';
 import { readProblems } from '../../../src/features/overview/problems.js';
 import { Chance } from '../../../src/testing/index.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
-import { testSeeds } from '../../support/seeds.js';
+import { caseCount, testSeeds } from '../../support/seeds.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { type Settings, type World, world } from '../../support/world.js';
 import { archiveAll } from '../archive/work.js';
@@ -69,7 +70,7 @@ describeWithPostgres('the recovery', () => {
     await all.exec();
   }
 
-  it.each(testSeeds(2))('keeps every end, and repeats no effect (seed %i)', async (seed) => {
+  it.each(testSeeds(caseCount(3)))('keeps every end, and repeats no effect (seed %i)', async (seed) => {
     const chance = new Chance(seed);
     await open();
     const snapshots: Snapshot[] = [];
