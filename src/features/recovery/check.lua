@@ -4,8 +4,9 @@
 --   process: run_id of the Redis process
 --   seen: the highest `beat` that the caller has read while work was not paused | 0
 --   database: the id of the installation's database, if the caller knows it | ''
+--   found: the id of the caller's database, which may be the wrong one | ''
 -- Reply: JSON of the hash, with `now`
-local PREFIX, process, seen, database = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
+local PREFIX, process, seen, database, found = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4], ARGV[5]
 local KEY, BEAT_MS = PREFIX .. ':waiters:#recovery', 100
 local seconds, micros = unpack(redis.call('TIME'))
 local now_us = seconds * 1000000 + micros
@@ -30,7 +31,8 @@ end
 -- An earlier pass may have used another database.
 local is_named = database ~= '' and not state.database
 -- An id begins with the pass in which it was made (database.ts). Otherwise Redis has had it before.
-if is_named and string.match(database, '^%d+') ~= state.pass then cause = cause or 'emptied' end
+local id = is_named and database or not state.database and not state.cause and found or ''
+if id ~= '' and string.match(id, '^%d+') ~= state.pass then cause = cause or 'emptied' end
 local noticed_at = redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '0'
 
 if cause or is_named or state.process ~= process then

@@ -8,7 +8,7 @@ import type { Instance } from '../instance.js';
 
 /** Work is paused during these stages. Their duration depends on unfinished work, and not on the size of the archive. */
 const PAUSING_STAGES = ['configuration', 'tasks', 'workflows'] as const;
-/** Work continues during the others, and looks up in PostgreSQL what Redis lacks. Only managers run them. */
+/** Work continues during the others, and looks up in PostgreSQL what Redis lacks.  */
 export const STAGES = [...PAUSING_STAGES, 'compensations', 'archive', 'results', 'dead letters'] as const;
 export type Stage = (typeof STAGES)[number];
 

@@ -126,8 +126,8 @@ export class Coordinator implements Recovery {
     for (; waitsIn(state.stage); state = await this.#poll(partition)) {
       const { loss, now, stage } = state;
       const waitedMs = clock.monotonic() - began;
-      const isOwnTurn = pausesWork(stage) && (loss === undefined || Math.abs(now - loss.at) >= MANAGER_FIRST_MS);
-      if (this.#manager !== undefined || isOwnTurn) this.#run(partition);
+      const isOwnTurn = loss === undefined || Math.abs(now - loss.at) >= MANAGER_FIRST_MS;
+      if (this.#manager !== undefined || isOwnTurn) this.#run(partition, !pausesWork(stage));
       const { failure } = partition;
       if (loss === undefined) {
         // Plain tasks of a new installation do not depend on PostgreSQL.
@@ -150,14 +150,15 @@ export class Coordinator implements Recovery {
   }
 
   /** Continues the pass in the background, unless a process is doing so. */
-  #run(partition: Partition): void {
+  #run(partition: Partition, needsAll = false): void {
     const { insider: instance } = this;
     if (partition.isRunning || instance === undefined || clock.monotonic() < partition.retryAt) return;
     const { runPass } = require('./pass.js') as typeof import('./pass.js');
     const { store, number } = partition;
     const signal = this.#manager?.signal ?? instance.ending;
+    const isManager = this.#manager !== undefined;
     partition.isRunning = true;
-    void runPass({ instance, store, partition: number, isManager: this.#manager !== undefined, signal })
+    void runPass({ instance, store, partition: number, isManager, runsAll: isManager || needsAll, signal })
       .then(
         () => {
           partition.failure = undefined;

@@ -14,6 +14,8 @@ export interface PassDeps {
   readonly store: RecoveryStore;
   readonly partition: number;
   readonly isManager: boolean;
+  /** Otherwise it stops once work may continue. */
+  readonly runsAll: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -37,8 +39,8 @@ export async function runPass(deps: PassDeps): Promise<void> {
 }
 
 async function runStages(deps: PassDeps, save: (progress: PassProgress) => Promise<boolean>): Promise<void> {
-  const { instance, store, partition, isManager, signal } = deps;
-  for (let state = await store.check(); state.stage !== 'done' && (isManager || pausesWork(state.stage)); ) {
+  const { instance, store, partition, runsAll, signal } = deps;
+  for (let state = await store.check(); state.stage !== 'done' && (runsAll || pausesWork(state.stage)); ) {
     const { stage, loss } = state;
     let checked = state.cursor === '' ? 0 : state.checked;
     for await (const { count, cursor = '' } of RUN_STAGE[stage]({ ...deps, state })) {

@@ -52,13 +52,19 @@ export class RedisRecoveryStore implements RecoveryStore {
     return callers.map(() => state);
   });
 
-  async #check(): Promise<RecoveryState> {
+  async #check(found = ''): Promise<RecoveryState> {
     const { redis, keys } = this.#connection;
     this.#process ??= /^run_id:(\w+)/m.exec(await withStoreErrors(() => redis.info('server'), 'info'))?.[1] ?? '';
     const process = this.#process;
-    const reply = await runScript(redis, check, [keys.prefix, process, this.#seen, this.#database.expected ?? '']);
+    const reply = await runScript(redis, check, [
+      keys.prefix,
+      process,
+      this.#seen,
+      this.#database.expected ?? '',
+      found,
+    ]);
     // The command was queued while the connection was down, so it has named the previous process.
-    if (this.#process !== process) return this.#check();
+    if (this.#process !== process) return this.#check(found);
     const stored = JSON.parse(reply as string);
     if (stored.open === '1') this.#seen = Math.max(this.#seen, Number(stored.beat));
     this.#database.expected = stored.database ?? this.#database.expected;
@@ -76,14 +82,10 @@ export class RedisRecoveryStore implements RecoveryStore {
   }
 
   async checkWithDatabase(isManager: boolean): Promise<RecoveryState> {
-    const { redis, keys } = this.#connection;
-    const { pass, now, loss } = await this.check();
-    const isNamed = this.namesDatabase;
-    const id = await (isManager && !isNamed ? this.#database.identify(pass) : this.#database.storedId());
-    if (!isNamed && loss === undefined && id?.startsWith(`${pass} `) === false)
-      await withStoreErrors(() => redis.hset(keys.recovery, { cause: 'emptied', lost_at: now }), 'recovery');
+    const { pass } = await this.check();
+    const id = await (isManager && !this.namesDatabase ? this.#database.identify(pass) : this.#database.storedId());
     if (isManager) this.#database.expected ??= id;
-    return this.check();
+    return this.#check(id);
   }
 
   async hold(pass: string, holder: string, ms: number, progress?: PassProgress): Promise<boolean> {

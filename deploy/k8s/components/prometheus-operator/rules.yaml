@@ -113,6 +113,30 @@ spec:
           annotations:
             summary: Redis uses {{ $value | humanizePercentage }} of maxmemory, and refuses new submissions.
             runbook: docs/runbooks.md#musterstorefull
+        - alert: MusterPostgresUnavailable
+          expr: max by (check) (muster_problems{check="PostgreSQL"}) > 0
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: Managers cannot use PostgreSQL, so workflows wait.
+            runbook: docs/runbooks.md#musterpostgresunavailable
+        - alert: MusterStoreLostData
+          expr: max by (check) (muster_problems{check="store loss"}) > 0
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: Redis has lost data within the last hour.
+            runbook: docs/runbooks.md#musterstorelostdata
+        - alert: MusterServerDegraded
+          expr: max by (check) (muster_problems{check!~"PostgreSQL|store loss|store memory"}) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: The check {{ $labels.check }} has found a problem for ten minutes.
+            runbook: docs/runbooks.md#musterserverdegraded
         - alert: MusterLoopsFail
           expr: |-
             sum by (loop) (
