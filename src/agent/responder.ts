@@ -17,7 +17,7 @@ import { type BreakerOptions, underBreaker } from '../features/breakers/dependen
 import type { Emitter } from '../features/emitter.js';
 import type { LockOptions } from '../features/locks/client.js';
 import type { HeldLock } from '../features/locks/keeper.js';
-import { type Chain, chainIn } from '../features/requests/chain.js';
+import { type Chain, chainIn, type Sponsor, sponsorIn } from '../features/requests/chain.js';
 import type { RequestEvent, ResponseEvent } from '../features/requests/contract.js';
 import { BUSY } from '../features/requests/reply.js';
 import { serveSpan } from '../features/spans.js';
@@ -227,6 +227,10 @@ class RequestWork implements Work {
     return this.#context.untrusted;
   }
 
+  get tenant(): string | undefined {
+    return this.#context.tenant;
+  }
+
   get defaults(): DefaultsLevel {
     return this.#context.defaults;
   }
@@ -243,6 +247,7 @@ class RequestContext implements Context {
   readonly run = '';
   readonly key = '';
   readonly labels = {};
+  readonly tenant: string | undefined;
   readonly attempt = 1;
   readonly token = 0;
   readonly agent: string;
@@ -254,6 +259,7 @@ class RequestContext implements Context {
   #abortReason: Error | undefined;
   /** Hop counts, which bound cycles of tasks and requests. */
   readonly #chain: Chain;
+  readonly #sponsor: Sponsor;
   readonly #offer: Offer;
   #traceparent: string | undefined;
   #workspace: Directory | undefined;
@@ -270,6 +276,8 @@ class RequestContext implements Context {
     this.log = deps.log;
     const { traceparent: given } = message.headers;
     this.#chain = chainIn(message.headers);
+    this.#sponsor = sponsorIn(message.headers);
+    this.tenant = this.#sponsor.tenant;
     this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
   }
 
@@ -317,6 +325,8 @@ class RequestContext implements Context {
     return {
       traceparent: this.traceparent,
       ...this.#chain,
+      ...this.#sponsor,
+      defaults: this.defaults,
       priority: this.priority,
       get untrusted() {
         return context.untrusted;
@@ -380,9 +390,9 @@ class RequestContext implements Context {
     const { checkedOptions, readOutcomes } =
       require('../features/outcomes/read.js') as typeof import('../features/outcomes/read.js');
     const options = checkedOptions(given);
-    // A request does not name the tenant of the task for which it was sent.
+    // A request does not name the outside caller or chat of the task for which it was sent.
     if (this.#chain.hops > 0) return [];
-    const reader = { capability: this.#offer.name, untrusted: this.untrusted };
+    const reader = { capability: this.#offer.name, tenant: this.tenant, untrusted: this.untrusted };
     return readOutcomes(this.client.instance.ports.tasks, reader, options, (mark) => this.work.onUntrusted(mark));
   };
 

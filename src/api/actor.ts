@@ -1,11 +1,13 @@
 // Identifies the caller of an HTTP request for the journal, per-caller limits and idempotency keys.
 
-import { agentName } from '../base/names.js';
+import type { z } from 'zod';
+import { defaultsLevel } from '../base/defaults.js';
+import { agentName, limitKey, taskId } from '../base/names.js';
 import { priorityInput } from '../base/priority.js';
 import type { Config } from '../base/process/config.js';
 import { validate } from '../base/validation/validate.js';
 import type { Principal } from '../features/access/contract.js';
-import { authorOf, isOnly } from '../features/access/rules.js';
+import { authorOf, isOnly, missingPermission, tenantWithin } from '../features/access/rules.js';
 import { currentActor } from '../features/journal/actor.js';
 import { readChain } from '../features/requests/chain.js';
 import type { Origin } from '../features/tasks/origin.js';
@@ -41,6 +43,7 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   const place = {
     traceparent,
     ...link,
+    ...workOf(principal, headers),
     ...(link?.untrusted !== undefined && { forTask: link.untrusted.via?.at(-1) }),
     ...(priority !== undefined && { priority: validate(priorityInput, priority, 'The muster-priority header') }),
   };
@@ -49,4 +52,20 @@ export function originOf(call: { principal: Principal; traceparent: string; head
   // One subject may hold a token for each of several tenants.
   const caller = [callerOf(principal), ...(principal.scope?.tenants?.toSorted() ?? [])].join(' ');
   return { ...place, caller, author, isAgent: isOnly(principal, 'agent'), scope: principal.scope };
+}
+
+/** What the headers say about the work for which an agent calls. A tenant's credentials always call for that tenant. */
+function workOf(principal: Principal, headers: Headers): Pick<Origin, 'tenant' | 'payer' | 'defaults'> {
+  if (missingPermission(principal, 'agent') !== undefined) return {};
+  const { scope } = principal;
+  const read = <T>(schema: z.ZodType<T>, name: string): T | undefined =>
+    headers[name] === undefined ? undefined : validate(schema, headers[name], `The ${name} header`);
+  const named = read(limitKey, 'muster-tenant');
+  const isKnown = named !== undefined || scope?.tenants?.length === 1;
+  return {
+    tenant: isKnown ? tenantWithin(scope, named, 'The muster-tenant header') : undefined,
+    // A tenant could otherwise spend the budget of another's task.
+    payer: scope?.tenants === undefined ? read(taskId, 'muster-payer') : undefined,
+    defaults: read(defaultsLevel, 'muster-defaults'),
+  };
 }

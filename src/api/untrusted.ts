@@ -1,4 +1,6 @@
 // The untrusted mark of an HTTP request, and of its response.
+
+import { BASE_LEVEL } from '../base/defaults.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { agentOf } from '../base/instances.js';
 import { taskId } from '../base/names.js';
@@ -15,7 +17,7 @@ import type { Call, Route, RouteResponse } from './route.js';
 type Headers = Call['headers'];
 
 /**
- * Resolves to the headers, with the mark of the task that `muster-task` names in `muster-chain`. Rejects with FORBIDDEN
+ * Resolves to the headers, with the mark, tenant and level of the task that `muster-task` names. Rejects with FORBIDDEN
  * if the request is marked and the route is an operator action, and with INVALID_INPUT.
  */
 export async function admitMarked(
@@ -27,19 +29,25 @@ export async function admitMarked(
   if (route.role === 'anyone' || route.role === 'guest') return headers;
   const chain = readChain(String(headers['muster-chain'] ?? '0.0'));
   const named = headers['muster-task'];
-  const mark = (named === undefined ? undefined : await markOfOwnTask(tasks, principal, named)) ?? chain.untrusted;
+  const task = named === undefined ? undefined : await ownTask(tasks, principal, named);
+  const mark = (task && markOfResult(task)) ?? chain.untrusted;
   const parent = isOperatorAction(route) ? taskId.safeParse(Object(body).parent).data : undefined;
   authorizeMarked(route, mark ?? (parent === undefined ? undefined : await markOfTasks(tasks, [parent])));
-  if (mark === chain.untrusted) return headers;
-  return { ...headers, 'muster-chain': chainOf({ 'x-muster-hops': chain.hops, 'x-muster-asked': chain.asked }, mark) };
+  const ofTask = task?.tenant && { 'muster-tenant': task.tenant, 'muster-defaults': task.defaults ?? BASE_LEVEL };
+  if (mark === chain.untrusted) return { ...headers, ...ofTask };
+  return {
+    ...headers,
+    ...ofTask,
+    'muster-chain': chainOf({ 'x-muster-hops': chain.hops, 'x-muster-asked': chain.asked }, mark),
+  };
 }
 
-async function markOfOwnTask(tasks: Stores['tasks'], principal: Principal, header: string | string[]) {
+async function ownTask(tasks: Stores['tasks'], principal: Principal, header: string | string[]) {
   const what = 'The muster-task header';
   const task = await tasks.find(validate(taskId, header, what));
   const mayNameAny = principal.scope === undefined && missingPermission(principal, 'operator') === undefined;
   if (task !== undefined && (mayNameAny || (task.agent !== undefined && agentOf(task.agent) === principal.agent)))
-    return markOfResult(task);
+    return task;
   throw InvalidInput(what, 'name a task that the agent of these credentials runs');
 }
 

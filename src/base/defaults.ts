@@ -17,6 +17,7 @@ const SINCE = {
   exactQuestions: '0.3',
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',
+  namesPerTenant: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;
 
 export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;

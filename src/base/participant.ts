@@ -7,6 +7,4 @@ export interface Participant {
   readonly isAgent: boolean;
   /** The task whose handler acts. It stays the same when the handler resumes on another agent. */
   readonly task?: string | undefined;
-  /** The tenant of that task. */
-  readonly tenant?: string | undefined;
 }

@@ -21,7 +21,13 @@ import type { Conversations } from '../features/conversations/client.js';
 import type { Coordination } from '../features/coordination/client.js';
 import type { CostQuery } from '../features/costs/client.js';
 import type { CostReport } from '../features/costs/contract.js';
-import { publishTopic, type Subscribed, subscribe, type TopicHandler } from '../features/events/topics.js';
+import {
+  publishTopic,
+  type Subscribed,
+  subscribe,
+  type TopicHandler,
+  tenantPassedOn,
+} from '../features/events/topics.js';
 import type { Handoffs } from '../features/handoffs/client.js';
 import type { Instance } from '../features/instance.js';
 import { Limits } from '../features/limits/client.js';
@@ -54,7 +60,7 @@ import {
 import type { Run, RunSpec, Task, TaskOutcome } from '../features/tasks/contract.js';
 import { UntrustedRefused } from '../features/tasks/errors.js';
 import { findOrSurvivor, orSurvivor } from '../features/tasks/merged.js';
-import type { Origin } from '../features/tasks/origin.js';
+import { carriedBy, type Origin } from '../features/tasks/origin.js';
 import { originOfParent } from '../features/tasks/parent.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import type { RunOutcome } from '../features/tasks/store-types.js';
@@ -132,9 +138,9 @@ export class Client {
     this.#origin = origin;
   }
 
-  /** @internal The untrusted mark of whoever is calling this client. */
+  /** @internal The untrusted mark and the tenant of whoever is calling this client. */
   get marks(): CallerMark {
-    this.#marks ??= new CallerMark(this.#instance.ports.tasks, this.#origin);
+    this.#marks ??= new CallerMark(this.#instance.ports.tasks, this.#origin, this.#instance.config.MUSTER_DEFAULTS);
     return this.#marks;
   }
 
@@ -144,7 +150,7 @@ export class Client {
       // Loaded lazily, along with the cron library, since most processes use no schedules.
       const { Schedules } =
         require('../features/schedules/client.js') as typeof import('../features/schedules/client.js');
-      const schedules = new Schedules(this.#instance, this.#origin);
+      const schedules = new Schedules(this.#instance, this.#origin, this.marks);
       this.#schedules = forOperators('schedules', schedules, this.marks, ['get', 'list', 'moments']);
     }
     return this.#schedules;
@@ -173,7 +179,6 @@ export class Client {
       const { Threads } = require('../features/threads/client.js') as typeof import('../features/threads/client.js');
       this.#threads = new Threads(this.#instance, {
         identity: this.identity,
-        tenant: this.#origin?.tenant,
         caller: this.#origin?.caller,
         calls: this.#calls,
         marks: this.marks,
@@ -207,7 +212,7 @@ export class Client {
   get triggers(): Triggers {
     if (this.#triggers === undefined) {
       const { Triggers } = require('../features/triggers/client.js') as typeof import('../features/triggers/client.js');
-      const triggers = new Triggers(this.#instance, this.identity);
+      const triggers = new Triggers(this.#instance, this.identity, this.marks);
       this.#triggers = forOperators('triggers', triggers, this.marks, ['get', 'list']);
     }
     return this.#triggers;
@@ -320,7 +325,7 @@ export class Client {
 
   get #participant(): Participant {
     const isAgent = this.#origin?.isAgent ?? this.#instance.agentId !== undefined;
-    return { identity: this.identity, isAgent, task: this.#origin?.parent, tenant: this.#origin?.tenant };
+    return { identity: this.identity, isAgent, task: this.#origin?.parent };
   }
 
   /** Sessions, in which agents investigate something together. */
@@ -387,7 +392,7 @@ export class Client {
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
     const submit = async (): Promise<TaskHandle> => {
-      const how = { idempotencyKey, after: after?.map(String), parent, untrusted: this.marks.mark };
+      const how = { idempotencyKey, after: after?.map(String), parent, ...this.marks.carried };
       const task = await submitTask(this.#instance, spec, this.#origin, how);
       if (!task.deduplicated) this.marks.recordStarted([task.id]);
       return task;
@@ -424,8 +429,8 @@ export class Client {
       workflowType: checked.labels?.workflow_type,
     };
     return submitSpan(about, ports.random, async (traceparent) => {
-      const untrusted = origin?.untrusted ?? this.marks.mark;
-      const { run, tasks } = await taskCommands.submissions.submitRun(checked, { ...origin, traceparent, untrusted });
+      const from = { ...origin, traceparent, ...carriedBy(origin, this.marks.carried) };
+      const { run, tasks } = await taskCommands.submissions.submitRun(checked, from);
       this.marks.recordStarted(tasks);
       submittedRun(run);
       for (const [i, task] of tasks.entries()) this.#instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);
@@ -732,8 +737,8 @@ export class Client {
     options: RequestOptions,
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
-    const { hops = 0, asked = 0, source } = this.#origin ?? {};
-    const { mark: untrusted } = this.marks;
+    const { hops = 0, asked = 0, source, parent, payer = parent } = this.#origin ?? {};
+    const { mark: untrusted, tenant } = this.marks;
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
     if (asked > maxHops)
       throw InvalidInput(
@@ -741,7 +746,19 @@ export class Client {
         `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
       );
     const { timeoutMs, priority = this.#origin?.priority, correlationId, signal } = options;
-    return { timeoutMs, priority, correlationId, signal, traceparent, hops, asked: asked + 1, source, untrusted };
+    return {
+      timeoutMs,
+      priority,
+      correlationId,
+      signal,
+      traceparent,
+      hops,
+      asked: asked + 1,
+      source,
+      untrusted,
+      tenant,
+      payer,
+    };
   }
 
   /**
@@ -791,8 +808,8 @@ export class Client {
   /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
   async publish(topic: string, data: unknown): Promise<void> {
     this.#checkOpen();
-    const { root, tenant } = this.#origin ?? {};
-    await publishTopic(this.#instance, topic, data, { root, tenant, untrusted: this.marks.mark });
+    const { mark: untrusted, tenant } = this.marks;
+    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root, tenant, untrusted });
   }
 
   /**
@@ -808,7 +825,10 @@ export class Client {
     this.#checkOpen();
     checkOptions('subscribe', options, { durable: true, root: true });
     const { root, durable } = options;
-    const hear: TopicHandler = this.marks.listener(handler);
+    const hear: TopicHandler = this.marks.listener(handler, {
+      isShared: durable !== undefined,
+      tenantOf: tenantPassedOn,
+    });
     if (root === undefined) return subscribe(this.#instance, pattern, hear, options);
     const { subscribeToTree } =
       require('../features/tasks/tree-view/subscribe.js') as typeof import('../features/tasks/tree-view/subscribe.js');

@@ -23,6 +23,7 @@ import type { Client } from '../client/client.js';
 import { givenName, tenantPrefix } from '../features/graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from '../features/graphs/store.js';
 import { LeaseLost } from '../features/tasks/errors.js';
+import { isForeign, type Owned, ownedBy, requireOwn } from '../features/tasks/tenant-names.js';
 import { type Marked, marked } from '../features/tasks/untrusted/caller.js';
 import type { Untrusted } from '../features/tasks/untrusted/contract.js';
 import { tenantName } from '../features/tenants/contract.js';
@@ -34,7 +35,7 @@ import { tenantName } from '../features/tenants/contract.js';
 const FRACTIONS = 2 ** 30;
 const PAGE = 20;
 
-interface StoredText extends Marked {
+interface StoredText extends Marked, Owned {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
   readonly metadata: CheckpointMetadata;
   readonly parent: string | undefined;
@@ -93,7 +94,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   /**
    * Invariant: a change of the level of defaults never hides a thread from a tenant. The task fails instead, because an
-   * empty thread would lose the state unnoticed, and a shared thread does not record whose data it has.
+   * empty thread would lose the state unnoticed, and a shared thread may have the data of several tenants.
    */
   async #checkNotHidden(name: string): Promise<void> {
     const { tenant, defaults } = this.#client.marks;
@@ -101,15 +102,15 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     const own = tenantPrefix(tenant) + name;
     if (defaults.threadsPerTenant) {
       const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
-      if (!(await exists(name)) || (await exists(own))) return;
+      if (!(await exists(name)) || (await exists(own)) || isForeign(await this.#latest(name), { tenant })) return;
       throw NotSupported(
         `The thread '${name}' is shared by all tenants, but this task's defaults give the tenant '${tenant}' its own threads`,
         'Give MusterSaver { perTenant: false } to keep sharing, or { perTenant: true } to start an empty thread',
       );
     }
+    requireOwn('graph thread', name, await this.#latest(name), { tenant });
     // A program may use one name for a shared thread and, through another saver, for a tenant's thread.
-    const latest = await this.#store.find(own, '');
-    if (latest === undefined || !((await this.#load(latest.text)) as StoredText).byDefaults) return;
+    if (!(await this.#latest(own))?.byDefaults) return;
     throw NotSupported(
       `The tenant '${tenant}' has its own thread '${name}', but with this task's defaults all tenants share threads`,
       'Give MusterSaver { perTenant: true } to continue that thread',
@@ -175,7 +176,8 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     }
     for (let offset = 0; ; offset += PAGE) {
       const page = await this.#store.threads(offset, PAGE);
-      yield* page.filter((name) => name === givenName(name));
+      for (const name of page.filter((each) => each === givenName(each)))
+        if (this.#isPerTenant !== undefined || !isForeign(await this.#latest(name), this.#client.marks)) yield name;
       if (page.length < PAGE) return;
     }
   }
@@ -211,6 +213,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       metadata,
       parent,
       ...(this.#isPerTenant === undefined && this.#tenant !== undefined && { byDefaults: true }),
+      ...(this.#isPerTenant === undefined && ownedBy(await this.#ownerAfter(thread))),
       ...marked(await this.#markAfter(thread, namespace, parent)),
     };
     const stored = await this.#store.put(
@@ -225,6 +228,19 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     if (!stored) throw LeaseLost(thread);
     this.#client.instance.emitter?.emit('graph.checkpointed', { thread: givenName(thread), checkpoint: checkpoint.id });
     return configOf(thread, namespace, checkpoint.id);
+  }
+
+  /** The tenant of a new checkpoint. An operator's update does not take the thread from its tenant. */
+  async #ownerAfter(thread: string): Promise<string | undefined> {
+    const { marks } = this.#client;
+    return (
+      this.#tenant ?? requireOwn('graph thread', thread, await this.#latest(thread), marks)?.tenant ?? marks.tenant
+    );
+  }
+
+  async #latest(thread: string): Promise<StoredText | undefined> {
+    const found = await this.#store.find(thread, '');
+    return found && ((await this.#load(found.text)) as StoredText);
   }
 
   /** The mark of a new checkpoint, which continues the state of its parent. */

@@ -80,6 +80,12 @@ export class McpAgent implements Work {
     return [...this.#held].map(([id, { untrusted }]) => markOfResult({ id, untrusted })).find(Boolean);
   }
 
+  /** With tasks of several tenants, only `parent` can say for whom the model acts. */
+  get tenant(): string | undefined {
+    const tenants = new Set([...this.#held.values()].map(({ tenant }) => tenant));
+    return tenants.size === 1 ? [...tenants][0] : undefined;
+  }
+
   get tasks(): readonly string[] {
     return [...this.#held.keys()];
   }
@@ -90,6 +96,7 @@ export class McpAgent implements Work {
       author: this.id,
       isAgent: true,
       untrusted: this.untrusted,
+      tenant: this.tenant,
     };
   }
 

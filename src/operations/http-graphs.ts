@@ -81,7 +81,11 @@ async function threadOf({ client, origin }: Caller, { thread, tenant, task: id }
   if (own !== undefined && tenant !== undefined && tenant !== own)
     throw InvalidInput(`The thread '${thread}'`, `task '${id}' belongs to the tenant '${own}', and not to '${tenant}'`);
   const scope = origin?.scope;
-  return httpThread(tenantWithin(scope, own ?? tenant, `The thread '${thread}'`), scope?.capabilities, thread);
+  return httpThread(
+    tenantWithin(scope, own ?? tenant ?? origin?.tenant, `The thread '${thread}'`),
+    scope?.capabilities,
+    thread,
+  );
 }
 
 const saveInThread = operation({

@@ -202,6 +202,7 @@ const sendTask = operation({
       after,
       parent,
       id: chosen,
+      ...client.marks.carried,
     });
     if (!deduplicated) client.marks.recordStarted([id]);
     return { id, deduplicated };

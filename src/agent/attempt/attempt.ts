@@ -553,6 +553,10 @@ export class Attempt implements Context, Host {
     return { ...this.#task.message.labels };
   }
 
+  get tenant(): string | undefined {
+    return this.#task.message.tenant;
+  }
+
   get message(): TaskMessage {
     return this.#task.message;
   }

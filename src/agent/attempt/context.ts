@@ -35,6 +35,8 @@ export interface Context {
   readonly run: string;
   /** The task's name within its run. */
   readonly key: string;
+  /** The tenant of the task or request. Whatever the handler submits, publishes or opens belongs to it too. */
+  readonly tenant?: string | undefined;
   /** The task's labels, including inherited ones. Empty for requests. */
   readonly labels: Readonly<Record<string, string>>;
   /**

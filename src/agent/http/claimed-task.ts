@@ -45,6 +45,7 @@ export interface HttpTask {
   readonly parent?: string;
   readonly grace_seconds?: number | undefined;
   readonly step?: string;
+  readonly tenant?: string | undefined;
   readonly labels?: Readonly<Record<string, string>>;
   /** Its own limits and those that its capability declares. */
   readonly limits?: readonly string[] | undefined;
@@ -119,6 +120,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     root,
     parent,
     step,
+    tenant: message.tenant,
     labels,
     limits: grant.limits ?? message.limits,
     untrusted: markOfClaimed(claimed),

@@ -15,7 +15,7 @@ import { isoTime } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../../features/instance.js';
 import { type AgentRecord, isProcessOf } from '../../features/registry/contract.js';
-import { chainOf } from '../../features/requests/chain.js';
+import { chainOf, type Sponsor, sponsorIn } from '../../features/requests/chain.js';
 import { type RequestEvent, type ResponseEvent, requestEvent } from '../../features/requests/contract.js';
 import { isPushed } from '../../features/requests/delivery.js';
 import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
@@ -30,7 +30,7 @@ const CLOCK_SKEW_MS = 2000;
 
 export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error' | 'untrusted'>;
 
-export interface RelayedRequest {
+export interface RelayedRequest extends Sponsor {
   readonly request: RequestEvent;
   /** An encoded `returnAddress`. The agent carries it, since any API process may get the response. */
   readonly reply_to: string;
@@ -83,6 +83,7 @@ export function readRequest(
       reply_to: Buffer.from(JSON.stringify(address)).toString('base64url'),
       traceparent: isTraced ? traceparent : newTraceparent(ports.random, true),
       chain: chainOf(message.headers, untrusted),
+      ...sponsorIn(message.headers),
     };
   } catch (error) {
     emitter.emit('message.malformed', { queue: 'requests', problem: errorMessage(error) });

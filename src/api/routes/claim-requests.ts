@@ -30,6 +30,14 @@ const claimed = gives(
         request: requestEvent,
         reply_to: z.string().meta({ description: 'Send it with the response.' }),
         traceparent: z.string().meta({ description: 'Send it as this header with calls made for the request.' }),
+        tenant: z
+          .string()
+          .optional()
+          .meta({ description: 'Send it as `muster-tenant` with the calls for this request.' }),
+        payer: z
+          .string()
+          .optional()
+          .meta({ description: 'The task for which it was sent. Send it as `muster-payer`.' }),
         chain: z.string().meta({
           description:
             'Send it as the header `muster-chain` with such calls, so that MUSTER_MAX_HOPS ends cycles and an untrusted request marks them.',

@@ -9,9 +9,10 @@
 --   call: an idempotency key | ''
 --   task | ''
 --   untrusted: JSON | ''
+--   tenant | ''
 -- Reply: {"arrived", round number, closing time in ms, 1 if the round is new | 0, JSON of the parties if it passes now}
---   | {"stranger"} | {"conflict"}
-local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted = unpack(ARGV, 4, 12)
+--   | {"stranger"} | {"conflict"} | {"foreign"}
+local party, parties, at_least, terms, timeout_ms, retention_ms, call, task, untrusted, tenant = unpack(ARGV, 4, 13)
 local function ms(value) return string.format('%.0f', value) end
 local function has(list, wanted)
   for _, each in ipairs(list) do if each == wanted then return true end end
@@ -47,6 +48,10 @@ local is_new = number > rounds
 if is_new then round = { closes_at = now + tonumber(timeout_ms), arrived = '[]' } end
 
 local round_key, completes = key_of('sync-round', number), nil
+if tenant ~= '' then
+  redis.call('HSETNX', round_key, ROUND.tenant, tenant)
+  if redis.call('HGET', round_key, ROUND.tenant) ~= tenant then return { 'foreign' } end
+end
 retention_ms = retention_or(retention_ms)
 local function keep(name, closes_at)
   redis.call('PEXPIRE', name, ms(closes_at - now + retention_ms))

@@ -40,5 +40,6 @@ export const ROUND = defineHash('ROUND', {
   closes_at: time('c', 'ms when it stops accepting arrivals'),
   arrived: json('a', 'JSON list of the parties that arrived before it passed'),
   untrusted: json('ut', 'JSON of the mark, if untrusted work arrived before it passed'),
+  tenant: text('tn', 'the tenant of its arrivals'),
   passed: number('p', '1 if enough parties have arrived'),
 });

@@ -3,6 +3,7 @@
 import { notifyLater } from '../../base/async/notify-later.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import { isForeign } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
@@ -10,6 +11,7 @@ import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.
 interface Round extends RoundRef {
   readonly arrived: string[];
   hasPassed: boolean;
+  tenant?: string | undefined;
   untrusted?: Untrusted | undefined;
   /** The idempotency keys of the round's arrivals. */
   readonly calls: Set<string>;
@@ -68,6 +70,8 @@ export class MemorySyncStore implements SyncStore {
       hasPassed: false,
       calls: new Set(),
     };
+    if (isForeign(round, arrival)) return { outcome: 'foreign' };
+    round.tenant ??= arrival.tenant;
     if (joined === undefined) sync.rounds.push(round);
     sync.terms = terms;
     sync.lastRounds.set(party, round.number);

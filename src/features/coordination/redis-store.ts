@@ -34,13 +34,23 @@ export class RedisSyncStore implements SyncStore {
     this.#notices = new Channels(subscriber, (round) => [round]);
   }
 
-  async arrive({ id, party, parties, atLeast, timeoutMs, key = '', task = '', untrusted }: Arrival): Promise<Arrived> {
+  async arrive({
+    id,
+    party,
+    parties,
+    atLeast,
+    timeoutMs,
+    key = '',
+    task = '',
+    untrusted,
+    tenant = '',
+  }: Arrival): Promise<Arrived> {
     const { retentionMs = 86_400_000 } = this.#options;
     const terms = [jsonForLua(parties), atLeast, digestOf([parties, atLeast])];
     const mark = JSON.stringify(untrusted) ?? '';
-    const reply = await this.#run('arrive', id, [party, ...terms, timeoutMs, retentionMs, key, task, mark]);
+    const reply = await this.#run('arrive', id, [party, ...terms, timeoutMs, retentionMs, key, task, mark, tenant]);
     const [outcome, number, closesAt, isFirst, completes] = reply;
-    if (outcome === 'stranger' || outcome === 'conflict') return { outcome };
+    if (outcome === 'stranger' || outcome === 'conflict' || outcome === 'foreign') return { outcome };
     return {
       outcome: 'arrived',
       round: { number: Number(number), closesAt: Number(closesAt) },

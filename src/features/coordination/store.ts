@@ -1,9 +1,10 @@
 // The interface of the sync point store.
 
 import type { Cancel } from '../../base/time/clock.js';
+import type { Owned } from '../tasks/tenant-names.js';
 import type { Marked } from '../tasks/untrusted/caller.js';
 
-export interface Arrival extends Marked {
+export interface Arrival extends Marked, Owned {
   /** The id of the sync point. */
   readonly id: string;
   readonly party: string;
@@ -36,9 +37,9 @@ export type Arrived =
     }
   /**
    * 'stranger': the caller is not a party. 'conflict': a round with different parties or a different `atLeast` is still
-   * open.
+   * open. 'foreign': another tenant has arrived in the round.
    */
-  | { readonly outcome: 'stranger' | 'conflict' };
+  | { readonly outcome: 'stranger' | 'conflict' | 'foreign' };
 
 export type RoundState =
   /** `untrusted`: the first mark among the arrivals. */

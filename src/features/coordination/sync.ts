@@ -11,6 +11,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Await } from '../../base/waiting.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
+import { nameTaken, newName } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import type { Votes } from '../votes/client.js';
 import { announceEnded } from '../votes/closer.js';
@@ -48,7 +49,7 @@ export async function sync(
   const { parties, atLeast, timeoutMs } = checked(name, options);
   const { ports, emitter } = instance;
   const { identity, task, calls, marks } = deps;
-  const id = `sync-${digestOf([name])}`;
+  const id = `sync-${digestOf([newName('sync point', name, marks)])}`;
   if (await arriveAtVote(instance, deps, id)) {
     const { decision, ballots = [] } = await deps.votes.result(id);
     return decision === 'approved' ? ballots.map(({ voter }) => voter) : undefined;
@@ -57,8 +58,9 @@ export async function sync(
   const sorted = parties.toSorted();
   const arrival = { name: 'coordination.arrive', content: [name, sorted, atLeast], by: identity };
   const round = await calls.once(arrival, async ({ by, key }) => {
-    const terms = { id, parties: sorted, atLeast, timeoutMs };
+    const terms = { id, parties: sorted, atLeast, timeoutMs, tenant: marks.tenant };
     const answer = await ports.syncs.arrive({ ...terms, party: by, key, task, ...marked(marks.mark) });
+    if (answer.outcome === 'foreign') throw nameTaken('sync point', name);
     if (answer.outcome !== 'arrived')
       throw answer.outcome === 'conflict'
         ? IdempotencyConflict(name)

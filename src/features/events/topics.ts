@@ -5,7 +5,7 @@ import type { Topology } from '../../base/bus/port.js';
 import { eventKey, exchangeName, subscriptionQueue } from '../../base/bus/topology.js';
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { encodeBody } from '../../base/json/encode.js';
-import { isTopic, isTopicPattern, NAME_PATTERN } from '../../base/names.js';
+import { isTopic, isTopicPattern, limitKey, NAME_PATTERN } from '../../base/names.js';
 import { primaryNamesOf } from '../../wire/events.js';
 import { EVENT_NAMES } from '../catalog.js';
 import type { Instance } from '../instance.js';
@@ -22,7 +22,7 @@ export interface TopicEvent {
   readonly source: string;
   /** The root of the tree, if a task's handler published it. */
   readonly root?: string;
-  /** The tenant of that task. */
+  /** The tenant of the work that published it. */
   readonly tenant?: string;
   /** The caller, if it was published over HTTP. */
   readonly by?: string;
@@ -38,6 +38,15 @@ export interface Subscribed {
   /** Stops receiving events. */
   cancel(): Promise<void>;
 }
+
+/**
+ * The tenant of the work that reacts to an event. Muster's own events pass none on: an alert about a spent budget must
+ * not be stopped by that budget.
+ */
+export const tenantPassedOn = ({ event, tenant }: { event?: unknown; tenant?: unknown }): string | undefined =>
+  tenant === undefined || (EVENT_NAMES as readonly unknown[]).includes(event)
+    ? undefined
+    : limitKey.safeParse(tenant).data;
 
 export async function publishTopic(
   instance: Instance,

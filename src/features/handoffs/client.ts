@@ -2,6 +2,7 @@
 // task store.
 
 import { type Calls, directCalls } from '../../base/calls.js';
+import { BASE_LEVEL } from '../../base/defaults.js';
 import { checkJson } from '../../base/json/encode.js';
 import { isoTime } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -123,7 +124,9 @@ export class Handoffs {
   }
 
   #threadsOf(identity: string, marks: CallerMark): Threads {
-    return new Threads(this.#instance, { identity, caller: undefined, calls: directCalls, marks });
+    // The id of the thread must follow from that of the handoff alone, at every level of defaults.
+    const plain = new CallerMark(this.#instance.ports.tasks, { ...marks.carried, defaults: BASE_LEVEL });
+    return new Threads(this.#instance, { identity, caller: undefined, calls: directCalls, marks: plain });
   }
 
   async #requireCapability({ id, capability }: Handoff, by: string): Promise<void> {

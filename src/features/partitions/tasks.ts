@@ -39,6 +39,7 @@ const BY_ID = [
   'findRun',
   'forget',
   'handoffs',
+  'hasOrderKey',
   'history',
   'markUntrusted',
   'once',

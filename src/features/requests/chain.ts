@@ -3,6 +3,7 @@
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { readJson } from '../../base/json/parse.js';
+import { LIMIT_PATTERN, TASK_ID_PATTERN } from '../../base/names.js';
 import { type Untrusted, untrusted } from '../tasks/untrusted/contract.js';
 
 export interface Chain {
@@ -10,6 +11,21 @@ export interface Chain {
   readonly asked: number;
   readonly untrusted?: Untrusted | undefined;
 }
+
+/** For whom a request is served. */
+export interface Sponsor {
+  readonly tenant?: string | undefined;
+  /** The task for which it was sent. */
+  readonly payer?: string | undefined;
+}
+
+const matching = (pattern: RegExp, header: unknown): string | undefined =>
+  typeof header === 'string' && pattern.test(header) ? header : undefined;
+
+export const sponsorIn = (headers: IncomingMessage['headers']): Sponsor => ({
+  tenant: matching(LIMIT_PATTERN, headers['x-muster-tenant']),
+  payer: matching(TASK_ID_PATTERN, headers['x-muster-payer']),
+});
 
 /** Sanitizes a counter header, which any program may have sent. */
 const countOf = (header: unknown): number => (Number.isSafeInteger(header) ? Math.max(0, header as number) : 0);

@@ -15,6 +15,7 @@ import type { Emitter } from '../emitter.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { Balance, countsForLatency } from './balance.js';
 import type { RequestBreakers } from './breakers.js';
+import type { Sponsor } from './chain.js';
 import type { RequestEvent, ResponseEvent } from './contract.js';
 import { NoAgentAvailable, RequestFailed, RequestTimeout } from './errors.js';
 import { BUSY, type Candidate, countedResult, isUnanswered, LOST, type Reply, type SentRequest } from './reply.js';
@@ -52,7 +53,7 @@ const timeoutOf = ({ timeoutMs = DEFAULT_REQUEST_TIMEOUT_MS }: RequestOptions): 
   Math.min(timeoutMs, 2 ** 31 - 1);
 
 /** `hops`: the hop count of the calling task. `asked`: the depth of nested requests, including this one. */
-export interface SentOptions extends RequestOptions {
+export interface SentOptions extends RequestOptions, Sponsor {
   readonly hops?: number;
   readonly asked?: number;
   /** The `source_agent`. Default: this process. */
@@ -60,12 +61,20 @@ export interface SentOptions extends RequestOptions {
   readonly untrusted?: Untrusted | undefined;
 }
 
-function headersOf({ traceparent, hops = 0, asked = 1 }: SentOptions): Record<string, string | number> | undefined {
-  if (traceparent === undefined && hops === 0 && asked === 1) return undefined;
+function headersOf({
+  traceparent,
+  hops = 0,
+  asked = 1,
+  tenant,
+  payer,
+}: SentOptions): Record<string, string | number> | undefined {
+  if ((traceparent ?? tenant) === undefined && hops === 0 && asked === 1) return undefined;
   return {
     ...(traceparent === undefined ? {} : { traceparent }),
     ...(hops === 0 ? {} : { 'x-muster-hops': hops }),
     ...(asked === 1 ? {} : { 'x-muster-asked': asked }),
+    ...(tenant === undefined ? {} : { 'x-muster-tenant': tenant }),
+    ...(payer === undefined ? {} : { 'x-muster-payer': payer }),
   };
 }
 

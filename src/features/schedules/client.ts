@@ -10,6 +10,7 @@ import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import type { Origin } from '../tasks/origin.js';
 import { MAX_PER_ORDER_KEY } from '../tasks/rules/order.js';
+import { isForeign, type Namer, OPERATOR, requireOwn, storedName } from '../tasks/tenant-names.js';
 import { InputNotMovable } from '../values/errors.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
@@ -30,9 +31,11 @@ import type { StoredSchedule } from './store.js';
 export class Schedules {
   readonly #instance: Instance;
   readonly #origin: Origin | undefined;
+  readonly #caller: Namer;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: Instance, origin?: Origin) {
+  constructor(instance: Instance, origin?: Origin, caller: Namer = OPERATOR) {
+    this.#caller = caller;
     this.#instance = instance;
     this.#origin = origin;
   }
@@ -47,40 +50,52 @@ export class Schedules {
     checkOptions('schedules.add', options, { replace: true });
     const { schedules } = this.#instance.ports;
     checkJson(spec, 'The schedule');
-    const tenant = spec?.task?.tenant ?? this.#origin?.tenant;
+    const tenant = spec?.task?.tenant ?? this.#caller.tenant;
     const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
-    const checked = validateSchedule(owned, await schedules.now(), this.#limits);
+    const given = validateSchedule(owned, await schedules.now(), this.#limits);
+    const checked = { ...given, spec: { ...given.spec, name: await this.#storedName(given.spec.name) } };
     const { name, task } = checked.spec;
     const replace = options.replace === true;
     const before = replace ? await schedules.find(name) : undefined;
+    requireOwn('schedule', name, before?.spec.task, task);
     if (before !== undefined && digestOf(before.spec) === digestOf(checked.spec)) return toSchedule(before);
     // If the schedule fires between these two calls, its time is set back. The task id exists, so no duplicate is
     // created.
     const times = before === undefined ? checked : timesAfter(before, checked);
-    if ((await schedules.put(checked.spec, times, replace)) === 'exists') throw ScheduleExists(name);
+    if ((await schedules.put(checked.spec, times, before !== undefined)) === 'exists') {
+      // It was added concurrently, possibly by another tenant.
+      if (replace) return this.add(spec, options);
+      throw ScheduleExists(name);
+    }
     this.#instance.emitter.emit('schedule.added', { schedule: name, capability: task.capability });
     return this.#shown(name);
   }
 
   /** Returns a schedule with its next occurrence and counters, or undefined if it does not exist. */
   async get(name: string): Promise<Schedule | undefined> {
-    const stored = await this.#instance.ports.schedules.find(name);
+    const stored = await this.#instance.ports.schedules.find(await this.#storedName(name));
     return stored === undefined ? undefined : toSchedule(stored);
   }
 
   /** Returns the next occurrences (ISO 8601), even if the schedule is paused. Rejects with SCHEDULE_NOT_FOUND. */
   async moments(name: string, count: number): Promise<readonly string[]> {
-    return nextMoments(await this.#found(name), await this.#instance.ports.schedules.now(), count);
+    return nextMoments(
+      await this.#found(await this.#storedName(name)),
+      await this.#instance.ports.schedules.now(),
+      count,
+    );
   }
 
   /** All schedules, or those whose tasks belong to `tenant`, sorted by name. */
   async list(options: { readonly tenant?: string } = {}): Promise<readonly Schedule[]> {
     checkOptions('schedules.list', options, { tenant: true });
-    return schedulesOf(this.#instance.ports.schedules, listTenant(options.tenant));
+    const all = await schedulesOf(this.#instance.ports.schedules, listTenant(options.tenant));
+    return all.filter(({ task }) => !isForeign(task, this.#caller));
   }
 
   /** Stops submitting tasks until the schedule is resumed. Rejects with SCHEDULE_NOT_FOUND. */
   async pause(name: string): Promise<Schedule> {
+    name = await this.#storedName(name);
     if (!(await this.#instance.ports.schedules.pause(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.paused', { schedule: name });
     return this.#shown(name);
@@ -88,6 +103,7 @@ export class Schedules {
 
   /** Resumes a paused schedule, skipping the occurrences that it missed. Rejects with SCHEDULE_NOT_FOUND. */
   async resume(name: string): Promise<Schedule> {
+    name = await this.#storedName(name);
     const { schedules } = this.#instance.ports;
     const { spec, anchorAt } = await this.#found(name);
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
@@ -102,6 +118,7 @@ export class Schedules {
    * or ORDER_KEY_FULL.
    */
   async run(name: string, options: { readonly idempotencyKey?: string } = {}): Promise<TaskHandle> {
+    name = await this.#storedName(name);
     checkOptions('schedules.run', options, { idempotencyKey: true });
     const { idempotencyKey: key } = options;
     const { ports, emitter, dispatcher } = this.#instance;
@@ -134,8 +151,14 @@ export class Schedules {
 
   /** Deletes a schedule, but not the tasks that it submitted. Rejects with SCHEDULE_NOT_FOUND. */
   async remove(name: string): Promise<void> {
+    name = await this.#storedName(name);
     if (!(await this.#instance.ports.schedules.remove(name))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.removed', { schedule: name });
+  }
+
+  #storedName(name: string): Promise<string> {
+    const { schedules } = this.#instance.ports;
+    return storedName('schedule', name, this.#caller, async (stored) => (await schedules.find(stored))?.spec.task);
   }
 
   async #found(name: string): Promise<StoredSchedule> {

@@ -13,6 +13,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import { type Decider, type Decision, recordable } from '../journal/decisions.js';
 import { decisionAbout } from '../tasks/approvals/decision.js';
+import { requireOwn, storedName } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { requireTrusted } from '../tasks/untrusted/operator-actions.js';
 import type {
@@ -100,7 +101,7 @@ export class Sessions {
    */
   async start(id: string, options: SessionOptions = {}): Promise<Session> {
     checkOptions('sessions.start', options, { topic: true, context: true, focus: true, requireApproval: true });
-    validate(contract.sessionId, id, 'The session');
+    const stored = await this.#storedId(id);
     const topic = validate(contract.topic, options.topic ?? id, 'The topic');
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
     const context = checkedContext(options.context ?? {});
@@ -110,37 +111,39 @@ export class Sessions {
     const spec = { name: 'sessions.start', content: [id, topic, context, focus, ...ownPolicy], by: this.#author };
     await this.#calls.once(spec, async ({ by }) => {
       const digest = digestOf([by, topic, context, ...ownPolicy]);
-      const { tenant } = this.#participant;
+      const { tenant } = this.#marks;
       const session = { topic, context, digest, focus, policy, tenant, ...marked(this.#marks.mark) };
-      const answer = await ports.sessions.start(id, by, session);
+      const answer = await ports.sessions.start(stored, by, session);
+      if (answer !== 'started') requireOwn('session', id, await ports.sessions.ownerOf(stored), this.#marks);
       if (answer === 'exists') throw SessionExists(id);
       if (answer === 'started') {
-        emitter.emit('session.started', { session: id, agent: by, topic }, { context });
-        emitter.emit('agent.collab.started', { agent: by, session: id, focus });
+        emitter.emit('session.started', { session: stored, agent: by, topic }, { context });
+        emitter.emit('agent.collab.started', { agent: by, session: stored, focus });
       }
     });
-    return this.#session(id);
+    return this.#session(stored);
   }
 
   /** Joins a session. Rejects with SESSION_NOT_FOUND, SESSION_COMPLETED or SESSION_FULL. */
   async join(id: string, options: Pick<SessionOptions, 'focus'> = {}): Promise<Session> {
     checkOptions('sessions.join', options, { focus: true });
-    validate(contract.sessionId, id, 'The session');
+    const stored = await this.#storedId(id);
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
     await this.#calls.once({ name: 'sessions.join', content: [id, focus], by: this.#author }, async ({ by }) => {
-      const caller = { instance: this.#instance, author: by, id };
-      if (focus !== undefined) await markWritten(this.#instance, id, this.#marks);
-      taken(caller, await this.#instance.ports.sessions.join(id, by, focus), focus);
+      const caller = { instance: this.#instance, author: by, id: stored };
+      if (focus !== undefined) await markWritten(this.#instance, stored, this.#marks);
+      taken(caller, await this.#instance.ports.sessions.join(stored, by, focus), focus);
     });
-    return this.#session(id);
+    return this.#session(stored);
   }
 
   /** Returns a session with its context, participants and open questions, or undefined if it does not exist. */
   async get(id: string): Promise<SessionRecord | undefined> {
-    const stored = await this.#instance.ports.sessions.find(validate(contract.sessionId, id, 'The session'));
+    const found = await this.#instance.ports.sessions.find(await this.#storedId(id));
+    const stored = requireOwn('session', id, found, this.#marks);
     // The parts of a session are read separately, so the mark in `stored` may be older than they are.
     if (stored !== undefined && this.#marks.isReader)
-      await this.#marks.read(await this.#instance.ports.sessions.markOf(id));
+      await this.#marks.read(await this.#instance.ports.sessions.markOf(stored.id));
     return stored && toSession(stored);
   }
 
@@ -148,12 +151,24 @@ export class Sessions {
   async list(options: { readonly limit?: number } = {}): Promise<readonly contract.SessionSummary[]> {
     checkOptions('sessions.list', options, { limit: true });
     const limit = validate(contract.listLimit, options.limit ?? 100, 'The limit');
-    return this.#marks.pass((await this.#instance.ports.sessions.list(limit)).map(toSummary));
+    return this.#marks.pass(this.#marks.visible(await this.#instance.ports.sessions.list(limit)).map(toSummary));
   }
 
   /** Returns a handle without joining the session. The caller becomes a participant with its first change. */
   at(id: string): Session {
-    return this.#session(validate(contract.sessionId, id, 'The session'));
+    // Only the store knows which session the id means for the caller, so each call asks it first.
+    return new Proxy(this.#session(validate(contract.sessionId, id, 'The session')), {
+      get: (handle, name) => {
+        const member = Reflect.get(handle, name);
+        if (typeof member !== 'function' || name in Object.prototype) return member;
+        return async (...args: unknown[]) => member.apply(this.#session(await this.#storedId(id)), args);
+      },
+    });
+  }
+
+  #storedId(id: string): Promise<string> {
+    validate(contract.sessionId, id, 'The session');
+    return storedName('session', id, this.#marks, (stored) => this.#instance.ports.sessions.ownerOf(stored));
   }
 
   #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {

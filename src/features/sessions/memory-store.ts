@@ -4,6 +4,7 @@ import { type Clock, isoTime } from '../../base/time/clock.js';
 import type { RecordDecision } from '../journal/decisions.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { type Owned, ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import {
@@ -32,7 +33,7 @@ import {
 const DAY_MS = 86_400_000;
 const MAX_ASKING = 100;
 
-interface Session {
+interface Session extends Owned {
   readonly id: string;
   readonly topic: string;
   readonly digest: string;
@@ -74,7 +75,9 @@ export class MemorySessionStore implements SessionStore {
     return this.#options.retentionMs ?? DAY_MS;
   }
 
-  async start(...[id, by, { topic, context, digest, focus, policy, untrusted }]: Parameters<SessionStore['start']>) {
+  async start(
+    ...[id, by, { topic, context, digest, focus, policy, tenant, untrusted }]: Parameters<SessionStore['start']>
+  ) {
     const known = this.#at(id);
     if (known !== undefined) return known.digest === digest ? 'repeated' : 'exists';
     for (const other of [...this.#sessions.keys()]) this.#at(other);
@@ -89,6 +92,7 @@ export class MemorySessionStore implements SessionStore {
       context: structuredClone(context),
       version: 1,
       policy: policy && [...policy],
+      tenant,
       untrusted,
       users: new Map(),
       rejectedTargets: new Set(),
@@ -101,6 +105,11 @@ export class MemorySessionStore implements SessionStore {
     this.#sessions.set(id, session);
     this.#addParticipant(session, by, focus);
     return 'started';
+  }
+
+  async ownerOf(id: string): Promise<Owned | undefined> {
+    const session = this.#at(id);
+    return session && ownedBy(session.tenant);
   }
 
   async mark(id: string, mark: Untrusted): Promise<boolean> {
@@ -404,6 +413,7 @@ function toSummary({
   findings,
   actions,
   end,
+  tenant,
   untrusted,
 }: Session): StoredSummary {
   return {
@@ -416,6 +426,7 @@ function toSummary({
     actions: actions.length,
     ...(end === undefined ? {} : { completedAt: end.at }),
     ...marked(structuredClone(untrusted)),
+    ...ownedBy(tenant),
   };
 }
 

@@ -10,6 +10,7 @@ import { isoTime } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
 import { EPOCH } from '../tasks/keys.js';
+import { type Owned, ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import {
@@ -115,6 +116,12 @@ export class RedisSessionStore implements SessionStore {
 
   async mark(id: string, mark: Untrusted): Promise<boolean> {
     return (await this.#run('mark', id, '', [textOf(mark)])) === 1;
+  }
+
+  async ownerOf(id: string): Promise<Owned | undefined> {
+    const fields = [SESSION.started_at.stored, SESSION.tenant.stored];
+    const [startedAt, tenant] = await this.#read(() => this.#redis.hmget(this.#keys.session(id), ...fields));
+    return startedAt === null ? undefined : ownedBy(tenant ?? undefined);
   }
 
   async markOf(id: string): Promise<Untrusted | undefined> {
@@ -350,11 +357,13 @@ function toSummary(id: string, hash: Hash): StoredSummary | undefined {
     findings = 0,
     actions = 0,
     completed_at,
+    tenant,
     untrusted,
   } = readHash(SESSION, hash);
   if (started_at === undefined) return undefined;
   return {
     ...marked(untrusted as Untrusted | undefined),
+    ...ownedBy(tenant),
     id,
     topic: topic!,
     startedBy: started_by!,

@@ -2,6 +2,7 @@
 
 import type { Decision } from '../journal/decisions.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Owned } from '../tasks/tenant-names.js';
 import type { Marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { Action, ActionStatus, ActionType, Category, Finding } from './contract.js';
@@ -13,7 +14,7 @@ export const EXPERTISE_MS = 90 * 86_400_000;
 
 export interface NewSession extends Marked {
   readonly topic: string;
-  /** The tenant of the task that starts it. Only the export and erasure of a tenant read it. */
+  /** The tenant of the task that starts it. */
   readonly tenant?: string | undefined;
   readonly context: Readonly<Record<string, unknown>>;
   /** A digest of topic, context and caller, which identifies a repeated start. */
@@ -97,7 +98,7 @@ export interface Weight {
 /** The number of an agent's findings that were graded in completed sessions, and the number that were correct. */
 export type Expertise = Readonly<Partial<Record<Category, { readonly judged: number; readonly right: number }>>>;
 
-export interface StoredSummary extends Marked {
+export interface StoredSummary extends Marked, Owned {
   readonly id: string;
   readonly topic: string;
   readonly startedBy: string;
@@ -140,6 +141,8 @@ export interface SessionStore {
   mark(id: string, mark: Untrusted): Promise<boolean>;
   /** Call it after a read, so that the mark covers everything that was read. */
   markOf(id: string): Promise<Untrusted | undefined>;
+  /** undefined: there is no such session. */
+  ownerOf(id: string): Promise<Owned | undefined>;
   /** Omitting `focus` keeps the previous one. */
   join(id: string, by: string, focus?: string): Promise<Done | Refusal>;
   /**

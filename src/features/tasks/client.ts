@@ -27,7 +27,7 @@ import {
 } from './contract.js';
 import { IdempotencyConflict } from './errors.js';
 import { survivorsOf } from './merged.js';
-import type { Origin } from './origin.js';
+import { carriedBy, type Origin } from './origin.js';
 import { originOfParent } from './parent.js';
 
 /** A submitted task. `Out` is the type of its result. */
@@ -112,7 +112,7 @@ export interface SubmitOptions {
    * holds none of them and uses up no attempt. `context.token` is the fencing token.
    */
   readonly locks?: readonly string[];
-  /** The customer or team that the task belongs to. Tenants waiting at a limit are served round-robin. */
+  /** The customer or team that the task belongs to. Default: the tenant of the handler that submits it. */
   readonly tenant?: string;
   /**
    * Tasks with the same order key run one at a time in submission order, whatever their capability or priority. A task
@@ -306,6 +306,9 @@ export async function submitTask(
     readonly isAccepted?: boolean;
     /** The mark of the caller, if `caller` has none. */
     readonly untrusted?: Origin['untrusted'];
+    /** Likewise. */
+    readonly tenant?: Origin['tenant'];
+    readonly defaults?: Origin['defaults'];
   },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);
@@ -324,8 +327,11 @@ export async function submitTask(
     joinsParent: how.parent !== undefined,
   };
   return submitSpan(about, ports.random, async (traceparent) => {
-    const untrusted = origin?.untrusted ?? how.untrusted;
-    const from = extended(origin, { traceparent, untrusted, ...(how.isAccepted && { isAccepted: true }) });
+    const from = extended(origin, {
+      traceparent,
+      ...carriedBy(origin, how),
+      ...(how.isAccepted && { isAccepted: true }),
+    });
     if (run === undefined) {
       const { id, deduplicated } = await taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);
       submittedRun(splitTaskId(id).run);

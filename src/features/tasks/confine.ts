@@ -1,5 +1,4 @@
 // What scoped credentials may submit. Submissions passes every task through confine().
-import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { validate } from '../../base/validation/validate.js';
@@ -15,19 +14,22 @@ const WHAT = 'Submitting this task';
 /** The fleet's name for a key that a tenant chose. A tenant's name has no slash, so two tenants never share one. */
 export const keyOfTenant = (tenant: string, key: string): string => `${tenant}/${key}`;
 
-/** The task with the tenant's own unique key and order key. Throws INVALID_INPUT if one becomes too long. */
-export function withKeysOf<Spec extends Pick<SingleTaskSpec, 'unique' | 'order_key'>>(
-  tenant: string,
-  spec: Spec,
-): Spec {
-  const { unique, order_key } = spec;
+type Keyed = Pick<SingleTaskSpec, 'unique' | 'order_key'>;
+
+/** Replaces the keys of a tenant's task with those that are given. Throws INVALID_INPUT if one is too long. */
+export function withKeys<Spec extends Keyed>(tenant: string, spec: Spec, unique?: string, order?: string): Spec {
   const what = `The task, with the prefix '${keyOfTenant(tenant, '')}' before its keys,`;
-  const own = (schema: z.ZodType<string>, key: string): string => validate(schema, keyOfTenant(tenant, key), what);
   return {
     ...spec,
-    ...(unique && { unique: { ...unique, key: own(uniqueness.shape.key, unique.key) } }),
-    ...(order_key && { order_key: own(orderKey, order_key) }),
+    ...(unique && { unique: { ...spec.unique, key: validate(uniqueness.shape.key, unique, what) } }),
+    ...(order && { order_key: validate(orderKey, order, what) }),
   };
+}
+
+/** The task with the tenant's own unique key and order key. Throws INVALID_INPUT if one becomes too long. */
+export function withKeysOf<Spec extends Keyed>(tenant: string, spec: Spec): Spec {
+  const { unique, order_key } = spec;
+  return withKeys(tenant, spec, unique && keyOfTenant(tenant, unique.key), order_key && keyOfTenant(tenant, order_key));
 }
 
 /**

@@ -8,13 +8,15 @@ import type { Untrusted } from './untrusted/contract.js';
 
 /** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
 export interface Origin {
-  /** The level of defaults of the submitting task. Only its compensation task inherits it. */
+  /** The level of defaults of the submitter. Only a compensation task inherits it. */
   readonly defaults?: DefaultsLevel | undefined;
   readonly traceparent: string;
   readonly root?: string;
   readonly hops?: number;
   /** The length of the chain of nested requests that led to this one. */
   readonly asked?: number;
+  /** In a request: the task for which it was sent, whose budget pays for its model calls. */
+  readonly payer?: string | undefined;
   /** The HTTP caller that requests name as their `source_agent`. */
   readonly source?: string;
   /** Scopes idempotency keys to an HTTP caller. Unset for SDK clients, which share one scope. */
@@ -46,3 +48,12 @@ export interface Origin {
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */
   readonly onUntrusted?: ((mark: Untrusted) => Promise<void>) | undefined;
 }
+
+/** What running work passes on through every client, even to tasks that do not join its tree. */
+export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'defaults'>;
+
+export const carriedBy = (origin: Origin | undefined, work: Carried): Carried => ({
+  untrusted: origin?.untrusted ?? work.untrusted,
+  tenant: origin?.tenant ?? work.tenant,
+  defaults: origin?.defaults ?? work.defaults,
+});

@@ -12,6 +12,7 @@ import { originBelow, placeOf } from './lineage.js';
 import { findOrSurvivor } from './merged.js';
 import type { Origin } from './origin.js';
 import { rootOfTask } from './records.js';
+import { levelOfTask } from './rules/level.js';
 import type { TaskStore } from './store.js';
 import { markOfResult } from './untrusted/contract.js';
 
@@ -34,7 +35,12 @@ export async function originOfParent(tasks: TaskStore, parent: string, caller: O
   const traceparent = traceIdOf(caller?.traceparent) === traceIdOf(stored) ? (caller?.traceparent ?? stored) : stored;
   const { hops } = placeOf(parent, message);
   const below = originBelow(parent, { message, traceparent, root: rootOfTask(task), hops });
-  return { ...caller, ...below, untrusted: markOfResult(task) ?? caller?.untrusted };
+  return {
+    ...caller,
+    ...below,
+    defaults: levelOfTask(task.defaults, message),
+    untrusted: markOfResult(task) ?? caller?.untrusted,
+  };
 }
 
 /** A child draws on the budget of its parent, so an agent may name only a task that it runs or ran last. */

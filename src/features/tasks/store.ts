@@ -217,6 +217,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   survivorOf(id: string): Promise<string | undefined>;
   /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */
   uniqueHolder(id: string, digest: string): Promise<string | undefined>;
+  /** Whether an unfinished task has this order key, so that the task `id` would wait for its turn. */
+  hasOrderKey(id: string, key: string): Promise<boolean>;
   /** The message body as stored. */
   body(id: string): Promise<string | undefined>;
   /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */

@@ -44,6 +44,8 @@ import {
 import type { SubmittedWith } from './recovery/backup.js';
 import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewRun, NewTask, ReadyTask, SubmitAnswer, SubmitContext } from './store-types.js';
+import { findOwner, hasTenantKeys, mayCollide, storedIdempotencyKey, withStoredKeys } from './tenant-keys.js';
+import { isForeign, nameTaken, type Owned, requireOwn } from './tenant-names.js';
 import { withoutDebounce } from './unique.js';
 import type { Entrance } from './watermark.js';
 
@@ -98,7 +100,11 @@ export class Submissions {
     await this.#deps.dispatcher.waitForCapacity();
     if (chosenId !== undefined && !isKnown(chosenId, this.#deps.partitions)) throw PartitionUnknown(chosenId);
     const idempotencyKey = chosenId ?? key;
-    let id = chosenId ?? newRunId(this.#deps, [spec], origin, key);
+    refuseChosenId(origin.scope, chosenId);
+    let filled = confine(withDefaults(spec, origin), origin.scope);
+    const { tasks } = this.#deps;
+    const storedKey = mayCollide(key, filled, origin) ? await storedIdempotencyKey(tasks, key, filled, origin) : key;
+    let id = chosenId ?? newRunId(this.#deps, [spec], origin, storedKey);
     if (isSpread(id)) id = await atTenantLimits(this.#deps, id, [spec], origin, chosenId === undefined);
     checkColocated(id, [spec]);
     const { budget, on_budget_spent } = spec;
@@ -106,8 +112,12 @@ export class Submissions {
     const submitted_by = submitterOf(origin);
     checkLabels(origin.labels, spec.labels);
     const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? spec.labels) === undefined;
-    refuseChosenId(origin.scope, chosenId);
-    const filled = confine(withDefaults(spec, origin), origin.scope);
+    // A repeated submission is not refused because another tenant has taken its unique key since.
+    if (hasTenantKeys(filled))
+      filled = await withStoredKeys(tasks, id, [filled], origin).then(
+        ([stored]) => stored!,
+        async (error) => ((await findOwner(tasks, id)) === undefined ? Promise.reject(error) : filled),
+      );
     const template = isPlain ? filled : extended(extended(filled, inherit(origin, spec.labels)), { submitted_by });
     let task = prepareTask(id, template, origin.traceparent, NO_LIMITS);
     const isLarge = oversize(task, this.#deps.limits) !== undefined;
@@ -126,11 +136,25 @@ export class Submissions {
     if (answer.outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
     if (answer.outcome === 'tree_cancelled') throw await this.#refused(origin, answer.top);
+    if (answer.outcome === 'duplicate' || answer.outcome === 'conflict') await this.#requireOwnId(id, key, task);
+    if (answer.outcome === 'deduplicated') await this.#requireOwnHolder(answer.id, task);
     const outcome =
       answer.outcome === 'conflict' && (await this.#isAdopted(task, origin, spec)) ? 'duplicate' : answer.outcome;
     if (outcome === 'conflict') throw IdempotencyConflict(idempotencyKey ?? id, { details: { id } });
     if (backup !== undefined) await this.#save(task, origin, { digest, budget, on_budget_spent }, outcome);
     return answer.outcome === 'deduplicated' ? { id: answer.id, deduplicated: true } : { id, deduplicated: false };
+  }
+
+  /** For a submission whose id was taken, by an earlier one or concurrently. */
+  async #requireOwnId(id: string, key: string | undefined, owner: Owned): Promise<void> {
+    if (owner.tenant !== undefined && isForeign(await findOwner(this.#deps.tasks, id), owner))
+      throw nameTaken(key === undefined ? 'id' : 'idempotency key', key ?? id, { id });
+  }
+
+  async #requireOwnHolder(holder: string, task: NewTask): Promise<void> {
+    if (task.tenant === undefined || task.unique?.debounce !== undefined) return;
+    const [found] = await this.#deps.tasks.findTreeTasks([holder]);
+    requireOwn('unique key', (JSON.parse(task.body) as TaskMessage).unique!.key, found, task);
   }
 
   /**
@@ -193,6 +217,7 @@ export class Submissions {
     await this.#save(task, origin, { digest: 'adopted' }, outcome);
     if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
     if (answer.outcome === 'accepted') return { outcome: 'stored', ready: answer.ready };
+    if (answer.outcome === 'deduplicated') await this.#requireOwnHolder(answer.id, task);
     if (outcome === 'deduplicated') return { outcome };
     const earlier = await this.#findSame(task, stated);
     return earlier === undefined ? { outcome: 'conflict' } : { outcome: 'stored', earlier };
@@ -206,7 +231,7 @@ export class Submissions {
   async #findSame(task: NewTask, stated: Stated): Promise<Task | undefined> {
     const { tasks } = this.#deps;
     const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
-    if (known === undefined || body === undefined) return undefined;
+    if (known === undefined || body === undefined || isForeign(known, task)) return undefined;
     // The body of a redriven or debounced task may differ from its original message.
     if ((known.deaths ?? 0) > 0 || known.merged !== undefined) return known;
     return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
@@ -290,7 +315,13 @@ export class Submissions {
     }
     const { id, idempotency_key: key, parent } = spec;
     const origin = parent === undefined ? caller : await originOfParent(this.#deps.tasks, parent, caller);
-    let run = appendTo ?? id ?? newRunId(this.#deps, spec.tasks, origin, key);
+    refuseChosenId(origin.scope, id);
+    const filled = spec.tasks.map((task) => confine(withDefaults(task, origin), origin.scope));
+    const owner = { tenant: filled[0]?.tenant };
+    const { tasks } = this.#deps;
+    const storedKey =
+      id === undefined && mayCollide(key, owner, origin) ? await storedIdempotencyKey(tasks, key, owner, origin) : key;
+    let run = appendTo ?? id ?? newRunId(this.#deps, spec.tasks, origin, storedKey);
     if (isSpread(run)) run = await atTenantLimits(this.#deps, run, spec.tasks, origin, (appendTo ?? id) === undefined);
     checkColocated(run, spec.tasks);
     checkBudgetTerms(spec);
@@ -302,8 +333,10 @@ export class Submissions {
     if (joined !== undefined) checkLabels({ ...joined.labels, ...origin.labels }, spec.labels);
     const inherited = inherit(origin, { ...spec.labels, ...joined?.labels });
     if (origin.root === undefined) inherited.budgeted = joined?.budgeted;
-    refuseChosenId(origin.scope, id);
-    const owned = { ...spec, tasks: spec.tasks.map((task) => confine(withDefaults(task, origin), origin.scope)) };
+    const owned = {
+      ...spec,
+      tasks: filled.some(hasTenantKeys) ? await withStoredKeys(tasks, run, filled, origin) : filled,
+    };
     const prepared = prepareRun(
       run,
       joined === undefined ? owned : withFreeKeys({ ...owned, labels: joined.labels }, this.#deps.names),
@@ -334,6 +367,8 @@ export class Submissions {
       this.#deps.tasks.submitRun(stored, watermark === undefined ? context : { ...context, watermark }),
     );
     if (answer.outcome === 'too_many') throw this.#tooMany(origin);
+    if (answer.outcome === 'duplicate' || answer.outcome === 'conflict')
+      await this.#requireOwnId(run, id === undefined ? key : undefined, owner);
     switch (answer.outcome) {
       case 'accepted':
         this.#deps.emitter.emit('run.submitted', {

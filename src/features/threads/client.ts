@@ -11,6 +11,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
+import { ownedBy, requireOwn } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { announceEnded } from './archiver.js';
 import { type MessageRecord, messageSpec, type ThreadRecord, type ThreadState, threadSpec } from './contract.js';
@@ -98,8 +99,6 @@ const FILTER: NamesOf<ThreadFilter> = { agent: true, task: true, ticket: true, s
 interface ThreadsDeps {
   /** The name under which messages are sent and read. */
   readonly identity: string;
-  /** The tenant of the task whose handler calls. */
-  readonly tenant?: string | undefined;
   /** Idempotency keys are scoped to the caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
@@ -125,11 +124,12 @@ export class Threads {
     const { idempotencyKey: key, task, ...rest } = options;
     const about = typeof task === 'object' ? task.id : task;
     const spec = validate(threadSpec, { ...rest, subject, task: about }, 'The thread');
-    const { calls, identity: by } = this.#deps;
+    const { calls, marks, caller, identity: by } = this.#deps;
+    const find = (stored: string) => this.#instance.ports.threads.find(idOfKey(stored, caller));
     const id =
       key === undefined
         ? await calls.once({ name: 'threads.open', content: spec, by }, (call) => this.#open(spec, call))
-        : await this.#open(spec, { by, key });
+        : await this.#open(spec, { by, key: await marks.storedKey(key, find) });
     return this.#thread(await this.#found(id));
   }
 
@@ -143,7 +143,7 @@ export class Threads {
       id,
       participants,
       subject: spec.subject,
-      tenant: this.#deps.tenant,
+      ...ownedBy(this.#deps.marks.tenant),
       digest,
       ...(spec.task === undefined ? {} : { task: spec.task }),
       ...(ticket === undefined ? {} : { ticket }),
@@ -161,7 +161,7 @@ export class Threads {
 
   /** Resolves to undefined if the thread does not exist, or its retention period has ended. */
   async get(id: string): Promise<Thread | undefined> {
-    const stored = await this.#instance.ports.threads.find(id);
+    const stored = await this.#find(id);
     return this.#deps.marks.pass(stored && this.#thread(stored));
   }
 
@@ -172,7 +172,7 @@ export class Threads {
     const found: StoredThread[] = [];
     for (let after: ThreadCursor | undefined; ; ) {
       const page = await this.#instance.ports.threads.list({ ...filter, after, limit: limit - found.length });
-      found.push(...page.threads);
+      found.push(...this.#deps.marks.visible(page.threads));
       if (page.next === undefined || found.length >= limit)
         return this.#deps.marks.pass(found.map((one) => this.#thread(one)));
       after = page.next;
@@ -186,7 +186,7 @@ export class Threads {
     const found: MessageRecord[] = [];
     for (let after: UnreadCursor | undefined; found.length < limit; ) {
       const page = await this.#instance.ports.threads.unread(this.#deps.identity, limit - found.length, after);
-      found.push(...page.messages.map(toMessage));
+      found.push(...this.#deps.marks.visible(page.messages).map(toMessage));
       if (page.next === undefined) break;
       after = page.next;
     }
@@ -217,7 +217,9 @@ export class Threads {
     const { to, type } = content;
     const spec = { name: 'threads.send', content: [id, content, idempotencyKey], by };
     const number = await calls.once(spec, async ({ by: from, key }) => {
-      const answer = await ports.threads.send(id, { ...content, from, ...marked(marks.mark) }, idempotencyKey ?? key);
+      const { tenant = marks.tenant } = await this.#found(id);
+      const sent = { ...content, from, ...ownedBy(tenant), ...marked(marks.mark) };
+      const answer = await ports.threads.send(id, sent, idempotencyKey ?? key);
       if (!('number' in answer)) throw notSent(answer.outcome, { id, to, idempotencyKey });
       const message = toMessageId(id, answer.number);
       if (answer.outcome === 'sent')
@@ -246,14 +248,19 @@ export class Threads {
     const { ports, emitter } = this.#instance;
     const { calls, identity } = this.#deps;
     await calls.once({ name: 'threads.close', content: id, by: identity }, async ({ by }) => {
+      await this.#found(id);
       const isClosed = await ports.threads.close(id, by);
       if (isClosed === undefined) throw ThreadNotFound(id);
       if (isClosed) announceEnded(emitter, await this.#found(id), 'closed');
     });
   }
 
+  async #find(id: string): Promise<StoredThread | undefined> {
+    return requireOwn('thread', id, await this.#instance.ports.threads.find(id), this.#deps.marks);
+  }
+
   async #found(id: string): Promise<StoredThread> {
-    const stored = await this.#instance.ports.threads.find(id);
+    const stored = await this.#find(id);
     if (stored === undefined) throw ThreadNotFound(id);
     return stored;
   }

@@ -79,6 +79,7 @@ export const thread = z.strictObject({
   ended_by: identity.optional().meta({ description: 'The caller that closed the thread.' }),
   /** When it was closed or archived. */
   ended_at: z.string().optional(),
+  tenant: z.string().optional().meta({ description: 'The tenant of the work that it belongs to.' }),
   untrusted: untrusted.optional(),
 });
 export type ThreadRecord = z.infer<typeof thread>;
@@ -102,6 +103,7 @@ export const message = z.strictObject({
   read_by: z
     .array(z.strictObject({ by: identity, at: z.string() }))
     .meta({ description: 'Read receipts, in order of arrival.' }),
+  tenant: z.string().optional().meta({ description: 'The tenant of the work that it belongs to.' }),
   untrusted: untrusted.optional(),
 });
 export interface MessageRecord extends Omit<z.infer<typeof message>, 'metadata'> {

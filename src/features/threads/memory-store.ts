@@ -54,7 +54,7 @@ export class MemoryThreadStore implements ThreadStore {
     return this.#options.retentionMs ?? 86_400_000;
   }
 
-  async open({ digest, tenant: _, ...thread }: NewThread): ReturnType<ThreadStore['open']> {
+  async open({ digest, ...thread }: NewThread): ReturnType<ThreadStore['open']> {
     const known = this.#threads.get(thread.id);
     if (known !== undefined) return digest !== undefined && known.digest === digest ? 'repeated' : 'conflict';
     const openedBy = thread.participants[0]!;
@@ -73,7 +73,7 @@ export class MemoryThreadStore implements ThreadStore {
     const kept = this.#threads.get(id);
     if (kept === undefined) return { outcome: 'unknown' };
     const { thread, log, sends } = kept;
-    const { untrusted, ...content } = message;
+    const { untrusted, tenant, ...content } = message;
     const digest = digestOf(content);
     const before = idempotencyKey === undefined ? undefined : sends.get(idempotencyKey);
     if (before !== undefined)
@@ -82,7 +82,7 @@ export class MemoryThreadStore implements ThreadStore {
     const { from, to, type, text, metadata } = message;
     const { participants } = thread;
     if (to !== undefined && !participants.includes(to)) return { outcome: 'stranger' };
-    const bytes = kept.bytes + Buffer.byteLength(JSON.stringify({ from, to, type, text, metadata, untrusted }));
+    const bytes = kept.bytes + Buffer.byteLength(JSON.stringify({ from, to, type, text, metadata, untrusted, tenant }));
     if (log.length >= MAX_MESSAGES || bytes > MAX_BYTES) return { outcome: 'full' };
     const joins = !participants.includes(from);
     if (joins && participants.length >= MAX_PARTICIPANTS) return { outcome: 'crowded' };

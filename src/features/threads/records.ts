@@ -1,6 +1,7 @@
 // Converts stored threads and messages to their public form.
 
 import { toMessageId } from '../../base/names.js';
+import { ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { MessageRecord, ThreadRecord } from './contract.js';
 import type { StoredMessage, StoredThread } from './store.js';
@@ -25,6 +26,7 @@ export function toThread(stored: StoredThread): ThreadRecord {
     ...(lastMessageAt === undefined ? {} : { last_message_at: iso(lastMessageAt) }),
     ...(endedBy === undefined ? {} : { ended_by: endedBy }),
     ...(endedAt === undefined ? {} : { ended_at: iso(endedAt) }),
+    ...ownedBy(stored.tenant),
     ...marked(stored.untrusted),
   };
 }
@@ -41,6 +43,7 @@ export function toMessage(stored: StoredMessage): MessageRecord {
     ...(metadata === undefined ? {} : { metadata }),
     sent_at: iso(sentAt),
     read_by: readBy.map(({ by, at }) => ({ by, at: iso(at) })),
+    ...ownedBy(stored.tenant),
     ...marked(stored.untrusted),
   };
 }

@@ -12,6 +12,7 @@ import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { ThreadState } from './contract.js';
@@ -98,11 +99,11 @@ export class RedisThreadStore implements ThreadStore {
 
   async send(thread: string, message: MessageContent, idempotencyKey?: string): Promise<SendResult> {
     // A repeated call may have acquired a mark, and is still the same message.
-    const { untrusted, ...content } = message;
+    const { untrusted, tenant, ...content } = message;
     const { from, to, type, text, metadata } = content;
     const sent = idempotencyKey === undefined ? ['', ''] : [digestOf(idempotencyKey), digestOf(content)];
     const limits = [MAX_MESSAGES, MAX_BYTES, MAX_PARTICIPANTS];
-    const json = JSON.stringify({ from, to, type, text, metadata, untrusted });
+    const json = JSON.stringify({ from, to, type, text, metadata, untrusted, tenant });
     const [outcome, number] = (await this.#run('send', [thread, from, to ?? '', json, ...sent, ...limits])) as Reply[];
     return (number === undefined ? { outcome } : { outcome, number }) as SendResult;
   }
@@ -214,6 +215,7 @@ function toThread(id: string, hash: Hash): StoredThread {
     lastMessageAt: stored.last_message_at,
     endedBy: stored.ended_by,
     endedAt: stored.ended_at,
+    ...ownedBy(stored.tenant),
     ...marked(stored.untrusted as Untrusted | undefined),
   };
 }

@@ -3,13 +3,14 @@
 import type { Json } from '../../base/json/value.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Owned } from '../tasks/tenant-names.js';
 import type { Marked } from '../tasks/untrusted/caller.js';
 import type { ThreadState } from './contract.js';
 
 export interface NewThread extends Marked {
   readonly id: string;
   readonly subject: string;
-  /** The tenant of the task that opens it. Only the export and erasure of a tenant read it. */
+  /** The tenant of the task that opens it. */
   readonly tenant?: string | undefined;
   /** The first participant is the one that opens the thread. */
   readonly participants: readonly string[];
@@ -22,7 +23,7 @@ export interface NewThread extends Marked {
 }
 
 /** Times are Unix times in ms, by the clock of the store. */
-export interface StoredThread extends Omit<NewThread, 'digest' | 'tenant'> {
+export interface StoredThread extends Omit<NewThread, 'digest'> {
   readonly status: ThreadState;
   /** The number of messages. Messages are numbered from 1. */
   readonly messages: number;
@@ -33,7 +34,7 @@ export interface StoredThread extends Omit<NewThread, 'digest' | 'tenant'> {
   readonly endedAt?: number | undefined;
 }
 
-export interface MessageContent extends Marked {
+export interface MessageContent extends Marked, Owned {
   readonly from: string;
   /** undefined: all participants except the sender. */
   readonly to?: string | undefined;

@@ -5,6 +5,7 @@ import { isLoopback } from '../../base/net/loopback.js';
 import { sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
+import { isForeign, type Namer, OPERATOR, type Owned, ownedBy, requireOwn, storedName } from '../tasks/tenant-names.js';
 import { checkTrigger } from './check.js';
 import {
   type CheckedTrigger,
@@ -28,13 +29,18 @@ const POLL_MS = 100;
 const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
   spec !== undefined && 'topic' in spec.when ? spec.when.topic : undefined;
 
+/** A trigger that takes its tenant from each event is shared. */
+const ownerOf = ({ task: { tenant } }: { readonly task: Owned }): Owned => (tenant?.includes('${') ? {} : { tenant });
+
 /** Rules that start work, as `client.triggers`. See docs/guides/webhooks.md. */
 export class Triggers {
   readonly #instance: Instance;
   readonly #identity: string;
+  readonly #caller: Namer;
 
   /** Use client.triggers. */
-  constructor(instance: Instance, identity: string) {
+  constructor(instance: Instance, identity: string, caller: Namer = OPERATOR) {
+    this.#caller = caller;
     this.#instance = instance;
     this.#identity = identity;
   }
@@ -48,11 +54,14 @@ export class Triggers {
     const { config, ports, emitter } = this.#instance;
     // As with callbacks, remote users of the API must not be able to reach private networks through a manager.
     const isLocal = isLoopback(config.MUSTER_API_HOST);
-    const checked = checkTrigger(spec, config, isLocal);
-    const { name, task } = checked;
+    const given = checkTrigger(spec, config, isLocal);
+    const name = await this.#storedName(given.name);
+    const task = { ...given.task, ...ownedBy(given.task.tenant ?? this.#caller.tenant) };
+    const checked = { ...given, name, task } as CheckedTrigger;
     for (;;) {
       const all = await ports.triggers.list();
       const before = all.find((one) => one.spec.name === name);
+      requireOwn('trigger', name, before && ownerOf(before.spec), ownerOf(checked));
       if (before === undefined && all.length >= MAX_TRIGGERS)
         throw InvalidInput('The trigger', `the limit of ${MAX_TRIGGERS} triggers is reached; remove one first`);
       const continued = before !== undefined && isWatched(before) && !isEventTrigger(checked) ? before : undefined;
@@ -96,22 +105,25 @@ export class Triggers {
 
   /** Returns a trigger with its status and latest deliveries, or undefined if it does not exist. */
   async get(name: string): Promise<Trigger | undefined> {
-    return findTrigger(this.#instance.ports.triggers, name);
+    return findTrigger(this.#instance.ports.triggers, await this.#storedName(name));
   }
 
   /** All triggers, sorted by name. */
   async list(): Promise<readonly Trigger[]> {
-    return allTriggers(this.#instance.ports.triggers);
+    const all = await allTriggers(this.#instance.ports.triggers);
+    return all.filter((trigger) => !isForeign(ownerOf(trigger), this.#caller));
   }
 
   /** Shows what a trigger would do with an event, and starts nothing. Rejects with TRIGGER_NOT_FOUND, INVALID_INPUT or PAYLOAD_TOO_LARGE. */
   async test(name: string, sample: SampleEvent): Promise<Plan> {
+    name = await this.#storedName(name);
     const { ports, config, values } = this.#instance;
     return tryTrigger({ triggers: ports.triggers, config, values }, name, validate(sampleEvent, sample, 'The sample'));
   }
 
   /** Resumes a stopped trigger. Rejects with TRIGGER_NOT_FOUND. */
   async resume(name: string, by = this.#identity): Promise<Trigger> {
+    name = await this.#storedName(name);
     const next = await this.#change(name, ({ stoppedAt: _, ...rest }) => ({ ...rest, firings: [], failures: 0 }));
     this.#instance.emitter.emit('trigger.resumed', { trigger: name, by });
     return toTrigger(next!, (await this.#instance.ports.triggers.activity()).get(name));
@@ -119,8 +131,16 @@ export class Triggers {
 
   /** Deletes a trigger, but not the tasks that it submitted. Rejects with TRIGGER_NOT_FOUND. */
   async remove(name: string, by = this.#identity): Promise<void> {
+    name = await this.#storedName(name);
     await this.#change(name, () => undefined);
     this.#instance.emitter.emit('trigger.removed', { trigger: name, by });
+  }
+
+  #storedName(name: string): Promise<string> {
+    return storedName('trigger', name, this.#caller, async (stored) => {
+      const found = await this.#instance.ports.triggers.find(stored);
+      return found && ownerOf(found.spec);
+    });
   }
 
   async #change<To extends StoredTrigger | undefined>(name: string, to: (from: StoredTrigger) => To): Promise<To> {

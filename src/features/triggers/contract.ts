@@ -196,6 +196,7 @@ export const triggerDelivery = z.strictObject({
     description:
       'ignored: it does not match. limited: it waits for the rate limit. waiting: for its recipient, or a server. failed: it becomes a dead letter. refused: it could not be verified or read.',
   }),
+  tenant: z.string().optional().meta({ description: 'The tenant of the event, or of the work that it asks for.' }),
   reason: z.string().optional(),
   task: taskId.optional().meta({
     description: 'The task that it started, the workflow that received it, or the task as which it is stored.',
@@ -208,6 +209,8 @@ export const storedDelivery = z.object({
   trigger: triggerName,
   id: z.string().optional(),
   type: z.string().optional(),
+  /** The tenant of the event. */
+  tenant: limitKey.optional(),
   /** As logged when it arrived. */
   outcome: z.string(),
   event: z.unknown().optional(),

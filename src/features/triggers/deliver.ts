@@ -14,6 +14,7 @@ import { isErased } from '../access/erased.js';
 import type { Instance } from '../instance.js';
 import { TASK_STATES } from '../tasks/contract.js';
 import { isFinalState } from '../tasks/rules/states.js';
+import { isForeign, type Owned, ownedBy } from '../tasks/tenant-names.js';
 import { type Untrusted, untrustedFrom } from '../tasks/untrusted/contract.js';
 import { findRoot, findTasks } from '../tasks/views/list.js';
 import { sendMessage } from '../workflows/outside.js';
@@ -47,6 +48,8 @@ type Acted = Blocked | (Delivered & { readonly receipts?: Receipts });
 
 const MAX_ID_CHARS = 200;
 const MAX_REASON_CHARS = 500;
+/** How many workflows with the same labels are searched for one without a tenant. */
+const MAX_RECIPIENTS = 1000;
 const UNFINISHED = TASK_STATES.filter((state) => !isFinalState(state));
 
 export const markOfWebhook = ({ name, trusted }: EventTrigger): Untrusted | undefined =>
@@ -70,7 +73,7 @@ export async function tryDelivery(
   });
   if ('obstacle' in acted) return acted;
   const { receipts, ...done } = acted;
-  const entry = entryOf(instance, incoming, done);
+  const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(trigger.spec, incoming) }, done);
   if (!(await ports.triggers.record(name, entry, receipts))) {
     await ports.triggers.record(name, { ...entry, outcome: 'duplicate' });
     return { outcome: 'duplicate', task: done.task };
@@ -85,7 +88,7 @@ export async function tryDelivery(
 /** A delivery as its trigger's log shows it. The sender chooses the id and type, so their length is limited. */
 export function entryOf(
   { ports }: Instance,
-  { id, type }: Omit<Arrival, 'event'>,
+  { id, type, tenant }: Omit<Arrival, 'event'>,
   { outcome, reason, task }: Delivered,
 ): TriggerDelivery {
   return {
@@ -95,6 +98,7 @@ export function entryOf(
     outcome,
     reason: reason?.slice(0, MAX_REASON_CHARS),
     task,
+    ...ownedBy(tenant),
   };
 }
 
@@ -164,7 +168,7 @@ async function start(
 async function send(instance: Instance, trigger: EventTrigger, to: Recipient, incoming: Incoming): Promise<Acted> {
   const { capability } = trigger.task;
   const { receipts, cause } = incoming;
-  const task = await findRecipient(instance, capability, to);
+  const task = await findRecipient(instance, capability, to, incoming);
   if (task === undefined) return { obstacle: 'recipient', reason: `no unfinished workflow of ${capability} matches` };
   if (cause !== undefined && cause.root === (await findRoot(instance.ports.tasks, task)))
     return { outcome: 'ignored', reason: 'the recipient caused it, so it could loop', task };
@@ -182,13 +186,28 @@ async function send(instance: Instance, trigger: EventTrigger, to: Recipient, in
   return { outcome: 'duplicate', reason: 'the workflow already has it', task };
 }
 
-/** The event chooses the recipient, but only among the workflows of the trigger's capability and tenant. */
-async function findRecipient({ ports }: Instance, capability: string, to: Recipient): Promise<string | undefined> {
-  const { workflow, labels, tenant } = to;
-  if (workflow === undefined)
-    return (await findTasks(ports.tasks, { capability, labels, tenant, states: UNFINISHED, limit: 1 }))[0]?.id;
-  const task = await ports.tasks.find(workflow);
+/**
+ * The event chooses the recipient, but only among the workflows of the trigger's capability and tenant. A tenant's event
+ * reaches that tenant's workflow, or else one without a tenant.
+ */
+async function findRecipient(
+  { ports, backup }: Instance,
+  capability: string,
+  { workflow, labels, tenant }: Recipient,
+  event: Owned,
+): Promise<string | undefined> {
+  const owner = tenant ?? event.tenant;
+  if (workflow === undefined) {
+    const filter = { capability, labels, states: UNFINISHED };
+    const [own] = await findTasks(ports.tasks, { ...filter, tenant: owner, limit: 1 });
+    if (own !== undefined || owner === tenant) return own?.id;
+    const all = await findTasks(ports.tasks, { ...filter, limit: MAX_RECIPIENTS });
+    return all.find((task) => !isForeign(task, event))?.id;
+  }
+  let task = await ports.tasks.find(workflow);
   // After a loss of Redis, only the history may know the workflow.
+  if (task === undefined && (await backup?.recover(workflow))) task = await ports.tasks.find(workflow);
   const type = task?.capability ?? (await ports.workflows.find(workflow))?.type;
-  return type === capability && (tenant === undefined || task?.tenant === tenant) ? workflow : undefined;
+  const isOwn = tenant === undefined ? !isForeign(task, event) : task?.tenant === tenant;
+  return type === capability && isOwn ? workflow : undefined;
 }

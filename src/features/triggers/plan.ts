@@ -3,8 +3,10 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { limitKey, show } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
+import { tenantPassedOn } from '../events/topics.js';
 import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
 import { withKeysOf } from '../tasks/confine.js';
+import { isForeign, ownedBy } from '../tasks/tenant-names.js';
 import { type EventTrigger, type Plan, plannedTask, recipient } from './contract.js';
 import { mismatch, type Path, pathsOfFilter } from './filter.js';
 
@@ -15,6 +17,8 @@ export interface Arrival {
   /** The sender's event type, or the topic. */
   readonly type?: string | undefined;
   readonly event: unknown;
+  /** The tenant whose work has published the event, or whose task it is about. */
+  readonly tenant?: string | undefined;
 }
 
 export type Work = Exclude<Plan, { action: 'ignore' }>;
@@ -69,15 +73,20 @@ function nameOf(template: string, field: string, scope: Scope): string {
   return textOf(fill(template, scope));
 }
 
+const inheritedFrom = ({ type, tenant }: Arrival): string | undefined => tenantPassedOn({ event: type, tenant });
+
 /** The tenant that a delivery belongs to, even if its work is invalid for another reason. */
 export function tenantOf({ task: { tenant } }: EventTrigger, arrival: Arrival): string | undefined {
   const scope = scopeOf(arrival);
-  if (tenant === undefined || emptyIn(tenant, scope) !== undefined) return undefined;
+  if (tenant === undefined || emptyIn(tenant, scope) !== undefined) return inheritedFrom(arrival);
   return limitKey.safeParse(textOf(fill(tenant, scope))).data;
 }
 
-export const reasonToIgnore = ({ when }: EventTrigger, arrival: Arrival): string | undefined =>
-  mismatch(when, arrival.type, scopeOf(arrival));
+export function reasonToIgnore(trigger: EventTrigger, arrival: Arrival): string | undefined {
+  // Before the filter, whose reason quotes the event.
+  if (isForeign({ tenant: tenantOf(trigger, arrival) }, arrival)) return 'it belongs to another tenant';
+  return mismatch(trigger.when, arrival.type, scopeOf(arrival));
+}
 
 /** Throws INVALID_INPUT if the templates yield an invalid task or recipient. */
 export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Arrival): Work {
@@ -99,6 +108,7 @@ export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Ar
   const input = fill(task.parameters === undefined ? WHOLE_EVENT : task.parameters, scope);
   const filled = {
     ...task,
+    ...ownedBy(task.tenant ?? inheritedFrom(arrival)),
     parameters: pattern === undefined ? input : { pattern, input },
     ...(task.labels && { labels: texts(task.labels) }),
     ...(task.order_key && { order_key: text(task.order_key) }),
@@ -106,6 +116,6 @@ export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Ar
   const planned = validate(plannedTask, filled, 'The task');
   if (planned.tenant === undefined) return { action: 'start', task: planned };
   const own = withKeysOf(planned.tenant, planned);
-  // With a fixed tenant, the order key may be meant to match that of tasks from elsewhere.
-  return { action: 'start', task: planned.tenant === given.tenant ? { ...own, order_key: planned.order_key } : own };
+  // Unless a template names the tenant, the order key may be meant to match that of tasks from elsewhere.
+  return { action: 'start', task: task.tenant === given.tenant ? { ...own, order_key: planned.order_key } : own };
 }

@@ -16,6 +16,7 @@ import { isFinal, type TaskMessage } from '../tasks/contract.js';
 import { needQueues } from '../tasks/dispatch/agent-queues.js';
 import { withInputLoaded } from '../tasks/large-input.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
+import { ownedBy } from '../tasks/tenant-names.js';
 import { DELIVERY_CAPABILITY, type EventTrigger, type StoredDelivery, storedDelivery } from './contract.js';
 import { type Blocked, type Delivered, entryOf, type Incoming, markOfWebhook, tryDelivery } from './deliver.js';
 import { DeliveryFailed, DeliveryLimited, TriggerNotFound } from './errors.js';
@@ -46,7 +47,7 @@ export async function storeDelivery(
   const { name } = spec;
   const { receipts, cause, untrusted, traceparent = newTraceparent(ports.random, true) } = incoming;
   const log = async (delivered: Delivered): Promise<Delivered> => {
-    const entry = entryOf(instance, incoming, delivered);
+    const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(spec, incoming) }, delivered);
     await ports.triggers.record(name, entry);
     return { ...delivered, reason: entry.reason };
   };
@@ -60,7 +61,7 @@ export async function storeDelivery(
     key = `${key} ${ports.names.name(16)}`;
   }
   const { id, type, reason } = entryOf(instance, incoming, { outcome, reason: blocked.reason });
-  const about = { trigger: name, id, type, outcome, receipts, cause };
+  const about = { trigger: name, id, type, outcome, receipts, cause, ...ownedBy(incoming.tenant) };
   const task = {
     capability: DELIVERY_CAPABILITY,
     parameters: { ...about, ...(await contentOf(instance, incoming, about)) } as unknown as Json,
@@ -102,7 +103,9 @@ export function deliveryWorker(instance: Instance, settling: SettleDeps): Servic
 async function run(instance: Instance, { grant, message, traceparent }: ClaimedTask): Promise<AttemptEnd> {
   const { ports, emitter, values } = instance;
   const { parameters } = await withInputLoaded(values, grant.id, message);
-  const stored = validate(storedDelivery, parameters, 'The delivery');
+  const given = validate(storedDelivery, parameters, 'The delivery');
+  // A replay can edit the input, but not the tenant of the task.
+  const stored = { ...given, tenant: message.tenant ?? given.tenant };
   const { trigger: name } = stored;
   if (message.submitted_by !== submitterOf(name)) throw InvalidInput('The delivery', 'only its trigger can submit it');
   const trigger = await ports.triggers.find(name);

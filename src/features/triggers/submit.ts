@@ -30,7 +30,7 @@ export async function submitOnce(
   } catch (error) {
     // An earlier try stored the task but no receipt, and the trigger has changed since.
     if (!(error instanceof MusterError) || error.code !== 'IDEMPOTENCY_CONFLICT') throw error;
-    return { id: String(error.details.id), deduplicated: false };
+    return { id: idOfKey(trigger, key), deduplicated: false };
   }
 }
 

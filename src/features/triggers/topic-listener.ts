@@ -8,7 +8,7 @@ import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/por
 import { subscriptionQueue } from '../../base/bus/topology.js';
 import { digestOf } from '../../base/json/digest.js';
 import { readJson } from '../../base/json/parse.js';
-import { taskId } from '../../base/names.js';
+import { limitKey, taskId } from '../../base/names.js';
 import { sleep } from '../../base/time/clock.js';
 import { EVENT_NAMES } from '../catalog.js';
 import { EVENT_NUMBER } from '../events/publish.js';
@@ -149,7 +149,10 @@ class Consumer {
     // The queue holds an event that waits for the rate limit or a server, and so keeps the order.
     if (tried.obstacle === 'outage') throw tried.error;
     if (tried.obstacle === 'rate') {
-      await triggers.record(this.#name, entryOf(this.#instance, about, { outcome: 'limited', reason: tried.reason }));
+      await triggers.record(
+        this.#name,
+        entryOf(this.#instance, incoming, { outcome: 'limited', reason: tried.reason }),
+      );
       return tried.retryInMs;
     }
     await storeDelivery(this.#instance, stored, incoming, tried);
@@ -162,7 +165,7 @@ async function originOf(
   { ports }: Instance,
   type: string,
   event: unknown,
-): Promise<Pick<Incoming, 'untrusted' | 'cause'>> {
+): Promise<Pick<Incoming, 'untrusted' | 'cause' | 'tenant'>> {
   const fields = (event ?? {}) as Readonly<Record<string, unknown>>;
   const isOwn = (EVENT_NAMES as readonly string[]).includes(type);
   const id = taskId.safeParse(isOwn ? (fields.task ?? fields.workflow ?? fields.root ?? fields.run) : fields.root).data;
@@ -171,7 +174,8 @@ async function originOf(
       ? undefined
       : ((await ports.tasks.find(id)) ?? (await ports.tasks.page({ run: id, limit: 1 })).tasks[0]);
   const cause = task && { root: rootOfTask(task), triggers: causesOf(task.labels) };
+  const tenant = limitKey.safeParse(fields.tenant).data ?? (isOwn ? task?.tenant : undefined);
   if (fields.untrusted !== undefined)
-    return { cause, untrusted: untrusted.safeParse(fields.untrusted).data ?? untrustedFrom(`topic:${type}`) };
-  return { cause, untrusted: isOwn && task?.untrusted ? passedOn(task.id, task.untrusted) : undefined };
+    return { cause, tenant, untrusted: untrusted.safeParse(fields.untrusted).data ?? untrustedFrom(`topic:${type}`) };
+  return { cause, tenant, untrusted: isOwn && task?.untrusted ? passedOn(task.id, task.untrusted) : undefined };
 }

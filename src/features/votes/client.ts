@@ -13,12 +13,13 @@ import type { LimitedAwait, WaitOptions } from '../../base/waiting.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
+import { ownedBy, requireOwn } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { BallotWatcher } from './ballot-watcher.js';
 import { announceEnded } from './closer.js';
 import { type BallotSpec, ballotSpec, type Quorum, toThousandths, type Vote, voteSpec } from './contract.js';
 import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';
-import type { StoredBallot, StoredVote, VoteStore } from './store.js';
+import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
 
 export interface VoteOptions {
   /**
@@ -79,10 +80,13 @@ export class Votes {
     checkOptions('votes.open', options, VOTE_OPTIONS);
     const { timeoutMs: timeout_ms, idempotencyKey: key, ...rest } = options;
     const spec = validate(voteSpec, { ...rest, question, timeout_ms }, 'The vote');
-    const { calls, identity: by } = this.#deps;
+    const { calls, marks, caller, identity: by } = this.#deps;
+    const find = (stored: string) => this.#instance.ports.votes.find(idOfKey(stored, caller));
     const call = { name: 'votes.open', content: spec, by, isAwaited: true };
     const id =
-      key === undefined ? await calls.once(call, (own) => this.#open(spec, own)) : await this.#open(spec, { by, key });
+      key === undefined
+        ? await calls.once(call, (own) => this.#open(spec, own))
+        : await this.#open(spec, { by, key: await marks.storedKey(key, find) });
     return this.#deps.marks.pass(toVote(await this.#found(id)));
   }
 
@@ -94,7 +98,7 @@ export class Votes {
     const outcome = await ports.votes.open({
       id,
       question: spec.question,
-      tenant: this.#deps.tenant,
+      ...ownedBy(this.#deps.marks.tenant),
       voters,
       quorum,
       ...terms,
@@ -125,6 +129,7 @@ export class Votes {
   }
 
   async #cast(id: string, identity: string, ballot: BallotSpec): Promise<void> {
+    if (this.#deps.marks.tenant !== undefined) await this.#found(id);
     const answer = await this.#instance.ports.votes.cast(id, identity, ballot, this.#deps.marks.mark);
     switch (answer.outcome) {
       case 'unknown':
@@ -146,7 +151,8 @@ export class Votes {
    * ended.
    */
   async get(vote: VoteRef): Promise<Vote | undefined> {
-    return this.#deps.marks.pass(await findVote(this.#instance.ports.votes, idOf(vote)));
+    const { marks } = this.#deps;
+    return marks.pass(requireOwn('vote', idOf(vote), await findVote(this.#instance.ports.votes, idOf(vote)), marks));
   }
 
   /**
@@ -186,14 +192,19 @@ export class Votes {
   async list(options: { readonly open?: boolean; readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.list', options, { open: true, limit: true });
     const query = { isOpen: options.open === true, limit: listLimit(options.limit) };
-    return this.#deps.marks.pass((await this.#instance.ports.votes.list(query)).map((one) => toVote(one)));
+    return this.#list(query);
   }
 
   /** Lists the open votes that await the caller's ballot, newest first. Returns at most `limit` (default 100). */
   async waiting(options: { readonly limit?: number } = {}): Promise<readonly Vote[]> {
     checkOptions('votes.waiting', options, { limit: true });
     const query = { waitingFor: this.#deps.identity, limit: listLimit(options.limit) };
-    return this.#deps.marks.pass((await this.#instance.ports.votes.list(query)).map((one) => toVote(one)));
+    return this.#list(query);
+  }
+
+  async #list(query: VoteQuery): Promise<readonly Vote[]> {
+    const { marks } = this.#deps;
+    return marks.pass(marks.visible(await this.#instance.ports.votes.list(query)).map((one) => toVote(one)));
   }
 
   async #ended(id: string, signal: AbortSignal | undefined): Promise<StoredVote> {
@@ -236,7 +247,7 @@ export class Votes {
   async #found(id: string): Promise<StoredVote> {
     const vote = await this.#instance.ports.votes.find(id);
     if (vote === undefined) throw VoteNotFound(id);
-    return vote;
+    return requireOwn('vote', id, vote, this.#deps.marks);
   }
 }
 
@@ -260,6 +271,7 @@ export function toVote(stored: StoredVote, ballots?: readonly StoredBallot[]): V
     opened_by: openedBy,
     opened_at: iso(openedAt),
     closes_at: iso(closesAt),
+    ...ownedBy(stored.tenant),
     ...marked(stored.untrusted),
   };
   if (result === undefined) return vote;

@@ -95,6 +95,7 @@ export const vote = z.strictObject({
     .array(ballot)
     .optional()
     .meta({ description: 'In voter order. Absent in lists, and while the vote is open.' }),
+  tenant: z.string().optional().meta({ description: 'The tenant of the work that it belongs to.' }),
   untrusted: untrusted.optional(),
 });
 export type Vote = z.infer<typeof vote>;

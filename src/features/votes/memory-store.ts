@@ -43,7 +43,7 @@ export class MemoryVoteStore implements VoteStore {
     return this.#options.retentionMs ?? 86_400_000;
   }
 
-  async open({ timeoutMs, digest, tenant: _, ...vote }: NewVote): ReturnType<VoteStore['open']> {
+  async open({ timeoutMs, digest, ...vote }: NewVote): ReturnType<VoteStore['open']> {
     const known = this.#votes.get(vote.id);
     if (known !== undefined) return digest !== undefined && known.digest === digest ? 'repeated' : 'conflict';
     const openedAt = this.#clock.now();

@@ -10,6 +10,7 @@ import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
+import { ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { BallotSpec, Decision, Quorum } from './contract.js';
@@ -147,6 +148,7 @@ function toVote(id: string, hash: Hash): StoredVote {
     openedBy: stored.opened_by!,
     openedAt: stored.opened_at!,
     closesAt: stored.closes_at!,
+    ...ownedBy(stored.tenant),
     ...marked(untrusted as Untrusted | undefined),
     ...(decision === undefined
       ? {}

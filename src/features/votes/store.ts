@@ -10,7 +10,7 @@ import type { Counts, Terms } from './rules.js';
 export interface NewVote extends Terms, Marked {
   readonly id: string;
   readonly question: string;
-  /** The tenant of the task that opens it. Only the export and erasure of a tenant read it. */
+  /** The tenant of the task that opens it. */
   readonly tenant?: string | undefined;
   readonly voters: readonly string[];
   readonly openedBy: string;
@@ -30,7 +30,7 @@ export interface StoredBallot extends BallotSpec {
  * Times are Unix times in ms, by the clock of the store. `untrusted` is the mark of the opener or, once the vote has
  * ended and shows its ballots, of the first marked ballot.
  */
-export interface StoredVote extends Omit<NewVote, 'timeoutMs' | 'digest' | 'tenant'> {
+export interface StoredVote extends Omit<NewVote, 'timeoutMs' | 'digest'> {
   readonly openedAt: number;
   readonly closesAt: number;
   /** undefined while the vote is open. */

@@ -12,6 +12,7 @@ import { validate } from '../../base/validation/validate.js';
 import { type Amounts, budgetFields, type OnBudgetSpent } from '../budgets/contract.js';
 import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
+import { type Owned, ownedBy, requireOwn, storedName } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { requireTrusted } from '../tasks/untrusted/operator-actions.js';
@@ -96,17 +97,15 @@ export class Workflows {
   readonly #instance: Instance;
   readonly #identity: string;
   readonly #isAgent: boolean;
-  readonly #tenant: string | undefined;
   readonly #submit: WorkflowsDeps['submit'];
   readonly #marks: CallerMark;
   readonly #origin: WorkflowsDeps['origin'];
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, isAgent, tenant, submit, marks, origin }: WorkflowsDeps) {
+  constructor(instance: Instance, { identity, isAgent, submit, marks, origin }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;
-    this.#tenant = tenant;
     this.#submit = submit;
     this.#marks = marks;
     this.#origin = origin;
@@ -123,12 +122,17 @@ export class Workflows {
     const creates = { type: validate(nameSchema, type, 'The type'), hasTask: false, ifExists: 'refuse' } as const;
     const initialState = checkedState(state);
     const set = { state: initialState, agents, ...(Object.keys(initialState).length > 0 && { initialState }) };
-    return this.#view(await this.#write(idOf(id), { creates, set: { ...set, ...marked(this.#marks.mark) } }));
+    return this.#view(
+      await this.#write(idOf(id), {
+        creates,
+        set: { ...set, ...ownedBy(this.#marks.tenant), ...marked(this.#marks.mark) },
+      }),
+    );
   }
 
   /** Returns the state of a workflow, or undefined if the workflow does not exist or its task has not started yet. */
   async getState(workflow: WorkflowRef): Promise<WorkflowState | undefined> {
-    const found = await findWorkflow(this.#instance.ports.workflows, idOf(workflow));
+    const found = await this.#findOwn(idOf(workflow));
     return found && this.#view(found);
   }
 
@@ -163,7 +167,7 @@ export class Workflows {
     const which = validate(whichInterrupted, options.interrupted, "The option 'interrupted'");
     const { ports } = this.#instance;
     const limit = listLimit(options.limit);
-    const found = await findWorkflow(ports.workflows, idOf(workflow));
+    const found = await this.#findOwn(idOf(workflow));
     if (found === undefined) return [];
     const { items } = await readTimeline(ports, found, options.after ?? 0, limit, which);
     await this.#readMark(found.id);
@@ -174,7 +178,7 @@ export class Workflows {
   async step(workflow: WorkflowRef, number: number): Promise<WorkflowStep | undefined> {
     const position = validate(entryNumber, number, 'The number of the entry');
     const { ports, values } = this.#instance;
-    const found = await findWorkflow(ports.workflows, idOf(workflow));
+    const found = await this.#findOwn(idOf(workflow));
     if (found === undefined) return undefined;
     const step = await readStep({ workflows: ports.workflows, tasks: ports.tasks, values }, found, position);
     await this.#readMark(found.id);
@@ -309,6 +313,7 @@ export class Workflows {
    */
   async send(workflow: WorkflowRef, event: string, data: unknown = null): Promise<boolean> {
     const topic = checkedTopic(event, 'The event');
+    await this.#requireOwnTask(idOf(workflow));
     return sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, ...this.#sender });
   }
 
@@ -317,6 +322,11 @@ export class Workflows {
    * this `idempotencyKey` was already posted. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
    */
   async post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
+    await this.#requireOwnTask(idOf(workflow));
+    return this.#post(workflow, inbox, data, options);
+  }
+
+  async #post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
     checkOptions('workflows.post', options, { idempotencyKey: true });
     const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
     const topic = checkedTopic(inbox, 'The inbox');
@@ -335,30 +345,29 @@ export class Workflows {
     const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
     const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
     const store = this.#instance.ports.workflows;
-    const { tenant = this.#tenant } = conversation;
-    const checkTenant = async (id: string): Promise<void> => {
-      const [found] = tenant === undefined ? [] : await this.#instance.ports.tasks.findTreeTasks([id]);
-      if ((found?.tenant ?? tenant) === tenant) return;
-      const why = `another tenant has a conversation with this key; put the tenant into it, as in '${tenant}/${key}'`;
-      throw InvalidInput('The key of the conversation', why);
+    const namer = { tenant: conversation.tenant ?? this.#marks.tenant, defaults: this.#marks.defaults };
+    const receiptOf = (stored: string) => readReceipt(store, [type, stored, inbox, once!]);
+    const findRecipient = async (stored: string): Promise<Owned | undefined> => {
+      const { workflow: id } = await receiptOf(stored);
+      return id === undefined ? undefined : ((await this.#instance.ports.tasks.findTreeTasks([id]))[0] ?? {});
     };
     const hasMessage = async (id: string): Promise<boolean> => {
-      await checkTenant(id);
+      await this.#requireOwnTask(id, namer);
       return hasAccepted(this.#instance, id, inbox, once!);
     };
     for (let tries = 1; ; tries++) {
-      const receipt = once === undefined ? undefined : await readReceipt(store, [type, key, inbox, once]);
+      const receipt =
+        once === undefined ? undefined : await receiptOf(await storedName('conversation', key, namer, findRecipient));
       const earlier = receipt?.workflow;
       if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
       const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
-      if (task.deduplicated) await checkTenant(task.id);
       if (receipt !== undefined && earlier !== task.id) {
         // A concurrent call may have posted it before the earlier workflow ended.
         if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
         if (!(await writeReceipt(store, receipt, task.id))) continue;
       }
       try {
-        await this.post(task, inbox, data, options);
+        await this.#post(task, inbox, data, options);
         return task.id;
       } catch (error) {
         // The workflow ended between the two calls. If this call started it, a new one would end just as early.
@@ -413,8 +422,19 @@ export class Workflows {
     if (this.#marks.isReader) await this.getState(id);
   }
 
-  async #find(id: string): Promise<StoredWorkflow> {
+  async #requireOwnTask(id: string, caller: Owned = this.#marks): Promise<void> {
+    if (caller.tenant === undefined) return;
+    requireOwn('workflow', id, (await this.#instance.ports.tasks.findTreeTasks([id]))[0], caller);
+  }
+
+  async #findOwn(id: string): Promise<StoredWorkflow | undefined> {
     const found = await findWorkflow(this.#instance.ports.workflows, id);
+    if (found?.hasTask) await this.#requireOwnTask(id);
+    return requireOwn('workflow', id, found, this.#marks);
+  }
+
+  async #find(id: string): Promise<StoredWorkflow> {
+    const found = await this.#findOwn(id);
     if (found === undefined) throw WorkflowNotFound(id);
     return found;
   }

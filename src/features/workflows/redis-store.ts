@@ -197,6 +197,7 @@ const DETAIL_FIELDS = {
   isHeld: 'held',
   initialState: 'initial_state',
   untrusted: 'untrusted',
+  tenant: 'tenant',
   defaults: 'defaults',
   fork: 'fork',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;

@@ -47,6 +47,8 @@ export interface Details {
   readonly initialState?: StateData;
   /** Untrusted work has written to its state or timeline. */
   readonly untrusted?: Untrusted;
+  /** Only for a workflow without a task. */
+  readonly tenant?: string;
   /** A copy of its task's level of defaults, unless that is 0.2. */
   readonly defaults?: DefaultsLevel;
   /** It began as a copy of the workflow `of`, up to position `to`. `request`: a digest of the request for it. */
@@ -66,6 +68,7 @@ export const DETAILS = [
   'isHeld',
   'initialState',
   'untrusted',
+  'tenant',
   'defaults',
   'fork',
 ] as const;

@@ -13,7 +13,7 @@ from ._loop import unobserved
 from ._output import Output
 from ._session import Session
 from ._transport import Transport, segment
-from ._untrusted import Mark, passed_on
+from ._untrusted import Mark, passed_on, tenant_headers
 from .errors import LeaseLost, Suspended, TaskTimeout
 
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
@@ -135,6 +135,10 @@ class Attempt:
             raise
         finally:
             await transport.close()
+
+    @property
+    def headers(self) -> Mapping[str, str]:
+        return tenant_headers(self.task.get("tenant"), self.task.get("defaults") or BASE_LEVEL)
 
     @property
     def outgoing_mark(self) -> Mark | None:

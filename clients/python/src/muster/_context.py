@@ -46,6 +46,8 @@ class TaskInfo:
         """A fencing token, which increases with every attempt."""
         self.priority: str = task["priority"]
         self.labels: Mapping[str, str] = task.get("labels", {})
+        self.tenant: str | None = task.get("tenant")
+        """The tenant of the task or request. Whatever the handler submits, publishes or opens belongs to it too."""
         self.agent: str = attempt.session.agent_id
         self.requester: str | None = attempt.requester
         """The caller, if the handler is serving a request and not a task."""

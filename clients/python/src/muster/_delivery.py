@@ -120,7 +120,8 @@ class Subscription:
         await acknowledge(handling.result())
 
     async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
-        current_work.set(Delivery(event))
+        # Muster's own events have no data, and pass on no tenant: its spent budget would stop an alert about it.
+        current_work.set(Delivery(event if "data" in event else {**event, "tenant": None}, session.defaults))
         # Some of Muster's own events have other names.
         names = (event.get("event_type"), f"agent.{event.get('event_type')}")
         topic = self._pattern if self._pattern in names else event["event"]
@@ -181,7 +182,7 @@ async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> No
                 raise
 
     async def deliver(record: Mapping[str, Any]) -> None:
-        current_work.set(Delivery(record))
+        current_work.set(Delivery(record, session.defaults))
         message = message_of(record)
         try:
             if (text := await handler(message, client)) is not None:
@@ -201,7 +202,7 @@ async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
     pending, client = _Pending(session, "votes"), _client(session)
 
     async def deliver(record: Mapping[str, Any]) -> None:
-        current_work.set(Delivery(record))
+        current_work.set(Delivery(record, session.defaults))
         vote = vote_of(record)
         skip_for: float = _RETRY
         try:

@@ -39,6 +39,7 @@ class RequestAttempt(Attempt):
             "parameters": request["parameters"],
             "traceparent": claimed["traceparent"],
             "untrusted": request.get("untrusted"),
+            "tenant": claimed.get("tenant"),
         }
         super().__init__(session, task)
         self.requester = request["source_agent"]
@@ -53,6 +54,10 @@ class RequestAttempt(Attempt):
                 "Next: submit it as a task.",
                 code="UNTRUSTED_REFUSED",
             )
+
+    @property
+    def headers(self) -> Mapping[str, str]:
+        return {**super().headers, **present(**{"muster-payer": self.claimed.get("payer")})}
 
     @property
     def outgoing_mark(self) -> Mark | None:

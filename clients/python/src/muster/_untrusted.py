@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 from collections.abc import Mapping
 from contextvars import ContextVar
 from typing import Any, Literal, Protocol
@@ -17,6 +18,7 @@ Guard = Literal["ask", "refuse"]
 Mark = Mapping[str, Any]
 
 _MAX_VIA = 8
+_TENANT = re.compile("[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}")
 
 
 class Work(Protocol):
@@ -26,22 +28,33 @@ class Work(Protocol):
     def outgoing_mark(self) -> Mark | None:
         """The mark that its calls carry now."""
 
+    @property
+    def headers(self) -> Mapping[str, str]:
+        """Say for which tenant its calls are made."""
+
     async def read_untrusted(self, mark: Mark) -> None:
         """Await it before the handler gets untrusted data."""
 
 
 current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
-"""Every client consults it, so the mark does not depend on which client a handler uses."""
+"""Every client consults it, so neither the mark nor the tenant depends on which client a handler uses."""
 
 
 class Delivery:
-    """One call of a listener, with the mark of its event, message or vote."""
+    """One call of a listener, with the mark and tenant of its event, message or vote."""
 
-    def __init__(self, record: Mapping[str, Any]) -> None:
+    def __init__(self, record: Mapping[str, Any], defaults: str) -> None:
+        self.headers = tenant_headers(record.get("tenant"), defaults)
         self.outgoing_mark: Mark | None = record.get("untrusted")
 
     async def read_untrusted(self, mark: Mark) -> None:
         self.outgoing_mark = self.outgoing_mark or mark
+
+
+def tenant_headers(tenant: object, defaults: str) -> Mapping[str, str]:
+    """The level decides whether the tenant has its own names. Any program can publish an event with any `tenant`."""
+    is_valid = isinstance(tenant, str) and _TENANT.fullmatch(tenant)
+    return {"muster-tenant": str(tenant), "muster-defaults": defaults} if is_valid else {}
 
 
 def passed_on(task: str, mark: Mark) -> Mark:
@@ -80,7 +93,7 @@ class MarkedTransport:
         """Like Transport.send()."""
         if callers := self.callers:
             mark = next(filter(None, (work.outgoing_mark for work in callers)), None)
-            options["headers"] = {**(options.get("headers") or {}), "muster-chain": _chain_of(mark)}
+            options["headers"] = {**(options.get("headers") or {}), **callers[0].headers, "muster-chain": _chain_of(mark)}
         try:
             response = await self._transport.send(method, path, content, **options)
         except MusterError as error:

@@ -37,6 +37,8 @@ function insert(model: TaskModel, key: string, id: string, position: number): vo
 export const hasRoomInOrder = (model: TaskModel, key: string, tasks: number): boolean =>
   queueOf(model, key).length + tasks <= MAX_PER_ORDER_KEY;
 
+export const hasOrderKey = (model: TaskModel, key: string): boolean => queueOf(model, key).length > 0;
+
 /** Whether no unfinished task with the same order key was submitted after this one. */
 export const isLastInOrder = (model: TaskModel, { task }: TaskRecord): boolean =>
   task.orderKey === undefined || queueOf(model, task.orderKey).at(-1)?.id === task.id;

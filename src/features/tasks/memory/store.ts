@@ -36,7 +36,7 @@ import { handoffsOf } from './handoffs.js';
 import { apply, type Command, type CommandName } from './machine.js';
 import { findMerge } from './merges.js';
 import { emptyModel, type TaskModel } from './model.js';
-import { placeInOrder } from './order.js';
+import { hasOrderKey, placeInOrder } from './order.js';
 import { holderOf } from './redrive.js';
 import {
   countByState,
@@ -440,6 +440,10 @@ class MemoryTaskStore implements TaskStore {
 
   async survivorOf(id: string): Promise<string | undefined> {
     return this.#model.tasks.has(id) ? undefined : findMerge(this.#model, id)?.survivor;
+  }
+
+  async hasOrderKey(_id: string, key: string): Promise<boolean> {
+    return hasOrderKey(this.#model, key);
   }
 
   async uniqueHolder(id: string, digest: string): Promise<string | undefined> {

@@ -6,6 +6,7 @@ import { admitLater } from '../../admission/memory/limits.js';
 import { inviteOrWait } from '../../admission/memory/slots.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { NewTask, ReadyTask, SubmitAnswer, SubmitContext } from '../store-types.js';
+import { isForeign } from '../tenant-names.js';
 import { assign } from './assign.js';
 import { cancelledAbove } from './cancel-marks.js';
 import { mergeDebounced } from './debounce.js';
@@ -40,7 +41,8 @@ export function submit(
       debounce === undefined
         ? (model.windows.get(unique!.digest) ?? Number.POSITIVE_INFINITY) > model.now
         : mergeDebounced(model, holder, task.body, debounce);
-    if (isHeld && mergeDigest !== undefined) recordMerge(model, task.id, holder, mergeDigest);
+    if (isHeld && mergeDigest !== undefined && !isForeign(model.tasks.get(holder)?.task, task))
+      recordMerge(model, task.id, holder, mergeDigest);
     if (isHeld) return { outcome: 'deduplicated', id: holder };
   }
   if (task.orderKey !== undefined && !hasRoomInOrder(model, task.orderKey, 1)) return { outcome: 'order_full' };

@@ -337,6 +337,10 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return ((await call('survivorOf', [id])) as string) || undefined;
     },
 
+    async hasOrderKey(_id: string, key: string): Promise<boolean> {
+      return (await withStoreErrors(() => redis.exists(keys.orderQueue(key)))) === 1;
+    },
+
     async uniqueHolder(id: string, digest: string): Promise<string | undefined> {
       return ((await call('uniqueHolder', [id, digest])) as string) || undefined;
     },

@@ -1,9 +1,10 @@
 // What the mark means for the calls of a client. There is one rule for all data that passes between tasks: a record
 // stores the mark of its writer in the field `untrusted`, and a reader is marked before it gets the record.
 
-import { BASE_LEVEL, type Defaults, defaultsAt } from '../../../base/defaults.js';
-import type { Origin } from '../origin.js';
+import { BASE_LEVEL, type Defaults, type DefaultsLevel, defaultsAt } from '../../../base/defaults.js';
+import type { Carried, Origin } from '../origin.js';
 import type { TaskStore } from '../store.js';
+import { isForeign, type Owned, storedName } from '../tenant-names.js';
 import { markOfResult, type Untrusted } from './contract.js';
 import { currentWork, runAs, type Work } from './work.js';
 
@@ -31,8 +32,11 @@ export async function markOfTasks(store: TaskStore, ids: Iterable<string>): Prom
 export class CallerMark {
   readonly #store: TaskStore;
   readonly #origin: Partial<Origin> | undefined;
+  readonly #level: DefaultsLevel;
 
-  constructor(store: TaskStore, origin?: Partial<Origin>) {
+  /** `level` applies outside handlers. */
+  constructor(store: TaskStore, origin?: Partial<Origin>, level: DefaultsLevel = BASE_LEVEL) {
+    this.#level = level;
     this.#store = store;
     this.#origin = origin;
   }
@@ -42,14 +46,29 @@ export class CallerMark {
     return this.#origin?.untrusted ?? currentWork()?.untrusted;
   }
 
-  /** The tenant of the task whose handler calls. */
+  /** The tenant of the work that calls. The client of a task has that task's, wherever it is used. */
   get tenant(): string | undefined {
-    return this.#origin?.tenant ?? currentWork()?.tenant;
+    return this.#origin?.tenant ?? (this.#origin?.parent === undefined ? currentWork()?.tenant : undefined);
   }
 
-  /** The defaults of the task or request whose handler calls. Elsewhere, those of the base level. */
+  /** The defaults of the task or request whose handler calls. Elsewhere, those of the connection. */
   get defaults(): Defaults {
-    return defaultsAt(this.#origin?.defaults ?? currentWork()?.defaults ?? BASE_LEVEL);
+    return defaultsAt(this.carried.defaults);
+  }
+
+  get carried(): Carried & { readonly defaults: DefaultsLevel } {
+    const defaults = this.#origin?.defaults ?? currentWork()?.defaults ?? this.#level;
+    return { untrusted: this.mark, tenant: this.tenant, defaults };
+  }
+
+  /** The records of a list that are not another tenant's. */
+  visible<R extends Owned>(records: readonly R[]): R[] {
+    return records.filter((record) => !isForeign(record, this));
+  }
+
+  /** The stored form of the idempotency key of a thread or vote. The keys of steps begin with the id of their task. */
+  async storedKey(key: string, find: (stored: string) => Promise<Owned | undefined>): Promise<string> {
+    return this.owns(key.split('/', 1)[0]!) ? key : storedName('idempotency key', key, this, find);
   }
 
   /** false: reading cannot mark the caller, so there is no need to look up a mark. */
@@ -77,15 +96,24 @@ export class CallerMark {
   };
 
   /**
-   * Wraps a listener, so that each delivery is work of its own with the mark of its record. While the work that
-   * registers the listener is running, a delivery is also part of that work.
+   * Wraps a listener, so that each delivery is work of its own with the mark and tenant of its record. While the work
+   * that registers the listener is running, a delivery is also part of that work, which gets no records of other
+   * tenants. With `isShared` no other listener would get them, so they are delivered apart from that work.
    */
-  listener<R extends Marked, T>(handler: (record: R) => T | Promise<T>): (record: R) => T | Promise<T> {
-    const owner = currentWork();
-    return (record) =>
-      runAs(new Delivery(owner), () =>
+  listener<R extends Marked & Owned>(
+    handler: (record: R) => void | Promise<void>,
+    { isShared = false, tenantOf = (record: R) => record.tenant } = {},
+  ): (record: R) => void | Promise<void> {
+    const registrar = currentWork();
+    const bound = { tenant: this.#origin?.tenant };
+    return (record) => {
+      const owner = registrar?.isOver === false ? registrar : undefined;
+      const isOfOther = isForeign(record, owner ?? bound);
+      if (isOfOther && !isShared) return;
+      return runAs(new Delivery(isOfOther ? undefined : owner, tenantOf(record)), () =>
         record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
       );
+    };
   }
 
   /** Records tasks that the caller has submitted. Those with a parent are known by their lineage. */
@@ -107,11 +135,15 @@ export class CallerMark {
 /** One call of a listener. Its mark is not stored anywhere, and ends with it. */
 class Delivery implements Work {
   readonly isOver = true;
+  readonly tenant: string | undefined;
+  readonly defaults: DefaultsLevel | undefined;
   readonly #owner: Work | undefined;
   #own: Untrusted | undefined;
 
-  constructor(owner: Work | undefined) {
-    this.#owner = owner?.isOver === false ? owner : undefined;
+  constructor(owner: Work | undefined, tenant: string | undefined) {
+    this.#owner = owner;
+    this.tenant = tenant ?? owner?.tenant;
+    this.defaults = owner?.defaults;
   }
 
   get untrusted(): Untrusted | undefined {

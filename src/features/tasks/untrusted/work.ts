@@ -1,5 +1,5 @@
 // The work that the current asynchronous context belongs to: an attempt, a request, a delivery to a listener, or the
-// tool call of a model. Every client consults it, so the mark does not depend on which client the code uses.
+// tool call of a model. Every client consults it, so neither the mark nor the tenant depends on the client in use.
 //
 // Only clients read it. A timer or socket of Muster that a handler starts by chance inherits the context, and stays
 // unaffected because Muster sets the context again wherever it calls a program's code.
@@ -12,7 +12,7 @@ export interface Work {
   readonly untrusted: Untrusted | undefined;
   /** The tasks that it runs. */
   readonly tasks: readonly string[];
-  /** The tenant of its task. */
+  /** The tenant of its task, request or event. */
   readonly tenant?: string | undefined;
   /** The level of defaults of its task or request. */
   readonly defaults?: DefaultsLevel | undefined;

@@ -92,7 +92,9 @@ local function accept(i, watermark)
   end
   local survivor = is_free and unique ~= '' and merge(unique, body, debounce)
   if survivor then
-    if merge_digest ~= '' then module(load_merges).record(id, survivor, merge_digest) end
+    -- The caller refuses a merge into another tenant's task, so its id must not lead there.
+    local is_foreign = tenant ~= '' and (redis.call('HGET', key_of('task', survivor), TASK.tenant) or tenant) ~= tenant
+    if merge_digest ~= '' and not is_foreign then module(load_merges).record(id, survivor, merge_digest) end
     return { 'deduplicated', survivor }, following
   end
   if order_key ~= '' and not taken and not order().has_room(order_key, 1) and redis.call('EXISTS', body_key) == 0 then
