@@ -21,6 +21,7 @@ import { type Chain, chainIn, type Sponsor, sponsorIn } from '../features/reques
 import type { RequestEvent, ResponseEvent } from '../features/requests/contract.js';
 import { BUSY } from '../features/requests/reply.js';
 import { serveSpan } from '../features/spans.js';
+import type { ServedRequest } from '../features/tasks/budget/requests.js';
 import { UntrustedRefused } from '../features/tasks/errors.js';
 import type { Origin } from '../features/tasks/origin.js';
 import { type Untrusted, untrustedFrom } from '../features/tasks/untrusted/contract.js';
@@ -241,7 +242,7 @@ class RequestWork implements Work {
   }
 }
 
-class RequestContext implements Context {
+export class RequestContext implements Context {
   readonly kind = 'request';
   readonly id: string;
   readonly run = '';
@@ -260,6 +261,7 @@ class RequestContext implements Context {
   /** Hop counts, which bound cycles of tasks and requests. */
   readonly #chain: Chain;
   readonly #sponsor: Sponsor;
+  readonly #deadline: number;
   readonly #offer: Offer;
   #traceparent: string | undefined;
   #workspace: Directory | undefined;
@@ -278,6 +280,7 @@ class RequestContext implements Context {
     this.#chain = chainIn(message.headers);
     this.#sponsor = sponsorIn(message.headers);
     this.tenant = this.#sponsor.tenant;
+    this.#deadline = deps.clock.now() + event.timeout_seconds * 1000;
     this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
   }
 
@@ -299,6 +302,10 @@ class RequestContext implements Context {
       if (this.#abortReason !== undefined) this.#abort.abort(this.#abortReason);
     }
     return this.#abort.signal;
+  }
+
+  get served(): ServedRequest {
+    return { ...this.#sponsor, action: this.#offer.name, deadline: this.#deadline };
   }
 
   get aborted(): boolean {

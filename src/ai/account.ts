@@ -1,22 +1,27 @@
-// The budget, costs and cache to which a model call has access. A request has none of them.
+// The budget, costs and cache to which a model call has access.
 import type { Attempt } from '../agent/attempt/attempt.js';
-import type { CallReservation } from '../agent/attempt/budget.js';
+import { AttemptBudget, type CallReservation } from '../agent/attempt/budget.js';
+import type { Context } from '../agent/attempt/context.js';
 import { throughOutages } from '../agent/durable/outage.js';
+import type { RequestContext } from '../agent/responder.js';
+import { NotSupported } from '../base/errors/errors.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { findBudgets } from '../features/budgets/reservations.js';
 import { firstSpent, isSpent, spentError, tightest } from '../features/budgets/rules.js';
-import { spend } from '../features/budgets/spend.js';
+import { type SpendOptions, spend } from '../features/budgets/spend.js';
 import type { StoredBudget } from '../features/budgets/store.js';
+import type { Spender } from '../features/costs/rules.js';
 import type { Instance } from '../features/instance.js';
 import { announceStop } from '../features/tasks/budget/gate.js';
+import { accountOfRequest } from '../features/tasks/budget/requests.js';
 import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
 import { identityOf } from './endpoint.js';
 import { Calibration } from './estimate.js';
 import type { Model, NamedModel } from './protocol.js';
+import type { Quote } from './quote.js';
+import type { Tokens } from './tokens.js';
 
-/** A call waits for nothing while it holds its reservation, so concurrent calls of one attempt cannot deadlock. */
-const RESERVE_TIMEOUT_MS = 15 * 60_000;
 const MAX_CALIBRATIONS = 1000;
 
 /** The least recently used comes first. */
@@ -34,19 +39,52 @@ export function calibrationOf(instance: Instance, root: string, model: NamedMode
   return found;
 }
 
-export class Account {
-  readonly #attempt: Attempt;
+type Payer = Pick<Attempt, 'client' | 'signal' | 'spender' | 'openBudget'>;
 
-  constructor(attempt: Attempt) {
-    this.#attempt = attempt;
+/** The usage of one request to a model. */
+export interface Bill {
+  readonly model: string;
+  readonly cost: Amounts;
+  /** Default: the step whose code is calling. */
+  readonly step?: string | undefined;
+}
+
+async function payerOfRequest({ client, signal, served, id }: RequestContext): Promise<Payer> {
+  const { instance } = client;
+  const { spender, ...account } = await accountOfRequest(instance, served);
+  const budget = new AttemptBudget({
+    ...account,
+    instance,
+    signal,
+    spender: () => spender,
+    lineage: {},
+    isOver: () => signal.aborted,
+    suspend: () => NotSupported(`The request '${id}' cannot wait for a larger budget`, 'Submit a task instead'),
+  });
+  return { client, signal, spender, openBudget: () => budget };
+}
+
+export class Account {
+  readonly #payer: Payer;
+
+  constructor(payer: Payer) {
+    this.#payer = payer;
+  }
+
+  static async of(context: Context): Promise<Account> {
+    return new Account('served' in context ? await payerOfRequest(context as RequestContext) : (context as Attempt));
   }
 
   get root(): string {
-    return this.#attempt.root;
+    return this.#payer.spender.root;
   }
 
   get tenant(): string | undefined {
-    return this.#attempt.message.tenant;
+    return this.#payer.spender.tenant;
+  }
+
+  get isUsedByHandler(): boolean {
+    return this.#payer.openBudget().isUsedByHandler;
   }
 
   /** The budgets of the tree and the tenant, as one. */
@@ -56,39 +94,64 @@ export class Account {
 
   /** The error for a call that was cut off because the budgets do not cover `wanted`. */
   async spentError(wanted: Amounts): Promise<Error> {
-    const { client, signal, root } = this.#attempt;
+    const { client, signal } = this.#payer;
     const budgets = await this.#budgets();
     // The budget may have been raised since.
     const budget =
       firstSpent(budgets, wanted) ?? budgets.findLast(({ limits }) => Object.keys(limits).length > 0) ?? budgets[0]!;
     await throughOutages(client.instance, signal, () => announceStop(client.instance, budget));
-    return spentError(root, budget, wanted);
+    return spentError(this.root, budget, wanted);
   }
 
   #budgets(): Promise<readonly StoredBudget[]> {
-    const { client, signal } = this.#attempt;
+    const { client, signal } = this.#payer;
     return throughOutages(client.instance, signal, () => findBudgets(client.instance.ports.budgets, this));
   }
 
-  /** Reserves `most`, or what is left of the budget if that is less and still covers `needed`. */
-  reserve(needed: Amounts, most: Amounts): Promise<CallReservation> {
-    return this.#attempt.reserveUpTo(needed, most, { timeoutMs: RESERVE_TIMEOUT_MS });
+  /** Reserves the most that a call may cost, or the rest of the budget. `estimate` is charged if this process dies. */
+  reserve({ amounts: needed, most }: Quote, estimate: Bill): Promise<CallReservation> {
+    return this.#payer
+      .openBudget()
+      .reserveCall({ needed, most, estimate: { ...this.#spenderOf(estimate), used: estimate.cost } });
+  }
+
+  /** Charges a request in place of its reservation, even if the attempt has ended. */
+  async settle(
+    bill: Bill & { readonly tokens: Tokens },
+    reservation?: CallReservation,
+    options?: SpendOptions,
+  ): Promise<void> {
+    const { instance } = this.#payer.client;
+    const charge = () =>
+      spend(instance, this.#spenderOf(bill), bill.cost, {
+        id: reservation?.charge,
+        settles: reservation?.id,
+        isEstimated: bill.tokens.estimated,
+        isOver: () => instance.closed,
+        ...options,
+      });
+    await (reservation?.settleWith(charge) ?? charge());
+  }
+
+  #spenderOf({ model, step }: Bill): Spender {
+    const { spender } = this.#payer;
+    return { ...spender, innerStep: spender.innerStep ?? step, model };
   }
 
   calibration(model: Model): Calibration {
-    return calibrationOf(this.#attempt.client.instance, this.root, model);
+    return calibrationOf(this.#payer.client.instance, this.root, model);
   }
 
   /** Records usage of work in progress, and resolves to whether a budget is spent. The caller decides when to stop. */
   async charge(used: Amounts): Promise<boolean> {
-    const { client, spender } = this.#attempt;
+    const { client, spender } = this.#payer;
     const budgets = await spend(client.instance, spender, used, { isOver: () => client.instance.closed });
     return budgets.some((budget) => isSpent(budget));
   }
 
   /** Unlike context.spend(), this succeeds under a spent budget. */
   async recordSavings(model: string, saved: Amounts): Promise<void> {
-    const { client, signal, spender } = this.#attempt;
+    const { client, signal, spender } = this.#payer;
     const nothing = Object.fromEntries(Object.keys(saved).map((unit) => [unit, 0]));
     await spend(client.instance, { ...spender, model }, nothing, { saved, isOver: () => signal.aborted });
   }
@@ -96,7 +159,10 @@ export class Account {
   /** The answers that the tasks of this tenant share. */
   cache(cache: CallOptions['cache']): Answers | undefined {
     if (!cache) return undefined;
-    const { client, capability } = this.#attempt;
+    const {
+      client,
+      spender: { capability },
+    } = this.#payer;
     const { ttlMs = DEFAULT_TTL_MS, key } = cache === true ? {} : cache;
     return new Answers(client.instance, { tenant: this.tenant, capability, ttlMs, key }, client.marks);
   }

@@ -45,6 +45,12 @@ export async function collect(
   /** Text and reasoning by kind and id. */
   const blocks = new Map<string, { type: string; text: string }>();
   const answer: Pick<Answer, 'content' | 'warnings'> & Partial<Answer> = { content, warnings: [] };
+  /** By id: the input of the tool calls that are not complete yet. */
+  const inputs = new Map<unknown, string>();
+  const partial = () => ({
+    ...answer,
+    content: [...content, ...[...inputs.values()].map((input) => ({ type: 'tool-input', input }))],
+  });
   const add = (part: Part): void => {
     const { type, ...fields } = part;
     const [, kind, phase] = /^(text|reasoning)-(start|delta|end)$/.exec(type) ?? [];
@@ -61,7 +67,9 @@ export async function collect(
     } else if (type === 'error') throw part.error;
     else if (type === 'stream-start' || type === 'finish') Object.assign(answer, fields);
     else if (type === 'response-metadata') Object.assign(answer, { response: { ...answer.response, ...fields } });
+    else if (type === 'tool-input-delta') inputs.set(part.id, (inputs.get(part.id) ?? '') + part.delta);
     else if (!/^(tool-input-.*|raw|ping)$/.test(type)) content.push(part);
+    if (type === 'tool-call') inputs.delete(part.toolCallId);
   };
   let hadOutput = false;
   try {
@@ -71,12 +79,12 @@ export async function collect(
       await onPart(part);
     }
   } catch (error) {
-    throw new BrokenStream(error, answer, hadOutput);
+    throw new BrokenStream(error, partial(), hadOutput);
   }
   // Older provider packages add a finish part to a stream that merely ends. It has no reason of the server, and no usage.
   const { finishReason: reason, usage } = answer;
   if (reason === undefined || (reason.unified === 'other' && (reason.raw ?? usage?.outputTokens.total) === undefined))
-    throw new BrokenStream('it ended without a finish reason', answer, hadOutput);
+    throw new BrokenStream('it ended without a finish reason', partial(), hadOutput);
   return finished(answer as Answer, hadOutput);
 }
 

@@ -1,9 +1,4 @@
-// What happens inside the step of a model call: choose a model, reserve, send, settle, and try another model if needed.
-// model.ts records the result, so a replay never chooses again, and retries the step if this throws.
-//
-// Invariant: each request that a provider has accepted is charged exactly once, every reservation is released, and no
-// run of the step buys an answer that an earlier run has a receipt for.
-import type { Attempt } from '../agent/attempt/attempt.js';
+import type { CallReservation } from '../agent/attempt/budget.js';
 import type { Context } from '../agent/attempt/context.js';
 import { propertyOf } from '../base/errors/record.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -20,7 +15,7 @@ import { nameOf } from './endpoint.js';
 import { inModelSpan, tagUsage } from './model-span.js';
 import type { Answer, Model, ModelRequest } from './protocol.js';
 import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from './provider.js';
-import { Meter, type Quote } from './quote.js';
+import { type Interruption, Meter, type Quote } from './quote.js';
 import type { Receipt, Receipts } from './receipts.js';
 import { reporting } from './report.js';
 import { isTimeout, withTimeout } from './timeout.js';
@@ -36,8 +31,8 @@ export interface ModelCall {
   readonly options: CallOptions;
   readonly request: ModelRequest;
   /**
-   * Those of the step. Without them the call has no account: nothing is reserved, charged or cached, and the caller
-   * may report the `cost` of the result itself.
+   * Those of the step; a request has none. Without them, nothing is cached. A task then reserves nothing, and must
+   * report the `cost` of the result itself.
    */
   readonly receipts?: Receipts | undefined;
   /**
@@ -86,7 +81,8 @@ interface Answered extends Paid {
   readonly outcome: Extract<CallOutcome, 'answered' | 'cached' | 'invalid'>;
 }
 
-export const callModel = (call: ModelCall): Promise<CallResult> => new Call(call).run();
+export const callModel = async (call: ModelCall): Promise<CallResult> =>
+  new Call(call, await Account.of(call.context)).run();
 
 /** The caller asked for no limit, and would not expect an incomplete answer. */
 const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>
@@ -95,7 +91,9 @@ const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>
 class Call {
   readonly #call: ModelCall;
   readonly #instance: Instance;
-  readonly #account: Account | undefined;
+  readonly #account: Account;
+  /** false: the caller reports the cost of the answer. */
+  readonly #reserves: boolean;
   readonly #candidates: readonly (Candidate & Question & Pick<Chosen, 'meter'>)[];
   readonly #cache: Answers | undefined;
   readonly #checksAnswers: boolean;
@@ -105,23 +103,24 @@ class Call {
   readonly #tries: Try[] = [];
   #cost: Amounts = {};
 
-  constructor(call: ModelCall) {
+  constructor(call: ModelCall, account: Account) {
     const { context, models, options, request } = call;
     this.#call = call;
     this.#instance = context.client.instance;
-    this.#account = call.receipts && new Account(context as Attempt);
+    this.#account = account;
+    this.#reserves = call.receipts !== undefined || context.kind === 'request';
     const ask = questioner(request);
-    this.#candidates = candidatesOf(models, options, this.#account?.tenant).map((one) => ({
+    this.#candidates = candidatesOf(models, options, this.#account.tenant).map((one) => ({
       ...one,
       ...ask(one.model),
       meter: new Meter(one.model, request, {
         prices: options.prices,
         clock: this.#instance.ports.clock,
-        calibration: this.#account?.calibration(one.model),
+        calibration: this.#account.calibration(one.model),
       }),
     }));
     this.#timeouts = this.#candidates.map(() => 0);
-    this.#cache = this.#account?.cache(options.cache);
+    this.#cache = call.receipts && account.cache(options.cache);
     const hasSchema = request.responseFormat?.type === 'json' || Boolean(request.tools?.length);
     this.#checksAnswers = (hasSchema && this.#candidates.length > 1) || this.#cache !== undefined;
   }
@@ -166,7 +165,7 @@ class Call {
 
   async #choose(): Promise<Chosen | undefined> {
     const { complexity = 'low' } = this.#call.options;
-    const budget = (await this.#account?.budget()) ?? NO_BUDGET;
+    const budget = this.#reserves ? await this.#account.budget() : NO_BUDGET;
     const contenders = this.#candidates.map((candidate) => ({ ...candidate, ...candidate.meter.quote(budget) }));
     // The caller's timeout ends a run before it can fall back, so the next run begins with another model.
     const fewest = Math.min(...this.#timeouts);
@@ -184,14 +183,14 @@ class Call {
     const account = this.#account;
     const cached = await this.#cache?.find(chosen);
     if (cached !== undefined) {
-      await account?.recordSavings(nameOf(model), cached.cost);
+      await account.recordSavings(nameOf(model), cached.cost);
       return { ...cached, outcome: 'cached' };
     }
     const paid = await this.#pay(chosen);
     if (paid === undefined) return undefined;
     chosen.meter.requirePrice(paid.cost);
     if (!isCutOff(chosen, paid.answer)) return this.#judge(chosen, paid);
-    if (account !== undefined && uncapped !== undefined) throw await account.spentError(uncapped);
+    if (uncapped !== undefined) throw await account.spentError(uncapped);
     throw ModelCallFailed(
       model.modelId,
       `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,
@@ -205,10 +204,13 @@ class Call {
   }
 
   async #pay(chosen: Chosen): Promise<Paid | undefined> {
-    const { model, digest, reason, meter, fit, amounts, most, cap } = chosen;
+    const { model, digest, reason, meter, fit, cap } = chosen;
     const request: ModelRequest = { ...this.#call.request, ...(cap !== undefined && { maxOutputTokens: cap }) };
     const { abortSignal: signal } = request;
-    const reservation = await this.#account?.reserve(amounts, most).catch((error) => {
+    const reserving = this.#reserves
+      ? this.#account.reserve(chosen, { model: nameOf(model), cost: meter.costIfLost(chosen) })
+      : undefined;
+    const reservation = await reserving?.catch((error) => {
       if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
       return null;
     });
@@ -216,8 +218,8 @@ class Call {
 
     const { model: reporter, report } = reporting(model);
     let receipt: Receipt | undefined;
-    const measure = (received: Partial<Answer>, answer?: Answer): Omit<Paid, 'answer'> => {
-      const measured = meter.measure(received, report);
+    const measure = (received: Partial<Answer>, answer?: Answer, cut?: Interruption): Omit<Paid, 'answer'> => {
+      const measured = meter.measure(received, report, cut);
       const { tokens, cost } = measured;
       receipt = { model: nameOf(model), digest, reason, tokens, cost, answer };
       tagUsage(received, measured);
@@ -227,10 +229,11 @@ class Call {
       signal?.throwIfAborted();
       const timed = withTimeout(reporter, this.#instance.ports.clock, chosen.timeoutMs);
       const answer = await this.#call.send(timed, request).catch((error) => {
-        // A provider charges for the prompt of an aborted request too.
+        // A provider charges for an aborted request too.
         const received = receivedBefore(error) ?? (signal?.aborted ? {} : undefined);
-        if (received !== undefined) measure(received);
-        if (receipt !== undefined && meaningOf(error) === 'timeout') receipt = { ...receipt, timedOut: true };
+        const isSilent = meaningOf(error) === 'timeout';
+        if (received !== undefined) measure(received, undefined, { cap, isSilent });
+        if (receipt !== undefined && isSilent) receipt = { ...receipt, timedOut: true };
         throw error;
       });
       return { answer, ...measure(answer, isCutOff(chosen, answer) ? undefined : answer) };
@@ -240,11 +243,17 @@ class Call {
     } finally {
       this.#cost = addAmounts(this.#cost, receipt?.cost ?? {});
       try {
-        if (receipt !== undefined) await this.#call.receipts?.add(receipt, reservation);
+        if (receipt !== undefined) await this.#charge(receipt, reservation);
       } finally {
         await reservation?.release();
       }
     }
+  }
+
+  async #charge(receipt: Receipt, reservation: CallReservation | undefined): Promise<void> {
+    const { receipts } = this.#call;
+    if (receipts !== undefined) await receipts.add(receipt, reservation!);
+    else if (this.#reserves || receipt.answer === undefined) await this.#account.settle(receipt, reservation);
   }
 
   #note({ index, model, reason }: Asked, outcome: CallOutcome): Try {

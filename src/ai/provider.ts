@@ -55,10 +55,14 @@ function remedyOf(error: unknown): Remedy | undefined {
   return meaning && REMEDIES[meaning];
 }
 
+/** The connection was lost after the request was sent. */
+const isReset = (error: unknown): boolean =>
+  causesOf(error).some((each) => ['ECONNRESET', 'UND_ERR_SOCKET'].includes(String(propertyOf(each, 'code'))));
+
 /** What had arrived, if the provider may charge for the request. undefined: it does not. */
 export function receivedBefore(error: unknown): Partial<Answer> | undefined {
-  if (!(error instanceof BrokenStream)) return remedyOf(error)?.charges ? {} : undefined;
-  return error.hadOutput || remedyOf(error)?.charges !== false ? error.partial() : undefined;
+  if (!(error instanceof BrokenStream)) return remedyOf(error)?.charges || isReset(error) ? {} : undefined;
+  return error.hadOutput || isReset(error) || remedyOf(error)?.charges !== false ? error.partial() : undefined;
 }
 
 /** Of the errors of several unavailable models, the one that lets the step continue soonest. */

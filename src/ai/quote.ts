@@ -28,6 +28,14 @@ const MIN_OUTPUT_TOKENS = 64;
 const MAX_CONTEXT_TOKENS = 1_000_000;
 /** Assumed for a search or advisor tool without `maxUses`. */
 const MAX_USES = 10;
+/** Models that bill reasoning of which their streams may show nothing. */
+const HIDES_REASONING = /(^|[/.])(o\d|gpt-[5-9]|gemini-(2\.5|[3-9])|grok-[4-9])/;
+
+/** How a request ended before its answer did. */
+export interface Interruption extends Pick<Quote, 'cap'> {
+  /** The provider had stopped sending, and may have continued to generate. */
+  readonly isSilent: boolean;
+}
 
 export interface Quote extends Pick<Contender, 'fit'> {
   /** What the budget must cover: the likely input, and the longest answer. */
@@ -35,7 +43,7 @@ export interface Quote extends Pick<Contender, 'fit'> {
   /** The amounts to reserve, as far as the budget has them. */
   readonly most: Amounts;
   /** The `maxOutputTokens` to send in place of a missing one, so that the answer stays within `amounts`. */
-  readonly cap?: number;
+  readonly cap?: number | undefined;
   /** With the fit 'capped': the amounts that the budget does not cover. */
   readonly uncapped?: Amounts;
 }
@@ -130,11 +138,27 @@ export class Meter {
     return lower !== undefined;
   }
 
+  /** What the call counts as if nothing is ever known of its response. */
+  costIfLost({ cap }: Quote): Amounts {
+    const tokens = tokensOf(this.#request, {}, this.#model.modelId, undefined, this.#maxOutput(cap));
+    return amountsOf(
+      [tokens],
+      this.#pricing(this.#calibration.answeredBy, false),
+      serviceIn(this.#request.providerOptions),
+    );
+  }
+
+  /** The output that was reserved. Without a budget or a limit, nothing says how long an answer may be. */
+  #maxOutput(cap: number | undefined): number {
+    return (this.#request.maxOutputTokens ?? cap ?? 0) + thinkingOf(this.#request);
+  }
+
   /** `received` may be incomplete. Later quotes learn from it. */
-  measure(received: Partial<Answer>, report: Report): Measured {
+  measure(received: Partial<Answer>, report: Report, cut?: Interruption): Measured {
     const { modelId } = this.#model;
     const answeredBy = report.modelId ?? (received.response?.modelId || undefined);
-    const tokens = tokensOf(this.#request, received, answeredBy ?? modelId, report.usage);
+    const unseen = cut && !isAllSeen(received, cut, answeredBy ?? modelId) ? this.#maxOutput(cut.cap) : 0;
+    const tokens = tokensOf(this.#request, received, answeredBy ?? modelId, report.usage, unseen);
     const pricing = this.#pricing(answeredBy ?? this.#calibration.answeredBy, false);
     if (pricing === undefined) warnUnpriced(modelId);
     if (answeredBy !== undefined) this.#calibration.answeredBy = answeredBy;
@@ -178,8 +202,7 @@ export class Meter {
     const size = this.#calibration.correct(estimate);
     // A model may accept more than its usual context window.
     const window = Math.max(pricing?.contextWindow ?? MAX_CONTEXT_TOKENS, Math.ceil(size.likely * 1.5));
-    // Anthropic's provider package adds the budget for thinking to `maxOutputTokens`.
-    const thinking = count(valueAt(providerOptions, 'anthropic', 'thinking', 'budgetTokens')) ?? 0;
+    const thinking = thinkingOf(this.#request);
     const argsOf = (name: string): unknown[] =>
       tools.filter(({ type, id }) => type === 'provider' && String(id).includes(name)).map(({ args }) => args);
     const usesOf = (args: unknown): number => count(propertyOf(args, 'maxUses')) ?? MAX_USES;
@@ -217,6 +240,16 @@ export class Meter {
       },
     };
   }
+}
+
+/** Anthropic's provider package adds the budget for thinking to `maxOutputTokens`. */
+const thinkingOf = ({ providerOptions }: ModelRequest): number =>
+  count(valueAt(providerOptions, 'anthropic', 'thinking', 'budgetTokens')) ?? 0;
+
+/** Whether output was arriving as it was generated until the request ended. Streams show reasoning only in summary. */
+function isAllSeen({ content = [] }: Partial<Answer>, { isSilent }: Interruption, modelId: string): boolean {
+  const hasReasoned = HIDES_REASONING.test(modelId) || content.some(({ type }) => type === 'reasoning');
+  return !isSilent && !hasReasoned && content.some((part) => part.text || part.input);
 }
 
 /** The next limit to try, if a server has rejected `cap` with this text and status. */

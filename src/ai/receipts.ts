@@ -10,10 +10,10 @@ import { inBackground, reportFailure } from '../base/async/service.js';
 import { propertyOf } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
 import type { Amounts } from '../features/budgets/contract.js';
-import { spend } from '../features/budgets/spend.js';
 import { budgetsOf } from '../features/budgets/tenant.js';
 import type { ChoiceReason } from '../features/models/contract.js';
 import { CALL } from '../features/tasks/rules/reserved-keys.js';
+import { Account } from './account.js';
 import { type Exact, fromExact, toExact } from './exact.js';
 import type { Answer } from './protocol.js';
 import type { Tokens } from './tokens.js';
@@ -31,7 +31,7 @@ export interface Receipt {
   readonly timedOut?: true;
 }
 
-type Stored = Exact<Receipt & { readonly charge: string }>;
+type Stored = Exact<Receipt & { readonly charge: string; readonly reservation?: string }>;
 
 export class Receipts {
   readonly #attempt: Attempt;
@@ -56,7 +56,8 @@ export class Receipts {
     for (let key = this.#nextKey; (await effects.recall(key)) !== undefined; key = this.#nextKey) {
       const receipt = (await effects.once(key, () => null)) as unknown as Stored;
       this.#charges.set(key, receipt.charge);
-      await this.#charge(receipt, true);
+      const options = { id: receipt.charge, settles: receipt.reservation, isOpen: true };
+      await new Account(this.#attempt).settle(receipt, undefined, options);
       found.push(fromExact(receipt));
     }
     return found;
@@ -66,14 +67,13 @@ export class Receipts {
    * Stores the receipt, and charges it in place of the reservation. The usage has occurred, so it is charged even if it
    * cannot be stored.
    */
-  async add(given: Receipt, reservation: CallReservation | undefined): Promise<void> {
-    const receipt = { ...given, charge: this.#attempt.client.instance.ports.names.name(12) };
+  async add(given: Receipt, reservation: CallReservation): Promise<void> {
+    const receipt = { ...given, charge: reservation.charge, reservation: reservation.id };
     const key = this.#nextKey;
     const isStored =
       (await this.#store(key, toExact(receipt))) || (await this.#store(key, { ...receipt, answer: undefined }));
     if (isStored) this.#charges.set(key, receipt.charge);
-    const charge = (settles?: string) => this.#charge(receipt, isStored, settles);
-    await (reservation?.settleWith(charge) ?? charge());
+    await new Account(this.#attempt).settle(given, reservation, { isOpen: isStored });
   }
 
   /** Call when the step is recorded. */
@@ -89,12 +89,6 @@ export class Receipts {
 
   get #nextKey(): string {
     return `${CALL}model:${this.#step}:${this.#charges.size + 1}`;
-  }
-
-  async #charge({ model, cost, charge: id }: Stored, isOpen: boolean, settles?: string): Promise<void> {
-    const { client, spender } = this.#attempt;
-    const isOver = (): boolean => client.instance.closed;
-    await spend(client.instance, { ...spender, model }, cost, { id, isOpen, settles, isOver });
   }
 
   async #store(key: string, value: unknown): Promise<boolean> {

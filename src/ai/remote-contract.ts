@@ -81,7 +81,9 @@ const usage = z.strictObject({
   cache_read_audio: count.optional(),
   output_audio: count.optional(),
   web_searches: count.optional(),
-  received_bytes: count.max(4_000_000).default(0),
+  received_bytes: count.max(4_000_000).default(0).meta({
+    description: 'After a `failure`, send 0 unless all output was seen: the call then counts with its limit.',
+  }),
   model: label.optional().meta({ description: 'The model that the response names.' }),
   tier: label.optional().meta({ description: 'The service tier that the response names.' }),
 });

@@ -35,11 +35,20 @@ export const count = (value: unknown): number | undefined =>
 
 export const valueAt = (value: unknown, ...path: string[]): unknown => path.reduce(propertyOf, value);
 
-/** `answer` may be incomplete. `sent`: the usage in the provider's format, as far as it has arrived. */
-export function tokensOf(request: ModelRequest, answer: Partial<Answer>, modelId: string, sent?: object): Tokens {
+/**
+ * `answer` may be incomplete. `sent`: the usage in the provider's format, as far as it has arrived. `unseen`: the output
+ * to assume at least, unless the answer reports it.
+ */
+export function tokensOf(
+  request: ModelRequest,
+  answer: Partial<Answer>,
+  modelId: string,
+  sent?: object,
+  unseen = 0,
+): Tokens {
   const raw = { ...sent, ...answer.usage?.raw };
   const iterated = iteratedTokens(raw, iterationsIn(answer, sent));
-  const totals = { ...totalsOf(request, answer, modelId, raw), ...iterated };
+  const totals = { ...totalsOf(request, answer, modelId, raw, unseen), ...iterated };
   const { input, output, cacheRead, cacheWrite, reasoning, cacheWriteHour: hour = hourIn(raw) } = totals;
   const details = (...names: string[]): unknown[] => names.flatMap((name) => valueAt(sent, name) ?? valueAt(raw, name));
   const cacheReadMedia = mediaIn(details('cacheTokensDetails'), cacheRead);
@@ -104,7 +113,13 @@ function iteratedTokens(raw: object, iterations: readonly Iteration[]): Partial<
   return totals.input === 0 ? {} : { ...totals, output, ...(cacheWriteHour > 0 && { cacheWriteHour }) };
 }
 
-function totalsOf(request: ModelRequest, { content, usage }: Partial<Answer>, modelId: string, raw: object) {
+function totalsOf(
+  request: ModelRequest,
+  { content, usage }: Partial<Answer>,
+  modelId: string,
+  raw: object,
+  unseen: number,
+) {
   // A provider package may report a missing count as 0, but no prompt is empty.
   const inputs = count(usage?.inputTokens.total) ? usage!.inputTokens : inputsIn(raw);
   const reported = count(inputs.total) || undefined;
@@ -123,7 +138,7 @@ function totalsOf(request: ModelRequest, { content, usage }: Partial<Answer>, mo
   const whole = total === undefined ? output : Math.max(written === undefined ? 0 : output, total - input);
   return {
     input,
-    output: whole,
+    output: written === undefined ? Math.max(whole, unseen) : whole,
     cacheRead,
     cacheWrite: Math.min(input - cacheRead, count(inputs.cacheWrite) ?? 0),
     reasoning: Math.min(whole, reasoning),

@@ -111,7 +111,7 @@ export async function openLiveEvents(
     names,
     emitter,
     readLoad: () => readLoad(ports),
-    labelsOf: async (id) => (await ports.tasks.find(id))?.labels,
+    findTask: (id) => ports.tasks.find(id),
   });
   const onStored: ThroughputCounter['count'] = (events) => {
     counter.count(events);

@@ -157,7 +157,11 @@ export class RequestPusher {
   }
 
   /** Never rejects. Nothing of a body that is not a response event reaches the caller, since any server may send it. */
-  async #post(record: AgentRecord, url: URL, { request, traceparent, chain }: RelayedRequest): Promise<Outcome> {
+  async #post(
+    record: AgentRecord,
+    url: URL,
+    { request, traceparent, chain, tenant, payer }: RelayedRequest,
+  ): Promise<Outcome> {
     const { ports, config } = this.#instance;
     const agent = record.agent_id;
     const event = requestFor(record, request);
@@ -166,6 +170,8 @@ export class RequestPusher {
       ...webhookHeaders(config.MUSTER_CALLBACK_SECRET, ports.clock, event.event_id, body),
       traceparent,
       'muster-chain': chain,
+      ...(tenant && { 'muster-tenant': tenant }),
+      ...(payer && { 'muster-payer': payer }),
     };
     const timeoutMs = Math.min(request.timeout_seconds * 1000, MAX_TIMEOUT_MS);
     const cleanUps: Cancel[] = [];

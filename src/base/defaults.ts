@@ -18,6 +18,9 @@ const SINCE = {
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',
   namesPerTenant: '0.3',
+  chargesLostReservations: '0.3',
+  chargesAllModels: '0.3',
+  streamsBudgetQuestions: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;
 
 export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;

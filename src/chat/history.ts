@@ -11,7 +11,7 @@ import { keptOf, submissionOf } from '../features/conversations/turns.js';
 import { isCall, withoutOpenCalls } from './calls.js';
 
 /** These parts are for the page. A sub-agent's result is that of its tool call. */
-const FOR_THE_PAGE = ['data-approval', 'data-agent'];
+const FOR_THE_PAGE = ['data-approval', 'data-agent', 'data-budget'];
 /** How much remains of each text and tool result that a model has refused. */
 const MAX_REFUSED_CHARS = 4000;
 /** The SDK's own errors about files. */

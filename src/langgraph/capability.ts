@@ -5,6 +5,7 @@ import type { z } from 'zod';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { capability, type Offer } from '../agent/capability.js';
+import type { Price } from '../ai/prices.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { name as nameSchema } from '../base/names.js';
 import { validate } from '../base/validation/validate.js';
@@ -12,6 +13,7 @@ import type { CapabilityOptions } from '../client/contract.js';
 import { GRAPH_TAG } from '../features/tasks/rules/of-workflow.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
+import { GraphMeter } from './meter.js';
 import { GraphRun } from './run.js';
 import { Takeovers } from './takeovers.js';
 
@@ -25,6 +27,8 @@ export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> exten
   readonly config?: Readonly<Record<string, unknown>>;
   /** Emits the text of chat models, and what nodes pass to `runtime.writer`, to the task's stream. Default: false. */
   readonly stream?: boolean;
+  /** By model name, in USD per million tokens. They override the bundled prices. */
+  readonly prices?: Readonly<Record<string, Price>>;
 }
 
 /**
@@ -39,7 +43,7 @@ export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
 >(name: string, graph: Graph, options: GraphOptions<In, Out> = {}): Offer {
-  const { version = '1', config = {}, stream = false, ...rest } = options;
+  const { version = '1', config = {}, stream = false, prices, ...rest } = options;
   validate(nameSchema, version, `The version of graph '${name}'`);
   for (const stop of ['interruptBefore', 'interruptAfter'] as const)
     if (isSet(graph[stop]) || isSet(config[stop]))
@@ -47,15 +51,18 @@ export function graphCapability<
         `Graph '${name}' has ${stop}, but a task would continue past it without an approval`,
         'Call interrupt() in a node instead',
       );
-  const run = { name, version, graph, config, stream };
   const takeovers = new Takeovers();
-  const offer = capability(name, rest as object).handle((input, context) => {
+  const start = async (run: GraphSpec, input: unknown, context: Context): Promise<unknown> => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     const attempt = context as Attempt;
     // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
     return attempt.calls.within(`graph ${attempt.token}`, () =>
       new GraphRun(run, attempt, takeovers.of(attempt)).run(input),
     );
+  };
+  const offer = capability(name, rest as object).handle((input, context) => {
+    const meter = new GraphMeter(context, prices);
+    return start({ name, version, graph, config, stream, meter }, input, context).finally(() => meter.close());
   });
   return { ...offer, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
 }

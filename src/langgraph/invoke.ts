@@ -1,8 +1,14 @@
 // Invokes a graph once, and distinguishes a graph that finished from one that stopped part-way.
+import * as commonContext from '@langchain/core/context';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { GraphCallbackHandler, type Interrupt, isGraphInterrupt } from '@langchain/langgraph';
 import { NotSupported } from '../base/errors/errors.js';
+import type { GraphMeter } from './meter.js';
 import type { MusterSaver } from './saver.js';
+
+const METER = 'muster_meter';
+/** The CommonJS and ES module builds of LangChain have separate hooks, and a program may use either. */
+const moduleContext = import('@langchain/core/context');
 
 /** What `compile()` returns. */
 export interface Graph {
@@ -22,6 +28,7 @@ export interface GraphSpec {
   readonly graph: Graph;
   readonly config: Readonly<Record<string, unknown>>;
   readonly stream: boolean;
+  readonly meter: GraphMeter;
 }
 
 /** A call of interrupt(). LangGraph derives the id from the node's run and the number of questions before it. */
@@ -70,12 +77,18 @@ export async function invokeGraph(
 ): Promise<Invocation> {
   const observer = new StopObserver();
   // A copy, because the same graph may run for several tasks concurrently.
-  const graph = spec.graph.withConfig({ callbacks: [observer, ...callbacks] } as never) as RunnableGraph;
+  const graph = spec.graph.withConfig({ callbacks: [observer, spec.meter, ...callbacks] } as never) as RunnableGraph;
   graph.checkpointer = checkpointer;
   // With other stream options, invoke() returns the chunks of the last invocation instead of the final state.
   const options = { ...spec.config, ...config, streamMode: 'values', subgraphs: false };
+  const contexts = [commonContext, await moduleContext];
   // The attempt may have begun in the async context of another graph's node. LangGraph would run it as a subgraph.
-  const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () => graph.invoke(input, options));
+  const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () => {
+    // A call with callbacks of its own inherits none, but still gets those of a hook.
+    commonContext.setContextVariable(METER, spec.meter);
+    for (const each of contexts) each.registerConfigureHook({ contextVar: METER });
+    return graph.invoke(input, options);
+  });
   const state = await invoked.catch((error: unknown) => {
     // Retrying the error of a parallel node would resume the graph past the breakpoint.
     if (!observer.hitBreakpoint) throw error;

@@ -82,7 +82,7 @@ export class McpAgent implements Work {
 
   /** With tasks of several tenants, only `parent` can say for whom the model acts. */
   get tenant(): string | undefined {
-    const tenants = new Set([...this.#held.values()].map(({ tenant }) => tenant));
+    const tenants = new Set([...this.#held.values()].map(({ task }) => task.tenant));
     return tenants.size === 1 ? [...tenants][0] : undefined;
   }
 

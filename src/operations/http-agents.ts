@@ -212,6 +212,7 @@ const settlement = takes(
   'ReservationSettlement',
   fence.extend({
     key: reservationKey,
+    estimated: z.boolean().optional().meta({ description: 'The call ended without reporting its usage.' }),
     used: amounts.meta({ description: 'The actual usage, by unit.' }),
     model: modelName.optional(),
   }),
@@ -415,8 +416,8 @@ export const operations = [
     'settleReservation',
     'Replace a reservation with the actual usage',
     settlement,
-    async (agents, attempt, { key, used, model }) => ({
-      left: await agents.settleReservation(attempt, key, { used, model }),
+    async (agents, attempt, { key, used, model, estimated }) => ({
+      left: await agents.settleReservation(attempt, key, { used, model, isEstimated: estimated }),
     }),
     { output: left, answer: 'The remaining budget.' },
   ),

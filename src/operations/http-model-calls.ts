@@ -1,9 +1,33 @@
 // The operations with which HTTP agents charge their model calls at Muster's prices; see docs/guides/models.md.
 
-import { beginCall, endCall } from '../ai/remote-call.js';
+import { z } from 'zod';
+import { beginCall, callingAttempt, callingRequest, endCall } from '../ai/remote-call.js';
 import { begin, begun, end, ended } from '../ai/remote-contract.js';
+import { agentName, limitKey, name, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
 import { fence, report } from './http-agents.js';
+import { operation } from './operation.js';
+import { OF_AGENT } from './scoping.js';
+
+const grant = gives('ModelCallGrant', begun);
+const charge = gives('ModelCallCharge', ended);
+
+const serving = z.strictObject({
+  instance: z.string().min(1).max(200).meta({ description: 'From the registration.' }),
+  request: z.strictObject({
+    action: name,
+    tenant: limitKey.optional().meta({ description: 'From the claim.' }),
+    payer: taskId.optional().meta({ description: 'From the claim.' }),
+    deadline: z.int().min(0).max(Date.UTC(9999, 0)).meta({ description: 'When the request times out, in Unix ms.' }),
+  }),
+});
+
+const OF_REQUEST = {
+  role: 'agent',
+  scope: OF_AGENT,
+  params: z.strictObject({ agent_id: agentName }),
+  ofAgent: ({ agent_id: id }: { readonly agent_id: string }): string => id,
+} as const;
 
 export const operations = [
   report(
@@ -11,9 +35,10 @@ export const operations = [
     'beginModelCall',
     'Estimate the cost of a model call and reserve it, waiting if necessary',
     takes('ModelCallStart', fence.extend(begin.shape)),
-    (_, attempt, call, signal, instance) => beginCall(instance, attempt, call, signal),
+    async (_, attempt, call, signal, instance) =>
+      beginCall(instance, await callingAttempt(instance, attempt, true), call, signal),
     {
-      output: gives('ModelCallGrant', begun),
+      output: grant,
       answer: 'Whether the call may be made.',
       errors: ['BUDGET_SPENT', 'PRICE_UNKNOWN', 'SUSPENDED'],
     },
@@ -23,7 +48,31 @@ export const operations = [
     'endModelCall',
     'Charge the usage of a model call, and release its reservation',
     takes('ModelCallEnd', fence.extend(end.shape)),
-    (_, attempt, call, __, instance) => endCall(instance, attempt, call),
-    { output: gives('ModelCallCharge', ended), answer: 'What was charged.' },
+    async (_, attempt, call, __, instance) => endCall(instance, await callingAttempt(instance, attempt, false), call),
+    { output: charge, answer: 'What was charged.' },
   ),
+  operation({
+    ...OF_REQUEST,
+    id: 'beginModelCallOfRequest',
+    path: 'POST /agents/{agent_id}/requests/begin-model-call',
+    summary: 'Estimate and reserve the cost of a model call for a request, waiting if necessary',
+    input: takes('RequestModelCallStart', serving.extend(begin.shape)),
+    output: grant,
+    answer: 'Whether the call may be made.',
+    errors: ['BUDGET_SPENT', 'PRICE_UNKNOWN'],
+    run: async ({ client: { instance }, signal }, call) =>
+      beginCall(instance, await callingRequest(instance, call.instance, call.request), call, signal),
+  }),
+  operation({
+    ...OF_REQUEST,
+    id: 'endModelCallOfRequest',
+    path: 'POST /agents/{agent_id}/requests/end-model-call',
+    summary: 'Charge the usage of a model call for a request, and release its reservation',
+    input: takes('RequestModelCallEnd', serving.extend(end.shape)),
+    output: charge,
+    answer: 'What was charged.',
+    errors: [],
+    run: async ({ client: { instance } }, call) =>
+      endCall(instance, await callingRequest(instance, call.instance, call.request), call),
+  }),
 ];

@@ -47,7 +47,7 @@ export function languageModel(context: Context): LanguageModel | undefined {
     async ask(question) {
       const { answer, cost } = await withRetries(() => call(context, question), ports.clock, signal);
       const { content, finishReason } = answer;
-      // A refusal costs tokens too. A request has no budget to charge.
+      // A refusal costs tokens too. The calls of a request are charged as they are made.
       if (context.kind === 'task') await spend(cost, { model: name.slice(0, MAX_MODEL_NAME) });
       const reply = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
       if (finishReason.unified === 'content-filter') throw failed('the model refused');

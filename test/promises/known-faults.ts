@@ -55,26 +55,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['finished effect repeated'],
     witness: 'python-langgraph failing-tool@credit',
   },
-  'key-crosses-tenants': {
-    description: "An idempotency key in a handler returns another tenant's task.",
-    ways: ['handler'],
-    symptoms: ['data of another customer'],
-    detail: /of a track ticket/,
-    witness: 'handler',
-  },
-  'graph-models-not-charged': {
-    description: 'The model calls of a LangGraph.js graph are not charged, so no budget stops them.',
-    ways: ['langgraph-js'],
-    symptoms: ['budget exceeded', 'usage not recorded', 'interrupted usage not recorded'],
-    witness: 'langgraph-js',
-  },
-  'unknown-usage-is-zero': {
-    description: 'The output of a model call that times out or is interrupted is billed, but not charged.',
-    ways: WAY_NAMES.filter((way) => way !== 'langgraph-js'),
-    under: ['timeouts', 'cancel', 'kill'],
-    symptoms: ['interrupted usage not recorded', 'budget exceeded'],
-    witness: 'ai-sdk timeouts@plan',
-  },
 };
 
 /** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */

@@ -363,10 +363,10 @@ export class Attempt implements Context, Host {
 
   /** Lets the budget stop the handler before each step or effect. */
   guardWork(): void {
-    this.workGuard = this.#openBudget().guard;
+    this.workGuard = this.openBudget().guard;
   }
 
-  #openBudget(): AttemptBudget {
+  openBudget(): AttemptBudget {
     if (this.#resources.budget !== undefined) return this.#resources.budget;
     // Loaded on first use, since most tasks have no budget.
     const { AttemptBudget } = require('./budget.js') as typeof import('./budget.js');
@@ -375,6 +375,8 @@ export class Attempt implements Context, Host {
       attempt: { id: this.id, token: this.token, root: this.#task.root, tenant: this.#task.message.tenant },
       spender: () => this.spender,
       lineage: this.#task.message,
+      isResumed: this.attempt > 1,
+      ifInterrupted: this.client.marks.defaults.chargesLostReservations ? this.attempt : undefined,
       signal: this.signal,
       isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,
       suspend: (end) => this.suspend({ ...end, keepsLocks: this.#resources.steps?.workflow !== undefined }),
@@ -434,9 +436,8 @@ export class Attempt implements Context, Host {
     if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
     return declined;
   };
-  readonly spend: Context['spend'] = (used, options) => this.#openBudget().spend(used, options);
-  readonly reserve: Context['reserve'] = (amounts, options) => this.#openBudget().reserve(amounts, options);
-  readonly reserveUpTo: AttemptBudget['reserveUpTo'] = (...given) => this.#openBudget().reserveUpTo(...given);
+  readonly spend: Context['spend'] = (used, options) => this.openBudget().spend(used, options);
+  readonly reserve: Context['reserve'] = (amounts, options) => this.openBudget().reserve(amounts, options);
   readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
 
   readonly recentOutcomes: Context['recentOutcomes'] = (options) => {

@@ -12,9 +12,9 @@ import { type Reservation, releaseInAll } from '../../features/budgets/reservati
 import { isSpent, leftOf, ownerOf, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
-import { addAmounts, type Spender } from '../../features/costs/rules.js';
+import { type Charge, type Spender, totalOf } from '../../features/costs/rules.js';
 import type { Instance } from '../../features/instance.js';
-import { BudgetPolicy, type BudgetStop } from '../../features/tasks/budget/policy.js';
+import { BudgetPolicy, type BudgetPolicyDeps, type BudgetStop } from '../../features/tasks/budget/policy.js';
 import type { BudgetedAttempt } from '../../features/tasks/budget/question.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Lineage } from '../../features/tasks/lineage.js';
@@ -30,7 +30,7 @@ const DRAIN_MS = 5 * 60_000;
 const DRAIN_POLL_MS = 20;
 const RELEASE_BATCH_SIZE = 250;
 
-export interface AttemptBudgetDeps {
+export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until'> {
   readonly instance: Instance;
   readonly attempt: BudgetedAttempt;
   /** Depends on the step whose code is calling. */
@@ -40,6 +40,8 @@ export interface AttemptBudgetDeps {
   /** Whether the handler has returned, or the attempt was aborted. */
   readonly isOver: () => boolean;
   readonly suspend: (end: Suspension) => Error;
+  /** The number of the attempt, if an interruption charges the reservations that its handler has left open. */
+  readonly ifInterrupted?: number | undefined;
 }
 
 /** The code of a step or of once(), or the handler outside them. */
@@ -55,8 +57,21 @@ const current = new ContextVariable<Section>();
 
 /** The reservation of a model call, which makes its own charge. */
 export interface CallReservation extends Reservation {
-  /** Calls `charge` with the id of the reservation, which the charge must end in the same write. */
-  settleWith<T>(charge: (settles: string) => Promise<T>): Promise<T>;
+  /** The id of the reservation, which the charge must end in the same write. */
+  readonly id: string;
+  /** The id of that charge. */
+  readonly charge: string;
+  settleWith<T>(charge: () => Promise<T>): Promise<T>;
+}
+
+/** A call whose cost is uncertain. */
+export interface CallTerms {
+  /** What must fit the budget. */
+  readonly needed: Amounts;
+  /** If this does not fit, the call reserves all that is left, and therefore runs alone. */
+  readonly most: Amounts;
+  /** What is charged if the process dies during the call. */
+  readonly estimate: Spender & { readonly used: Amounts };
 }
 
 export class AttemptBudget {
@@ -71,21 +86,24 @@ export class AttemptBudget {
   };
   readonly #policy: BudgetPolicy;
   readonly #deps: AttemptBudgetDeps;
-  /** The reservations that may be stored. */
+  /** The reservations that may be stored, except those of calls in progress, which end their own. */
   readonly #stored = new Set<string>();
   /** By id: the reservations of fixed amounts, which the handler may hold while it makes other calls. */
-  readonly #fixed = new Map<string, Amounts>();
+  readonly #fixed = new Map<string, Charge>();
   readonly #handler: Section = { stopped: 0, sawBudgetSpent: false };
   readonly #sections = new Set<Section>();
   #held = 0;
-  #count = 0;
+  /** The handler has reported or reserved usage itself. */
+  isUsedByHandler = false;
 
   constructor(deps: AttemptBudgetDeps) {
-    const { instance, attempt, lineage, signal } = deps;
+    const { instance, attempt, lineage, signal, isResumed, until } = deps;
     this.#deps = deps;
     this.#policy = new BudgetPolicy({
       instance,
       attempt,
+      isResumed,
+      until,
       lineage: () => lineage,
       checkRunning: () => this.#checkRunning(),
       retry: (call) => throughOutages(instance, signal, call),
@@ -94,6 +112,7 @@ export class AttemptBudget {
   }
 
   async spend(used: Amounts, options?: UsageOptions): Promise<Amounts> {
+    this.isUsedByHandler = true;
     const { instance, isOver } = this.#deps;
     const spender = this.#deps.spender();
     const section = this.#section;
@@ -111,31 +130,42 @@ export class AttemptBudget {
     if (timeoutMs !== undefined && !(timeoutMs >= 0))
       throw InvalidInput('The timeout of a reservation', `${timeoutMs} is not a number of ms`);
     const wanted = validate(amounts, given, 'The reservation');
-    const { settleWith: _, ...reservation } = await this.reserveUpTo(wanted, wanted, options);
-    return reservation;
+    this.isUsedByHandler = true;
+    const terms = { needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } };
+    const { settle, release } = await this.#reserve(terms, options);
+    return { amounts: wanted, settle, release };
   }
 
-  /**
-   * For a call whose cost is uncertain. Only `needed` must fit the budget. If `most` does not, the call reserves all
-   * that is left, and therefore runs alone.
-   */
-  async reserveUpTo(needed: Amounts, most: Amounts, { timeoutMs }: ReserveOptions): Promise<CallReservation> {
-    const { instance, attempt, signal } = this.#deps;
-    const { random } = instance.ports;
-    const { id: task, token } = attempt;
-    const id = `${task}:${token}:${++this.#count}`;
+  /** The caller must settle or release the reservation, even after the attempt has ended. */
+  reserveCall(terms: CallTerms): Promise<CallReservation> {
+    // A call waits for nothing while it holds its reservation, so concurrent calls of one attempt cannot deadlock.
+    return this.#reserve(terms, { timeoutMs: STALL_MS });
+  }
+
+  async #reserve(
+    { needed, most, estimate: given }: Omit<CallTerms, 'most'> & Partial<CallTerms>,
+    { timeoutMs }: ReserveOptions,
+  ): Promise<CallReservation> {
+    const { instance, attempt, signal, ifInterrupted } = this.#deps;
+    const { random, names, clock } = instance.ports;
+    const estimate = { ...given, id: names.name(12), at: clock.now() };
+    const id = `${attempt.id}:${attempt.token}:${estimate.id}`;
+    const ifLost = most !== undefined ? { estimate } : ifInterrupted !== undefined && { estimate, ifInterrupted };
     // Of several attempts in a deadlock, one gives up first, and the others continue.
     const holderStallMs = HOLDER_STALL_MS * (1 + random() / 2);
     const stallMs = (): number => timeoutMs ?? (this.#held > 0 ? holderStallMs : STALL_MS);
-    const held = (): Amounts => [...this.#fixed.values()].reduce(addAmounts, {});
-    const upTo = most === needed ? undefined : { most, held };
+    const held = (): Amounts => totalOf([...this.#fixed.values()]);
+    const upTo = most && { most, held };
     const givesUp = (ms: number): boolean => ms >= stallMs();
     this.#checkRunning();
     this.#stored.add(id);
-    const answer = await this.#policy.reserve({ id, holder: instance.id, needed, upTo, signal, givesUp });
+    const answer = await this.#policy.reserve({ id, holder: instance.id, needed, upTo, signal, givesUp, ...ifLost });
     if ('granted' in answer) {
-      if (upTo === undefined) this.#fixed.set(id, needed);
-      return this.#granted(id, answer.granted);
+      if (this.#deps.isOver()) await this.#release([id]);
+      this.#checkRunning();
+      if (upTo === undefined) this.#fixed.set(id, estimate);
+      else this.#stored.delete(id);
+      return this.#granted(id, estimate.id, answer.granted);
     }
     this.#stored.delete(id);
     if ('stop' in answer) throw this.#stopWith(answer.stop);
@@ -143,12 +173,11 @@ export class AttemptBudget {
     throw BudgetReserved(ownerOf(answer.blockedBy), Math.round(stallMs() / 1000));
   }
 
-  async #granted(id: string, reserved: Amounts): Promise<CallReservation> {
-    const { instance, attempt, isOver } = this.#deps;
+  #granted(id: string, chargeId: string, reserved: Amounts): CallReservation {
+    const { instance } = this.#deps;
     const spender = this.#deps.spender();
-    if (isOver()) await this.#release([id]);
-    this.#checkRunning();
     this.#held += 1;
+    let isStored = true;
     let isHeld = true;
     const end = (): void => {
       if (isHeld) this.#held -= 1;
@@ -156,7 +185,8 @@ export class AttemptBudget {
       this.#fixed.delete(id);
     };
     const settleWith: CallReservation['settleWith'] = async (charge) => {
-      const charged = await charge(id);
+      const charged = await charge();
+      isStored = false;
       this.#stored.delete(id);
       end();
       return charged;
@@ -164,13 +194,13 @@ export class AttemptBudget {
     let settled: Promise<Amounts> | undefined;
     const settle = async (used: Amounts, model: string | undefined): Promise<Amounts> => {
       // The usage has occurred, so it is recorded even after the attempt has ended.
-      const options = { id: id.slice(attempt.id.length + 1), isOver: () => instance.closed };
-      const budgets = await settleWith((settles) =>
-        spend(instance, { ...spender, model }, used, { ...options, settles }),
-      );
+      const options = { id: chargeId, settles: id, isOver: () => instance.closed };
+      const budgets = await settleWith(() => spend(instance, { ...spender, model }, used, options));
       return leftOf(tightest(budgets));
     };
     return {
+      id,
+      charge: chargeId,
       amounts: reserved,
       settleWith,
       settle: (used = reserved, options = {}) => {
@@ -184,15 +214,20 @@ export class AttemptBudget {
         // Releasing before a settlement in progress would offer the amount to others twice.
         await Promise.allSettled([settled]);
         end();
-        if (this.#stored.has(id)) await this.#release([id]);
+        if (isStored) await this.#release([id]);
+        isStored = false;
       },
     };
   }
 
   /** Call when the handler has returned. Never rejects: waiting tasks release whatever remains. */
-  async releaseAll(): Promise<void> {
+  async releaseAll(wasInterrupted = false): Promise<void> {
+    const { instance, ifInterrupted } = this.#deps;
     const ids = [...this.#stored];
     try {
+      if (wasInterrupted && ifInterrupted !== undefined)
+        for (const [settles, { id, at: _, used, ...spender }] of this.#fixed)
+          await spend(instance, spender, used, { id, settles, isOpen: true, isEstimated: true });
       for (let from = 0; from < ids.length; from += RELEASE_BATCH_SIZE)
         await this.#release(ids.slice(from, from + RELEASE_BATCH_SIZE));
     } catch (error) {

@@ -205,7 +205,7 @@ export class Executor {
     // A handler that was aborted may still settle its reservations, so they are released only after it has returned.
     return this.#lifetime
       .linger()
-      .then(() => resources.budget?.releaseAll())
+      .then(() => resources.budget?.releaseAll(!this.#lifetime.isSuspended))
       .then(() => resources.log?.end())
       .then(() => resources.removeWorkspace(emitter));
   }

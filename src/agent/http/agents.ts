@@ -13,6 +13,7 @@ import type { Artifact, ArtifactOptions } from '../../features/artifacts/contrac
 import { writeArtifact } from '../../features/artifacts/write.js';
 import type { BlobContent } from '../../features/blobs/contract.js';
 import type { Amounts } from '../../features/budgets/contract.js';
+import { spenderOf } from '../../features/costs/rules.js';
 import { type HandoffAsked, Handoffs } from '../../features/handoffs/client.js';
 import type { HandoffTerms } from '../../features/handoffs/contract.js';
 import type { Instance } from '../../features/instance.js';
@@ -299,7 +300,7 @@ export class HttpAgents {
 
   /** Also accepted after the attempt has ended. Rejects with LEASE_LOST. */
   async settleReservation(attempt: AttemptRef, key: string, usage: HttpUsage): Promise<Amounts> {
-    return this.#budgets.settle(await this.ran(attempt), attempt.token, key, usage);
+    return this.#budgets.settle({ spender: spenderOf(await this.ran(attempt)), token: attempt.token }, key, usage);
   }
 
   /** Returns a task that this agent runs or has run, and may therefore report usage for. Throws LEASE_LOST. */
@@ -316,7 +317,8 @@ export class HttpAgents {
 
   /** Rejects with LEASE_LOST. */
   async releaseReservation(attempt: AttemptRef, key: string): Promise<void> {
-    await this.#budgets.release(await this.#held(attempt), key);
+    const { task, token } = await this.#held(attempt);
+    await this.#budgets.release({ spender: spenderOf(task), token }, key);
   }
 
   /** Completes the task. Safe to retry if the response was lost. Rejects with LEASE_LOST or PAYLOAD_TOO_LARGE. */

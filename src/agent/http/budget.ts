@@ -1,15 +1,17 @@
 // The budgets of the tasks of HTTP agents. This process keeps no state: the agent names its reservations, and those
-// that it leaves open are released once their attempt has ended.
+// that it leaves open end once their attempt has ended.
 
+import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Amounts } from '../../features/budgets/contract.js';
 import { releaseInAll } from '../../features/budgets/reservations.js';
 import { leftOf, ownerOf, readBudgetTarget, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { StoredBudget } from '../../features/budgets/store.js';
-import { spenderOf } from '../../features/costs/rules.js';
+import { type Spender, spenderOf } from '../../features/costs/rules.js';
 import type { Instance } from '../../features/instance.js';
-import { BudgetPolicy, type BudgetStop } from '../../features/tasks/budget/policy.js';
+import { BudgetPolicy, type BudgetStop, type ReservationRequest } from '../../features/tasks/budget/policy.js';
+import type { RequestAccount } from '../../features/tasks/budget/requests.js';
 import type { Task, TaskMessage } from '../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
@@ -23,8 +25,8 @@ export interface HttpReservation {
   /** Names the reservation within its attempt. */
   readonly key: string;
   readonly amounts: Amounts;
-  /** For a call whose cost is uncertain: it reserves this much, or else the rest of the budget. */
-  readonly most?: Amounts;
+  /** For a model call: it reserves `most`, or else the rest of the budget. `estimate` is charged if it never reports. */
+  readonly call?: { readonly most: Amounts; readonly estimate: HttpUsage };
   readonly waitMs: number;
   /** Called before the task is suspended for a larger budget. It may reject instead. */
   readonly drain?: () => Promise<void>;
@@ -35,6 +37,7 @@ export interface HttpUsage {
   readonly model?: string | undefined;
   /** The workflow step whose code reports. */
   readonly step?: string | undefined;
+  readonly isEstimated?: boolean | undefined;
 }
 
 /** A recorded report of usage, and the budgets after it. */
@@ -45,7 +48,20 @@ interface Report {
 }
 
 const rootOf = (task: Task): string => task.root ?? task.run;
-const reservationId = (task: Task, token: number, key: string): string => `${task.id}:${token}:${key}`;
+
+/** The attempt or request to which reservations belong. */
+export interface HttpPayer {
+  readonly spender: Spender;
+  readonly token: number;
+}
+
+const reservationId = ({ spender, token }: HttpPayer, key: string): string => `${spender.task}:${token}:${key}`;
+const chargeId = ({ token }: HttpPayer, key: string): string => `${token}:reserved:${key}`;
+const spenderFor = ({ spender }: HttpPayer, { model, step }: HttpUsage): Spender => ({
+  ...spender,
+  innerStep: spender.innerStep ?? step,
+  model,
+});
 
 export function budgetPolicyFor(
   instance: Instance,
@@ -55,6 +71,7 @@ export function budgetPolicyFor(
   const { tasks } = instance.ports;
   return new BudgetPolicy({
     instance,
+    isResumed: task.attempt > 1,
     drain,
     attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
     lineage: async () => JSON.parse((await tasks.body(task.id)) ?? '{}') as TaskMessage,
@@ -92,30 +109,55 @@ export class HttpBudgets {
 
   /** Resolves to false if other reservations are still in the way. Rejects with BUDGET_SPENT or SUSPENDED. */
   async reserve(attempt: HttpAttempt, request: HttpReservation, signal?: AbortSignal): Promise<boolean> {
-    const { clock } = this.#instance.ports;
     const { task, token, holder } = attempt;
-    const until = clock.monotonic() + request.waitMs;
-    const answer = await budgetPolicyFor(this.#instance, attempt, request.drain).reserve({
-      id: reservationId(task, token, request.key),
-      holder,
-      needed: request.amounts,
-      upTo: request.most && { most: request.most, held: () => ({}) },
-      signal,
-      givesUp: () => clock.monotonic() >= until,
-    });
+    const { estimate, ...wanted } = this.#wanted({ spender: spenderOf(task), token }, request);
+    const isCharged = defaultsAt(task.defaults ?? BASE_LEVEL).chargesLostReservations;
+    const ifLost = request.call !== undefined ? { estimate } : isCharged && { estimate, ifInterrupted: task.attempt };
+    const policy = budgetPolicyFor(this.#instance, attempt, request.drain);
+    const answer = await policy.reserve({ ...wanted, ...ifLost, holder, signal });
     if ('stop' in answer) throw await this.#stopWith(attempt, answer.stop);
     return 'granted' in answer;
   }
 
-  /** Resolves to the remaining budget. */
-  async settle(task: Task, token: number, key: string, { used, model, step }: HttpUsage): Promise<Amounts> {
-    const options = { id: `${token}:reserved:${key}`, settles: reservationId(task, token, key) };
-    const spender = { ...spenderOf(task), innerStep: step, model };
-    return leftOf(tightest(await spend(this.#instance, spender, used, options)));
+  /** The same for a request that the instance `holder` serves. Rejects with BUDGET_SPENT. */
+  async reserveForRequest(
+    { spender, attempt, until }: RequestAccount,
+    holder: string,
+    request: HttpReservation,
+    signal?: AbortSignal,
+  ): Promise<boolean> {
+    const checkRunning = (): void => signal?.throwIfAborted();
+    const policy = new BudgetPolicy({ instance: this.#instance, attempt, until, lineage: () => ({}), checkRunning });
+    const answer = await policy.reserve({
+      ...this.#wanted({ spender, token: attempt.token }, request),
+      holder,
+      signal,
+    });
+    if ('stop' in answer) throw answer.stop;
+    return 'granted' in answer;
   }
 
-  release({ task, token }: LockingAttempt, key: string): Promise<void> {
-    return releaseInAll(this.#instance.ports.budgets, spenderOf(task), [reservationId(task, token, key)]);
+  #wanted(payer: HttpPayer, { key, amounts, call, waitMs }: HttpReservation): Omit<ReservationRequest, 'holder'> {
+    const { clock } = this.#instance.ports;
+    const until = clock.monotonic() + waitMs;
+    const usage = call?.estimate ?? { used: amounts };
+    return {
+      id: reservationId(payer, key),
+      needed: amounts,
+      upTo: call && { most: call.most, held: () => ({}) },
+      estimate: { ...spenderFor(payer, usage), id: chargeId(payer, key), at: clock.now(), used: usage.used },
+      givesUp: () => clock.monotonic() >= until,
+    };
+  }
+
+  /** Resolves to the remaining budget. */
+  async settle(payer: HttpPayer, key: string, usage: HttpUsage): Promise<Amounts> {
+    const options = { id: chargeId(payer, key), settles: reservationId(payer, key), isEstimated: usage.isEstimated };
+    return leftOf(tightest(await spend(this.#instance, spenderFor(payer, usage), usage.used, options)));
+  }
+
+  release(payer: HttpPayer, key: string): Promise<void> {
+    return releaseInAll(this.#instance.ports.budgets, payer.spender, [reservationId(payer, key)]);
   }
 
   /** Resolves to the error for the agent. */

@@ -62,7 +62,15 @@ const claimed = gives(
               'Set if the task excludes others. At its timeout, extend the attempt by this much, and report when the handler has stopped.',
           }),
         deadline_at: z.string().optional(),
-        ...task.pick({ root: true, parent: true, step: true, labels: true, untrusted: true, defaults: true }).shape,
+        ...task.pick({
+          root: true,
+          parent: true,
+          step: true,
+          tenant: true,
+          labels: true,
+          untrusted: true,
+          defaults: true,
+        }).shape,
         limits: z
           .array(z.string())
           .optional()

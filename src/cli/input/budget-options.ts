@@ -2,6 +2,8 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { validate } from '../../base/validation/validate.js';
 import { type Amounts, amounts, type OnBudgetSpent, onBudgetSpent } from '../../features/budgets/contract.js';
+import { MODEL_UNITS } from '../../features/costs/units.js';
+import type { Output } from '../output/output.js';
 
 /** Reads values such as usd=5. `what` names the option or argument in errors. */
 export function readAmounts(given: readonly string[], what: string): Amounts {
@@ -22,4 +24,13 @@ export function readBudgetOptions(options: Readonly<Record<string, unknown>>): {
   if (given.length > 0) return { budget: readAmounts(given, '--budget'), onBudgetSpent: policy };
   if (policy !== undefined) throw InvalidInput('--on-budget-spent', 'it has no effect without --budget');
   return {};
+}
+
+/** Any unit is valid, since handlers can report their own. */
+export function warnOfUnits(output: Output, { budget = [] }: Readonly<Record<string, unknown>>): void {
+  const units = ([budget].flat() as string[]).flatMap((typed) => /^([^=]+)=/.exec(typed)?.[1] ?? []);
+  for (const unit of units.filter((each) => !MODEL_UNITS.includes(each)))
+    output.note(
+      `Warning: model calls are charged in usd and tokens, so '${unit}' limits only what handlers report in it.`,
+    );
 }

@@ -5,6 +5,7 @@ import { collect } from './command.js';
 /** `what`: the root, such as 'the workflow'. */
 export const withRootOptions = (command: Command, what: string): Command =>
   command
+    .option('--tenant <name>', `the tenant of ${what} and its descendants`)
     .option(
       '--budget <unit=amount>',
       `a budget for ${what} and its descendants, such as usd=5; may be repeated`,

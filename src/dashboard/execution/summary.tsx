@@ -134,12 +134,18 @@ const Figure = ({ label, value, children }: FigureProps) => (
 function Cost({ execution: { root, total } }: { readonly execution: Execution }) {
   const { limits = {}, spent } = useLoad<Budget>(`/api/v1/budgets/${encodeURIComponent(root)}`).data ?? {};
   const unit = mainUnit(total.cost);
+  const estimated = unit === undefined ? 0 : amountIn(total.estimated, unit);
   const others = Object.entries(total.cost).filter(([each]) => each !== unit);
   return (
     <>
       {unit !== undefined && (
         <Figure label="Cost" value={costText({ [unit]: amountIn(total.cost, unit) })}>
           {costText(Object.fromEntries(others))}
+        </Figure>
+      )}
+      {unit !== undefined && estimated > 0 && (
+        <Figure label="Of which estimated" value={costText({ [unit]: estimated })}>
+          {costText({ [unit]: Math.max(0, amountIn(total.cost, unit) - estimated) })} reported
         </Figure>
       )}
       {Object.entries(limits).map(([each, limit]) => (

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/time/clock.js';
 import type { StreamGrant } from './contract.js';
-import type { KeyRecord, KeyStore, StreamTokenStore } from './store.js';
+import { isKeyOf, type KeyRecord, type KeyStore, type StreamTokenStore } from './store.js';
 
 export class MemoryKeyStore implements KeyStore {
   readonly #records = new Map<string, KeyRecord>();
@@ -11,8 +11,8 @@ export class MemoryKeyStore implements KeyStore {
     return this.#records.get(id);
   }
 
-  async list(): Promise<readonly KeyRecord[]> {
-    return [...this.#records.values()];
+  async list(tenant?: string): Promise<readonly KeyRecord[]> {
+    return [...this.#records.values()].filter((key) => isKeyOf(key, tenant));
   }
 
   async replace(before: KeyRecord | undefined, after: KeyRecord): Promise<boolean> {

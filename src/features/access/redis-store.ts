@@ -2,19 +2,22 @@
 import type { Redis } from 'ioredis';
 import { z } from 'zod';
 import { loadScript, runScript } from '../../base/redis/script.js';
-import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { isDenied, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
-import { type KeyRecord, type KeyStore, keyRecord } from './store.js';
+import { isKeyOf, type KeyRecord, type KeyStore, keyRecord } from './store.js';
 
 const CHANGE = loadScript('features/access', 'change');
+const INDEX = loadScript('features/access', 'tenant-keys');
 
 export class RedisKeyStore implements KeyStore {
   readonly #redis: Redis;
   readonly #key: string;
+  readonly #index: string;
 
   constructor(redis: Redis, keys: Keys) {
     this.#redis = redis;
     this.#key = keys.accessKeys;
+    this.#index = keys.tenantKeys;
   }
 
   async find(id: string): Promise<KeyRecord | undefined> {
@@ -24,16 +27,30 @@ export class RedisKeyStore implements KeyStore {
     return text === null ? undefined : keyRecord.safeParse(JSON.parse(text)).data;
   }
 
-  async list(): Promise<readonly KeyRecord[]> {
-    const all = await callStore(() => this.#redis.hgetall(this.#key));
-    return Object.values(all)
+  async list(tenant?: string): Promise<readonly KeyRecord[]> {
+    const indexed = tenant === undefined ? undefined : await this.#useIndex('read', tenant);
+    return (indexed ?? Object.values(await callStore(() => this.#redis.hgetall(this.#key))))
       .map((text) => shown.parse(JSON.parse(text)))
+      .filter((key) => isKeyOf(key, tenant))
       .sort((a, b) => (a.created_at < b.created_at ? -1 : 1));
   }
 
   async replace(before: KeyRecord | undefined, after: KeyRecord): Promise<boolean> {
     const old = before === undefined ? '' : write(before);
-    return (await runScript(this.#redis, CHANGE, [this.#key, after.id, old, write(after)])) === 1;
+    // In one round trip, so that a concurrent reader rarely finds the index behind.
+    const [changed] = await Promise.all([
+      runScript(this.#redis, CHANGE, [this.#key, after.id, old, write(after)]),
+      before === undefined && this.#useIndex('add', after.id),
+    ]);
+    return changed === 1;
+  }
+
+  /** undefined: this Redis user may not use the index. */
+  #useIndex(command: 'add' | 'read', subject: string): Promise<string[] | undefined> {
+    return runScript(this.#redis, INDEX, [this.#key, this.#index, command, subject]).then(
+      (reply) => reply as string[],
+      (error) => (isDenied(error) ? undefined : Promise.reject(error)),
+    );
   }
 }
 

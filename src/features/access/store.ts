@@ -50,10 +50,14 @@ export const keyRecord = z.strictObject({
 });
 export type KeyRecord = z.infer<typeof keyRecord>;
 
+export const isKeyOf = ({ scope }: KeyRecord, tenant: string | undefined): boolean =>
+  tenant === undefined || (scope?.tenants?.length === 1 && scope.tenants[0] === tenant);
+
 export interface KeyStore {
   /** undefined: there is no such key, or its record has fields that this version does not know. Rejects with STORE_UNAVAILABLE. */
   find(id: string): Promise<KeyRecord | undefined>;
-  list(): Promise<readonly KeyRecord[]>;
+  /** With `tenant`: only the keys that are for that tenant alone. */
+  list(tenant?: string): Promise<readonly KeyRecord[]>;
   /** Resolves to false unless the stored record equals `before` (undefined: no record). */
   replace(before: KeyRecord | undefined, after: KeyRecord): Promise<boolean>;
 }

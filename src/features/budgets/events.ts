@@ -2,7 +2,20 @@
 import { event } from '../../base/telemetry/define-event.js';
 import type { Amounts } from './contract.js';
 
+interface UnknownTenant {
+  readonly tenant: string;
+  readonly alike?: string | undefined;
+}
+
+export const unknownTenantText = ({ tenant, alike }: UnknownTenant): string =>
+  `the tenant '${tenant}' was never created, so it has no budget; ${alike === undefined ? `run 'muster tenant create ${tenant}'` : `did you mean '${alike}'?`}`;
+
 export const budgetEvents = {
+  /** A task has a tenant that was never created, although other tenants have budgets. Emitted once per process. */
+  'tenant.unknown': event<{ readonly tenant: string; readonly task: string; readonly alike?: string | undefined }>({
+    level: 'warn',
+    message: unknownTenantText,
+  }),
   /** A spent budget asks for more. Approve or refuse `task`. See docs/guides/budgets.md. */
   'budget.asked': event<{
     readonly root: string;

@@ -1,5 +1,6 @@
 // Opens the budget of a new root.
 import { InvalidInput } from '../../base/errors/errors.js';
+import { digestOf } from '../../base/json/digest.js';
 import type { BudgetTerms } from './contract.js';
 import { type BudgetStore, NO_BUDGET } from './store.js';
 
@@ -10,19 +11,14 @@ export function checkBudgetTerms({ budget, on_budget_spent }: BudgetTerms): void
 }
 
 /** Call before storing the root's first task. Idempotent, and a no-op without a budget. */
-export async function openBudget(
-  budgets: Pick<BudgetStore, 'open'>,
-  root: string,
-  terms: BudgetTerms,
-  replaces?: number,
-): Promise<void> {
+export async function openBudget(budgets: Pick<BudgetStore, 'open'>, root: string, terms: BudgetTerms): Promise<void> {
   checkBudgetTerms(terms);
-  if (terms.budget !== undefined) await budgets.open(root, terms.budget, terms.on_budget_spent, replaces);
+  if (terms.budget !== undefined) await budgets.open(root, terms.budget, terms.on_budget_spent);
 }
 
 /**
  * The same for a root whose id comes from an idempotency key. A root that `exists` keeps its budget. A budget outlives
- * its tasks, so one that an expired root with this id has used is replaced.
+ * its tasks, so that of an expired root with this id is discarded, even if the new root has none.
  */
 export async function openKeyedBudget(
   budgets: Pick<BudgetStore, 'open' | 'find'>,
@@ -31,8 +27,9 @@ export async function openKeyedBudget(
   exists: (isUsed: boolean) => Promise<boolean>,
 ): Promise<void> {
   // Read first: usage from before the root was found missing cannot be that of a concurrent submission.
-  const { spent, round, asker, refused, descendants } = (await budgets.find(root)) ?? NO_BUDGET;
+  const { limits, spent, round, asker, refused, descendants } = (await budgets.find(root)) ?? NO_BUDGET;
   const isUsed = Object.keys(spent).length + descendants > 0 || (asker ?? refused) !== undefined;
-  if (await exists(isUsed)) return;
-  await openBudget(budgets, root, terms, isUsed ? round : undefined);
+  const isStale = isUsed || (Object.keys(limits).length > 0 && digestOf(limits) !== digestOf(terms.budget ?? {}));
+  if ((terms.budget === undefined && !isStale) || (await exists(isUsed))) return;
+  await budgets.open(root, terms.budget ?? {}, terms.on_budget_spent, isStale ? round : undefined);
 }

@@ -1,13 +1,11 @@
-// Reserves in the budgets of an attempt, waits for room in one, and releases the reservations of attempts that have ended.
+// Reserves in the budgets of an attempt, and waits for room in one.
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
-import { agentOf, keepsStoreConnection } from '../../base/instances.js';
 import { sleep } from '../../base/time/clock.js';
 import type { UsageOptions } from '../costs/contract.js';
 import { addAmounts } from '../costs/rules.js';
 import type { Instance } from '../instance.js';
-import { isStoreUnavailable } from '../journal/record.js';
-import type { Stores } from '../stores.js';
+import { endAbandoned } from './abandoned.js';
 import type { Amounts } from './contract.js';
 import { fitOf } from './rules.js';
 import { type BudgetStore, type Fit, NO_BUDGET, type StoredBudget, type StoredReservation } from './store.js';
@@ -29,7 +27,6 @@ export interface Reservation {
 const MIN_POLL_MS = 10;
 const MAX_POLL_MS = 250;
 const SWEEP_EVERY_MS = 1000;
-const SWEEP_SIZE = 200;
 /** If no reservation has ended for this long, live agents are no longer trusted to release their own. */
 const DISTRUST_MS = 10_000;
 /** Of the reservations of a tenant, this share is followed by a sweep, since nobody may ever wait for its budget. */
@@ -58,38 +55,9 @@ export async function reserveInAll(
       return { by, fit };
     }
     if (tenantOfBudget(by) !== undefined && ports.random() < SWEEP_SHARE)
-      inBackground(emitter, 'release abandoned reservations', releaseAbandoned(ports, by));
+      inBackground(emitter, 'release abandoned reservations', endAbandoned(ports, by, { emitter }));
   }
   return undefined;
-}
-
-/**
- * Releases reservations whose attempts have ended. A live SDK agent releases its own once the handler has returned,
- * because a handler that was aborted may still settle; with `distrusts`, those are released too.
- */
-export async function releaseAbandoned(
-  { budgets, tasks, agents }: Pick<Stores, 'budgets' | 'tasks' | 'agents'>,
-  root: string,
-  distrusts = false,
-): Promise<void> {
-  const isAbandoned = async ({ task, token, holder }: StoredReservation): Promise<boolean> => {
-    if ((await tasks.token(task, holder)) === token) return false;
-    if (distrusts || !keepsStoreConnection(holder)) return true;
-    const agent = await agents.find(agentOf(holder));
-    return agent?.instance !== holder || agent.status === 'offline';
-  };
-  // The tasks of a tenant are in several partitions. One that is unavailable must not hold up the others.
-  const keep = (error: unknown): false => {
-    if (tenantOfBudget(root) === undefined || !isStoreUnavailable(error)) throw error;
-    return false;
-  };
-  for (;;) {
-    const some = await budgets.reservations(root, SWEEP_SIZE);
-    const verdicts = await Promise.all(some.map((one) => isAbandoned(one).catch(keep)));
-    const ids = some.filter((_, i) => verdicts[i]).map(({ id }) => id);
-    if (ids.length > 0) await budgets.release(root, ids);
-    if (ids.length === 0 || some.length < SWEEP_SIZE) return;
-  }
 }
 
 export interface RoomWait {
@@ -134,12 +102,12 @@ export function waitForRoom(instance: Instance, root: string, wait: RoomWait): P
   });
 }
 
-async function poll({ ports }: Instance, root: string, waiters: ReadonlySet<Waiter>): Promise<void> {
+async function poll({ ports, emitter }: Instance, root: string, waiters: ReadonlySet<Waiter>): Promise<void> {
   const { budgets, clock } = ports;
   let [ended, changedAt, sweptAt] = [-1, clock.monotonic(), Number.NEGATIVE_INFINITY];
   while (waiters.size > 0) {
     if (clock.monotonic() - sweptAt >= SWEEP_EVERY_MS) {
-      await releaseAbandoned(ports, root, clock.monotonic() - changedAt >= DISTRUST_MS);
+      await endAbandoned(ports, root, { emitter, distrusts: clock.monotonic() - changedAt >= DISTRUST_MS });
       sweptAt = clock.monotonic();
     }
     let budget = (await budgets.find(root)) ?? NO_BUDGET;

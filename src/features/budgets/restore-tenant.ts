@@ -1,8 +1,7 @@
 // Brings the usage of a tenant's budget up to its recorded charges, which have what Redis has lost, and what was spent
 // before usage was counted by tenant.
-import { readCosts } from '../costs/read.js';
+import { type CostStores, readCosts } from '../costs/read.js';
 import { dayOf } from '../costs/rules.js';
-import type { Stores } from '../stores.js';
 import type { Per } from '../tenants/contract.js';
 import { periodOf } from './tenant.js';
 
@@ -13,7 +12,7 @@ export const ANY_PROCESS = 'any';
 
 /** It never lowers an amount, so it is safe to repeat, and to run while tasks spend. */
 export async function restoreTenantUsage(
-  stores: Pick<Stores, 'budgets' | 'charges' | 'costs' | 'tasks'>,
+  stores: CostStores,
   { name: tenant, per }: { readonly name: string; readonly per: Per },
   now: number,
   checked = ANY_PROCESS,

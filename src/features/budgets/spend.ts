@@ -2,31 +2,38 @@
 import { validate } from '../../base/validation/validate.js';
 import { modelName } from '../costs/contract.js';
 import { type ChargeDeps, type ChargeOptions, recordCharge } from '../costs/record.js';
-import type { Spender } from '../costs/rules.js';
+import type { Charge, Spender } from '../costs/rules.js';
 import type { ChargeStore } from '../costs/store.js';
 import { type Amounts, amounts } from './contract.js';
 import { tightest } from './rules.js';
 import type { BudgetStore, StoredBudget } from './store.js';
+
+export type SpendOptions = ChargeOptions & { readonly settles?: string | undefined };
 
 /** Records usage, even beyond the limit, and ends the reservation `settles`. Resolves to its budgetsOf() afterwards. */
 export async function spend(
   deps: ChargeDeps & { readonly ports: { readonly budgets: BudgetStore; readonly charges?: ChargeStore } },
   spender: Spender,
   used: Amounts,
-  { settles, ...options }: ChargeOptions & { readonly settles?: string | undefined } = {},
+  { settles, ...options }: SpendOptions = {},
 ): Promise<readonly StoredBudget[]> {
   const usage = validate(amounts, used, 'The usage');
   if (spender.model !== undefined) validate(modelName, spender.model, 'The model');
   const { budgets: store, charges } = deps.ports;
-  const { tenant } = spender;
-  const { limits, budgets } = await recordCharge(deps, spender, usage, options, async (charge) => {
-    // The two may be in different partitions. The tenant's comes first, so that it has every charge that the costs have.
-    const ofTenant = tenant === undefined ? [] : [await store.spendOfTenant({ ...charge, tenant }, settles)];
-    const ofTree = await store.spend(charge, settles);
-    const all = [...ofTenant, ofTree];
-    return { ...tightest(all), isRepeated: ofTree.isRepeated, budgets: all };
-  });
+  const { limits, budgets } = await recordCharge(deps, spender, usage, options, (charge) =>
+    storeCharge(store, charge, settles),
+  );
   // Losing this charge would refill the budget. Managers store the other charges.
   if (Object.keys(limits).length > 0) await charges?.flush(spender.root);
   return budgets;
+}
+
+/** Adds a charge to its budgets and to the costs. Safe to repeat. */
+export async function storeCharge(store: BudgetStore, charge: Charge, settles: string | undefined) {
+  const { tenant } = charge;
+  // The two may be in different partitions. The tenant's comes first, so that it has every charge that the costs have.
+  const ofTenant = tenant === undefined ? [] : [await store.spendOfTenant({ ...charge, tenant }, settles)];
+  const ofTree = await store.spend(charge, settles);
+  const budgets: readonly StoredBudget[] = [...ofTenant, ofTree];
+  return { ...tightest(budgets), isRepeated: ofTree.isRepeated, budgets };
 }

@@ -78,6 +78,12 @@ export interface StoredReservation {
   /** The instance that runs the attempt. */
   readonly holder: string;
   readonly amounts: Amounts;
+  /** What is charged if nobody reports the usage. A late report has the same id, so only one of the two counts. */
+  readonly estimate?: Charge | undefined;
+  /** The number of the attempt, if the estimate applies only after that attempt was interrupted. */
+  readonly ifInterrupted?: number | undefined;
+  /** A request has no attempt, so its reservation ends at this time, in Unix ms. */
+  readonly until?: number | undefined;
 }
 
 /** blocked: only other reservations are in the way. spent: the amounts do not fit even without them. */

@@ -22,6 +22,10 @@ export interface UsageOptions {
 
 const saved = cost.optional().meta({ description: 'What answers from the cache of model calls would have cost.' });
 
+export const estimated = cost.optional().meta({
+  description: 'The part of the cost that Muster estimated, because a call ended without reporting its usage.',
+});
+
 const day = z.iso.date({ error: (issue) => `${show(issue.input)} is not a day, such as 2026-01-31` });
 
 export const costQuery = z.strictObject({
@@ -61,6 +65,7 @@ export const costReport = z.strictObject({
   /** The last day, in UTC. */
   to: day.optional(),
   total: cost.meta({ description: 'The sum of `items`, `rest` and `omitted`.' }),
+  estimated,
   saved,
   items: z
     .array(
@@ -71,6 +76,7 @@ export const costReport = z.strictObject({
         }),
         name: z.string().optional().meta({ description: 'For a task: its step, or else its capability.' }),
         cost,
+        estimated,
         saved,
       }),
     )

@@ -3,8 +3,8 @@ import { event } from '../../base/telemetry/define-event.js';
 
 export const costEvents = {
   /**
-   * A handler reported usage. `used`: amounts by unit. `saved`: what a cached answer would have cost. See
-   * docs/guides/cost.md.
+   * A handler reported usage. `used`: amounts by unit. `saved`: what a cached answer would have cost. `estimated`: the
+   * call ended without reporting it. See docs/guides/cost.md.
    */
   'cost.recorded': event<{
     readonly task: string;
@@ -13,6 +13,8 @@ export const costEvents = {
     readonly step?: string | undefined;
     readonly labels?: Readonly<Record<string, string>> | undefined;
     readonly model?: string | undefined;
+    readonly tenant?: string | undefined;
+    readonly estimated?: true;
     readonly used: Readonly<Record<string, number>>;
     readonly saved?: Readonly<Record<string, number>> | undefined;
   }>({
@@ -22,7 +24,7 @@ export const costEvents = {
         .map(([unit, amount]) => `${amount} ${unit}`)
         .join(', ')}`,
   }),
-  /** The reported unit is not in the budget, but resembles one that is. */
+  /** The reported unit is not in the budget, but resembles one that is, or a model reports none of its units. */
   'cost.unit_mismatched': event<{
     readonly task: string;
     readonly root: string;
@@ -32,6 +34,6 @@ export const costEvents = {
   }>({
     level: 'warn',
     message: (e) =>
-      `task ${e.task} reported usage in '${e.unit}', which its budget does not limit; did you mean '${e.budget_unit}'?`,
+      `task ${e.task} reported usage in '${e.unit}', but its budget limits '${e.budget_unit}', so the budget does not apply; use the same unit`,
   }),
 };

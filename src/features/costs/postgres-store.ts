@@ -9,7 +9,7 @@ import type { Amounts } from '../budgets/contract.js';
 import { Conditions } from '../ledger/conditions.js';
 import { flusher } from '../ledger/flusher.js';
 import { type Applied, drainer, type Outbox } from '../ledger/outbox.js';
-import { type Charge, type CostRow, DAY_MS, dayOf, KEPT_DAYS, stepPath, totalOf } from './rules.js';
+import { type Charge, type CostRow, DAY_MS, dayOf, ESTIMATED, KEPT_DAYS, stepPath, totalOf } from './rules.js';
 import type { ChargeStore, DayQuery, StoredCharge, TreeRecord } from './store.js';
 
 const VERSIONS: readonly Version[] = [
@@ -114,18 +114,21 @@ export class PostgresChargeStore implements ChargeStore {
     where.add(`day = ${where.parameter(day)}`);
     where.addOwner(tenant, labels);
     const key = by.startsWith('label:') ? `labels ->> ${where.parameter(by.slice('label:'.length))}` : COLUMNS[by];
-    const rows = await this.#tables.query<Sums & { capability: string; value: string | null }>(
-      `SELECT capability, value, ${SUMS} FROM (
+    const rows = await this.#tables.query<Sums & { capability: string; value: string | null; estimated: boolean }>(
+      `SELECT capability, value, estimated, ${SUMS} FROM (
          SELECT ${by === 'capability' ? 'capability' : "''"} AS capability, ${key ?? 'NULL'}::text AS value,
-           kind, unit, sum(amount) AS amount
-         FROM ${this.#tables.schema}.charges, ${AMOUNTS} WHERE ${where.sql} GROUP BY 1, 2, 3, 4) AS sums
-       GROUP BY 1, 2`,
+           labels ->> '${ESTIMATED}' IS NOT NULL AS estimated, kind, unit, sum(amount) AS amount
+         FROM ${this.#tables.schema}.charges, ${AMOUNTS} WHERE ${where.sql} GROUP BY 1, 2, 3, 4, 5) AS sums
+       GROUP BY 1, 2, 3`,
       where.values,
     );
-    return rows.map(({ capability, value, ...rest }) => ({
+    return rows.map(({ capability, value, estimated, ...rest }) => ({
       day,
       capability,
-      dimensions: value === null ? [] : [[by, value]],
+      dimensions: Object.entries({
+        ...(value !== null && { [by]: value }),
+        ...(estimated && { [`label:${ESTIMATED}`]: 'true' }),
+      }),
       ...sumsOf(rest),
     }));
   }

@@ -2,7 +2,9 @@
 import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
+import { endAbandoned, type SweptStores } from '../budgets/abandoned.js';
 import type { Amounts } from '../budgets/contract.js';
+import { tenantBudget } from '../budgets/tenant.js';
 import type { Stores } from '../stores.js';
 import type { Task } from '../tasks/contract.js';
 import { TaskNotFound } from '../tasks/errors.js';
@@ -13,7 +15,7 @@ import { DAY_MS, dayOf, isInSteps, KEPT_DAYS, rowOf, spenderOf } from './rules.j
 const DEFAULT_DAYS = 30;
 
 type Query = Omit<z.output<typeof costQuery>, 'label'>;
-type CostStores = Pick<Stores, 'costs' | 'charges' | 'tasks'>;
+export type CostStores = Pick<Stores, 'costs' | 'charges'> & SweptStores;
 
 /** Throws INVALID_INPUT, or TASK_NOT_FOUND for an unknown `root`. */
 export async function readCosts(
@@ -25,6 +27,7 @@ export async function readCosts(
   const { by, root, from, to, limit } = query;
   if (from !== undefined && from > (to ?? dayOf(now)))
     throw InvalidInput('The query', `from: ${from} is after ${to ?? 'today'}`);
+  if (query.tenant !== undefined) await endAbandoned(stores, tenantBudget(query.tenant));
   const sums = new CostSums(by, labels, query.tenant);
   const scope = await (root === undefined
     ? addDays(stores, query, labels, now, sums)
@@ -32,10 +35,12 @@ export async function readCosts(
   return { ...scope, ...sums.report(limit) };
 }
 
-async function addTree({ costs, charges, tasks }: CostStores, member: string, { by, from, to }: Query, sums: CostSums) {
+async function addTree(stores: CostStores, member: string, { by, from, to }: Query, sums: CostSums) {
+  const { costs, charges, tasks } = stores;
   const { run, key } = splitTaskId(member);
   const task = (await tasks.find(member)) ?? (key === '' ? (await tasks.list({ run, limit: 1 }))[0] : undefined);
   const root = task?.root ?? run;
+  await endAbandoned(stores, root);
   const rows = await costs.ofRoot(root);
   // Costs outlive their tasks: in Redis, or else as charges.
   const record = task === undefined && rows.length === 0 ? await charges?.record(root) : undefined;

@@ -3,7 +3,7 @@ import { untilStored } from '../../base/async/retry-call.js';
 import type { Clock, Names } from '../../base/time/clock.js';
 import type { Amounts } from '../budgets/contract.js';
 import type { Emitter } from '../emitter.js';
-import { type Charge, REPEAT_WINDOW_MS, type Spender } from './rules.js';
+import { asEstimated, type Charge, REPEAT_WINDOW_MS, type Spender } from './rules.js';
 import { misspeltUnits } from './units.js';
 
 /** Retries end while the store still recognises the charge. */
@@ -24,6 +24,8 @@ export interface ChargeOptions {
   readonly isOver?: () => boolean;
   /** The usage that a cache has avoided. It is recorded only if `used` has a unit. */
   readonly saved?: Amounts;
+  /** No provider has reported this usage. */
+  readonly isEstimated?: boolean | undefined;
 }
 
 /** The root's budget after a charge. */
@@ -38,7 +40,7 @@ export async function recordCharge<Result extends Charged>(
   { ports: { clock, names }, emitter }: ChargeDeps,
   spender: Spender,
   used: Amounts,
-  { id = names.name(12), isOpen, isOver = () => true, saved }: ChargeOptions,
+  { id = names.name(12), isOpen, isOver = () => true, saved, isEstimated }: ChargeOptions,
   store: (charge: Charge) => Promise<Result>,
 ): Promise<Result> {
   const charge = { ...spender, id, at: clock.now(), used, ...(isOpen && { isOpen }), ...(saved && { saved }) };
@@ -48,16 +50,20 @@ export async function recordCharge<Result extends Charged>(
     { what: 'record usage', clock, emitter, isOver: () => isOver() || clock.monotonic() > retryUntil },
     () => {
       calls += 1;
-      return store(charge);
+      return store(isEstimated ? asEstimated(charge) : charge);
     },
   );
   // After a retry, the earlier call that recorded the charge was this function's own.
   const isNew = !result.isRepeated || calls > 1;
   if (!isNew || Object.keys(used).length === 0) return result;
-  const { innerStep: _step, tenant: _tenant, ...reporter } = spender;
-  emitter.emit('cost.recorded', { ...reporter, used, ...(saved && { saved }) });
+  announceCharge(emitter, charge, isEstimated);
   const { task, root, capability } = spender;
-  for (const units of misspeltUnits(used, result))
+  for (const units of misspeltUnits(used, result, spender.model !== undefined))
     emitter.emit('cost.unit_mismatched', { task, root, capability, ...units });
   return result;
+}
+
+export function announceCharge(emitter: Emitter, charge: Charge, isEstimated = false): void {
+  const { innerStep: _step, id: _id, at: _at, isOpen: _isOpen, ...fields } = charge;
+  emitter.emit('cost.recorded', { ...fields, ...(isEstimated && { estimated: true }) });
 }

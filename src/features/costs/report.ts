@@ -3,7 +3,7 @@
 import type { Amounts } from '../budgets/contract.js';
 import type { LabelFilter } from '../ledger/conditions.js';
 import type { CostReport } from './contract.js';
-import { addAmounts, addSavings, type CostRow, EVERY_DIMENSION, stepPath } from './rules.js';
+import { addAmounts, addEstimate, addSavings, type CostRow, EVERY_DIMENSION, stepPath } from './rules.js';
 
 export type { LabelFilter };
 
@@ -42,6 +42,7 @@ export class CostSums {
   readonly #filter: (readonly [string, string | null])[];
   readonly #groups = new Map<string | null, Group>();
   #total: Amounts = {};
+  #estimate: { estimated?: Amounts } = {};
   #savings: Pick<CostRow, 'saved'> = {};
   #omitted: Amounts | undefined;
   #uncertain: Amounts | undefined;
@@ -59,6 +60,7 @@ export class CostSums {
       if (isMatch === undefined) this.#uncertain = addAmounts(this.#uncertain ?? {}, row.used);
       if (isMatch !== true) continue;
       this.#total = addAmounts(this.#total, row.used);
+      this.#estimate = addEstimate(this.#estimate, row);
       this.#savings = addSavings(this.#savings, row);
       const key = keyOf(row, this.#by);
       if (key === false || (this.#groups.size >= MAX_SUMMED_GROUPS && !this.#groups.has(key)))
@@ -70,7 +72,12 @@ export class CostSums {
   #addToGroup(key: string | null, row: Row): void {
     const name = this.#by === 'task' ? { name: valueIn(row, 'step') || row.capability } : {};
     const group = this.#groups.get(key) ?? { key, ...name, cost: {} };
-    this.#groups.set(key, { ...group, cost: addAmounts(group.cost, row.used), ...addSavings(group, row) });
+    this.#groups.set(key, {
+      ...group,
+      cost: addAmounts(group.cost, row.used),
+      ...addEstimate(group, row),
+      ...addSavings(group, row),
+    });
   }
 
   report(limit: number): Omit<CostReport, 'root' | 'from' | 'to'> {
@@ -87,6 +94,7 @@ export class CostSums {
     return {
       by: this.#by,
       total: this.#total,
+      ...this.#estimate,
       ...this.#savings,
       items: groups,
       ...(rest.length > 0 && { rest: { groups: rest.length, cost: restCost } }),
@@ -97,6 +105,11 @@ export class CostSums {
 }
 
 export const amountOf = (amounts: Amounts, unit: string): number => (Object.hasOwn(amounts, unit) ? amounts[unit]! : 0);
+
+export const reportedOf = (total: Amounts, estimated: Amounts): Amounts =>
+  Object.fromEntries(
+    Object.entries(total).map(([unit, sum]) => [unit, Number((sum - amountOf(estimated, unit)).toFixed(12))]),
+  );
 
 /** The units in the order in which they rank groups and are shown: usd, then the others by name. */
 export const unitsOf = (amounts: Amounts): string[] =>

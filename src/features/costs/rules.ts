@@ -72,6 +72,21 @@ export interface CostRow {
   readonly saved?: Amounts;
 }
 
+/** Marks a charge that no provider has reported. It is a label, because stores of every release keep and sum labels. */
+export const ESTIMATED = 'muster:estimated';
+
+export const asEstimated = (charge: Charge): Charge => ({
+  ...charge,
+  labels: { ...charge.labels, [ESTIMATED]: 'true' },
+});
+
+/** The field `estimated` of a sum to which the row is added. It is absent if neither has an estimate. */
+export function addEstimate(sum: { readonly estimated?: Amounts | undefined }, row: CostRow): { estimated?: Amounts } {
+  const isEstimate = row.dimensions.some(([name]) => name === `label:${ESTIMATED}`);
+  const estimated = isEstimate ? addAmounts(sum.estimated ?? {}, row.used) : sum.estimated;
+  return estimated === undefined ? {} : { estimated };
+}
+
 export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
 
 /** The tasks of a fan-out, such as 'summarize 3', are summed as one step. So are the calls of a model: 'model 1.2'. */

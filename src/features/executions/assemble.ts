@@ -1,7 +1,7 @@
 // Arranges the tasks of a tree and the steps of their handlers as one execution. Pure functions.
 // Invariant: every node is listed once, after its parent, or is counted in `omitted`.
 import { type Amounts, exact } from '../budgets/contract.js';
-import { addAmounts, isInSteps } from '../costs/rules.js';
+import { addAmounts, addEstimate, isInSteps } from '../costs/rules.js';
 import type { StepCostRow, TaskCostRow } from '../costs/store.js';
 import type { Pattern } from '../patterns/contract.js';
 import { isFinal, type TaskState } from '../tasks/contract.js';
@@ -58,6 +58,7 @@ export function assemble(snapshot: Snapshot, { wanted, limit = MAX_NODES }: Sele
     duration_ms: endMs - startMs,
     running_ms: runningMs(all),
     cost: costOf(all),
+    ...snapshot.taskCosts.reduce(addEstimate, {}),
   };
   const about = {
     live: tasks.some(({ status }) => !isFinal(status)),

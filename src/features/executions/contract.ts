@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { runId, taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
-import { cost } from '../costs/contract.js';
+import { cost, estimated } from '../costs/contract.js';
 import { taskState } from '../tasks/contract.js';
 
 const segment = z.strictObject({
@@ -85,6 +85,7 @@ export const execution = gives(
       duration_ms: z.int().meta({ description: 'Until the last task finished, or until now.' }),
       running_ms: z.int().meta({ description: 'The part of that time in which anything was running.' }),
       cost,
+      estimated,
     }),
     nodes: z.array(node).meta({
       description: 'Depth first: each node is followed by its descendants. Siblings are in the order of their starts.',

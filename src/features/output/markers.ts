@@ -4,6 +4,8 @@
 export const PIECE = 'data-muster-piece';
 /** Precedes the chunks of a subtask that is a tool call. Its data is `{ toolCallId, task }`. */
 export const SUBTASK = 'data-muster-subtask';
+/** A budget asks for more, or has its answer. Its data is `{ state, task, key }`, with the `question` while it waits. */
+export const BUDGET = 'data-budget';
 /** Replaces a value in a chunk that exceeds the limit. */
 export const TOO_LARGE = '[too large for the stream]';
 

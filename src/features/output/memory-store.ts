@@ -8,7 +8,9 @@ import {
   type Change,
   type Channel,
   followsOf,
+  type Items,
   type Merged,
+  NOTICE_BATCH,
   type OutputPage,
   type OutputRecord,
   type OutputStore,
@@ -74,7 +76,8 @@ export class MemoryOutputStore implements OutputStore {
     const { channel, id, token, attempt, batch, changes, maxBytes = Infinity } = write;
     this.#checkAvailable();
     const task = this.#tasks.model.tasks.get(id);
-    if (task?.token !== token) return 'stale';
+    const isNotice = batch === NOTICE_BATCH;
+    if (task === undefined || (!isNotice && task.token !== token)) return 'stale';
     const root = task.context.root || task.run;
     const known = this.#outputs.get(`${channel}:${id}`);
     const output: TaskOutput =
@@ -95,11 +98,11 @@ export class MemoryOutputStore implements OutputStore {
             merged: 0,
           };
     const lastBatch = output.token === token ? output.batch : 0;
-    if (batch <= lastBatch) return 'stored';
-    if (channel === 'chunks' && task.state !== 'running') return 'stale';
+    if (isNotice ? output.segments.has((changes[0] as Items).segment!) : batch <= lastBatch) return 'stored';
+    if (channel === 'chunks' && !isNotice && task.state !== 'running') return 'stale';
     if (channel === 'chunks' && !fits(output, changes, maxBytes)) return 'full';
     if (known !== undefined && known !== output) this.#delete(known, known.records.length);
-    this.#outputs.set(`${channel}:${id}`, Object.assign(output, { token, batch }));
+    this.#outputs.set(`${channel}:${id}`, isNotice ? output : Object.assign(output, { token, batch }));
     if (channel === 'chunks') task.emitted = true;
     if (channel === 'chunks' && followsOf(write) > lastBatch) {
       this.#position = this.#nextPosition();

@@ -7,7 +7,7 @@ import { EVENTS } from '../catalog.js';
 import type { FeedEntry } from '../events/store.js';
 import type { Detail } from '../exposure/contract.js';
 import type { StreamEntry } from './contract.js';
-import { isMarker, PIECE, underOf } from './markers.js';
+import { BUDGET, isMarker, PIECE, underOf } from './markers.js';
 
 export interface Projection {
   /** Whether secrets in the payloads of responses and events are hidden. */
@@ -98,7 +98,7 @@ const BOUNDARY_TYPE = /^(text-(start|end)|(start|finish|reset)-step|message-meta
 function chunkForGuest(data: unknown, revealed: readonly Detail[]): unknown {
   if (typeof Object(data).type !== 'string') return data;
   // The work of a sub-agent is not the answer.
-  if (isMarker(data) || underOf(data) !== undefined) return undefined;
+  if (isMarker(data) || underOf(data) !== undefined || Object(data).type === BUDGET) return undefined;
   const { providerMetadata: _, ...chunk } = data as { readonly type: string; readonly [field: string]: unknown };
   if (chunk.type === 'text-delta') return chunk.delta ?? chunk.text ?? chunk;
   if (BOUNDARY_TYPE.test(chunk.type) || (chunk.type === 'error' && 'errorText' in chunk)) return undefined;

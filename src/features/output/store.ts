@@ -40,6 +40,12 @@ export interface Items {
 /** An empty `discard` stores no record. */
 export type Change = Items | { readonly discard: readonly string[] };
 
+/**
+ * The batch of one segment that Muster itself adds to the chunks of a task in any state. It needs no token, does not
+ * count as a batch of an attempt, and is a repeat if the segment exists.
+ */
+export const NOTICE_BATCH = -1;
+
 export interface Write extends Author {
   readonly channel: Channel;
   /** Increases within the attempt and channel, from 1. A batch that is not above the last one is a repeat. */

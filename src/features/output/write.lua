@@ -43,16 +43,19 @@ end
 
 local function write(from, to, channel, id, token, batch, follows, max)
   local task = HMGET(task_key(id), TASK.state, TASK.token, TASK.submitted_at, TASK.root)
-  if task.token ~= token then return 'stale' end
+  -- NOTICE_BATCH in store.ts.
+  local is_notice = batch == '-1'
+  if not task.state or not is_notice and task.token ~= token then return 'stale' end
   local root = task.root or run_of(id)
   local key = state_key(channel, id)
   local output = HMGET(key, OUTPUT.born, OUTPUT.token, OUTPUT.batch, OUTPUT.live, OUTPUT.total)
   local is_new = output.born ~= task.submitted_at
   if is_new then output = {} end
   local last_batch = output.token == token and tonumber(output.batch) or 0
-  if tonumber(batch) <= last_batch then return 'stored' end
+  if is_notice and not is_new and redis.call('HEXISTS', key, 's' .. ARGV[from]) == 1 then return 'stored' end
+  if not is_notice and tonumber(batch) <= last_batch then return 'stored' end
   local is_chunks = channel == 'chunks'
-  if is_chunks and task.state ~= 'running' then return 'stale' end
+  if is_chunks and not is_notice and task.state ~= 'running' then return 'stale' end
   local added, freed, sizes = measure(key, from, to, is_new)
   local live, total = (output.live or 0) + added - freed, (output.total or 0) + added
   if added > 0 and max and (live > max or total > max * DISCARDED_FACTOR) then return 'full' end
@@ -71,7 +74,7 @@ local function write(from, to, channel, id, token, batch, follows, max)
     position = position + 1
     mark_gone(id, root, digits(position), NOW)
   end
-  local fields = { OUTPUT.token, token, OUTPUT.batch, batch }
+  local fields = is_notice and {} or { OUTPUT.token, token, OUTPUT.batch, batch }
   local function set(field, value)
     fields[#fields + 1] = field
     fields[#fields + 1] = value

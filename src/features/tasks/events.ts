@@ -1,7 +1,7 @@
 // Events of tasks and runs: their data and log lines.
 import { splitTaskId } from '../../base/names.js';
 import { event } from '../../base/telemetry/define-event.js';
-import type { Labels, TaskReason } from './contract.js';
+import type { Labels, TaskMessage, TaskReason } from './contract.js';
 
 export interface OfTask {
   readonly task: string;
@@ -13,6 +13,7 @@ export interface InTree {
   readonly root?: string;
   readonly step?: string;
   readonly labels?: Labels;
+  readonly tenant?: string;
 }
 
 /** The fields that place a task in its tree. Like a task record, they omit a root that is the task's own run. */
@@ -29,9 +30,9 @@ const MAX_EVENT_LABELS = 16;
 export function attemptFields(
   id: string,
   root: string | undefined,
-  { step, labels }: { readonly step?: string | undefined; readonly labels?: Labels | undefined },
+  { step, labels, tenant }: Pick<TaskMessage, 'step' | 'labels' | 'tenant'>,
 ): InTree | undefined {
-  const place = inTree(id, root, step);
+  const place = tenant === undefined ? inTree(id, root, step) : { ...inTree(id, root, step), tenant };
   if (labels === undefined) return place;
   if (Object.keys(labels).length <= MAX_EVENT_LABELS) return { ...place, labels };
   return { ...place, labels: Object.fromEntries(Object.entries(labels).slice(0, MAX_EVENT_LABELS)) };
@@ -42,7 +43,7 @@ const nameOfApproval = ({ task, approval }: { readonly task: string; readonly ap
 
 export const taskEvents = {
   /** The task was stored. `parent`: the task whose handler submitted it. */
-  'task.submitted': event<OfTask & { readonly priority: string; readonly parent?: string }>({
+  'task.submitted': event<OfTask & { readonly priority: string; readonly parent?: string; readonly tenant?: string }>({
     level: 'debug',
     message: (e) => `task ${e.task} submitted`,
   }),

@@ -8,6 +8,7 @@ import { splitTaskId } from '../../base/names.js';
 import { checkColocated, isKnown, isSpread, PartitionUnknown, partitionOf } from '../../base/partitions.js';
 import { PRIORITIES, toClass } from '../../base/priority.js';
 import { storeFull } from '../../base/redis/memory.js';
+import { isDenied } from '../../base/redis/store-errors.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { TooManyDescendants } from '../budgets/errors.js';
 import { checkBudgetTerms, openBudget, openKeyedBudget } from '../budgets/open.js';
@@ -45,7 +46,7 @@ import type { SubmittedWith } from './recovery/backup.js';
 import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewRun, NewTask, ReadyTask, SubmitAnswer, SubmitContext } from './store-types.js';
 import { findOwner, hasTenantKeys, mayCollide, storedIdempotencyKey, withStoredKeys } from './tenant-keys.js';
-import { isForeign, nameTaken, type Owned, requireOwn } from './tenant-names.js';
+import { isForeign, nameTaken, type Owned, ownedBy, requireOwn } from './tenant-names.js';
 import { withoutDebounce } from './unique.js';
 import type { Entrance } from './watermark.js';
 
@@ -125,7 +126,10 @@ export class Submissions {
     const { backup } = this.#deps;
     if (backup !== undefined) await backup.prepare(task, idempotencyKey !== undefined);
     const entrance = await this.#deps.watermark.entrance(id, origin, budget !== undefined);
-    if (budget !== undefined && entrance.full === undefined)
+    if (
+      (budget !== undefined || (idempotencyKey !== undefined && origin.root === undefined)) &&
+      entrance.full === undefined
+    )
       await this.#openBudget(id, origin, spec, idempotencyKey !== undefined);
     const digest = idempotencyKey === undefined ? '' : digestOf(withoutStep(spec));
     const answer = await this.#storeCounted(task, origin, digest, entrance);
@@ -276,6 +280,7 @@ export class Submissions {
           task: task.id,
           capability: task.capability,
           priority: PRIORITIES[task.priority],
+          ...ownedBy(task.tenant),
           ...(origin.parent !== undefined && { parent: origin.parent }),
         },
         { message: task.body },
@@ -352,8 +357,9 @@ export class Submissions {
         prepared[i] = await withInputOffloaded(this.#deps, task, context.root);
     if (backup !== undefined) await Promise.all(prepared.map((task) => backup.prepare(task, repeatable)));
     const { watermark, full } = await this.#deps.watermark.entrance(run, origin, spec.budget !== undefined);
-    if (spec.budget !== undefined && full === undefined)
-      await this.#openBudget(run, origin, spec, repeatable && appendTo === undefined);
+    const mayBeKnown = repeatable && appendTo === undefined;
+    if ((spec.budget !== undefined || (mayBeKnown && origin.root === undefined)) && full === undefined)
+      await this.#openBudget(run, origin, spec, mayBeKnown);
     const stored = {
       run,
       tasks: prepared,
@@ -498,6 +504,9 @@ export class Submissions {
       if ((await isKnown(id)) || (owner !== id && (await isKnown(owner)))) return true;
       // A recovery restores the budget before it stores the task.
       return isUsed && (await this.#deps.backup?.recover(owner)) === true;
+    }).catch((error) => {
+      // The Redis users of releases without budgets may not read them, and must still be able to submit.
+      if (terms.budget !== undefined || !isDenied(error)) throw error;
     });
   }
 

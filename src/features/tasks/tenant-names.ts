@@ -25,7 +25,7 @@ interface Kind {
   /** The stored name of a tenant's own record. Unset if the name is the same for the whole installation. */
   readonly own?: (tenant: string, name: string) => string;
   /** Default: INVALID_INPUT. */
-  readonly error?: typeof IdempotencyConflict;
+  readonly error?: Pick<typeof InvalidInput, 'code' | 'traits'>;
   readonly remedy?: string;
 }
 

@@ -3,8 +3,8 @@
 import { viewOf } from '../access/api-keys.js';
 import { isErased } from '../access/erased.js';
 import type { KeyRecord } from '../access/store.js';
+import { endAbandoned } from '../budgets/abandoned.js';
 import { exact } from '../budgets/contract.js';
-import { releaseAbandoned } from '../budgets/reservations.js';
 import { restoreTenantUsage } from '../budgets/restore-tenant.js';
 import { amountOf, isSpent, leftOf } from '../budgets/rules.js';
 import type { StoredBudget } from '../budgets/store.js';
@@ -19,7 +19,7 @@ import { TenantNotFound } from './errors.js';
 export async function readTenant(stores: Stores, name: string, now: number): Promise<Tenant> {
   const record = await stores.tenants.find(name);
   if (record === undefined) throw TenantNotFound(name);
-  return (await describeTenants(stores, [record], now))[0]!;
+  return describe(stores, record, await stores.apiKeys.list(name), now);
 }
 
 export async function describeTenants(stores: Stores, records: readonly TenantRecord[], now: number) {
@@ -29,7 +29,12 @@ export async function describeTenants(stores: Stores, records: readonly TenantRe
   return Promise.all(records.map((record) => describe(stores, record, keys.get(record.name)!, now)));
 }
 
-async function describe(stores: Stores, record: TenantRecord, keys: KeyRecord[], now: number): Promise<Tenant> {
+async function describe(
+  stores: Stores,
+  record: TenantRecord,
+  keys: readonly KeyRecord[],
+  now: number,
+): Promise<Tenant> {
   const { name, budget, per, on_budget_spent, created_at, created_by } = record;
   const [limit, usage] = await Promise.all([limitOfTenant(stores, name), usageOf(stores, record, now)]);
   const { spent, reserved } = usage;
@@ -64,7 +69,7 @@ async function usageOf(stores: Stores, record: TenantRecord, now: number): Promi
   const isUnchecked = budget.tenant!.checked === undefined;
   const hasReservations = Object.keys(budget.reserved).length > 0;
   if (isUnchecked) await restoreTenantUsage(stores, record, now);
-  if (hasReservations) await releaseAbandoned(stores, id);
+  if (hasReservations) await endAbandoned(stores, id);
   return isUnchecked || hasReservations ? (await stores.budgets.find(id))! : budget;
 }
 

@@ -21,7 +21,7 @@ function stage() {
       names: systemNames,
       emitter: { emit: () => undefined },
       readLoad: () => (load === undefined ? Promise.reject(new Error('unavailable')) : Promise.resolve(load)),
-      labelsOf: async (task) => ({ team: `of ${task}` }),
+      findTask: async (task) => ({ labels: { team: `of ${task}` } }),
     });
   const event = (name: string, data: object, redelivered = false) => ({
     event: name,

@@ -39,7 +39,7 @@ class ProviderModel extends BaseChatModel {
   async _generate([prompt]: BaseMessage[]) {
     const { message, tokens } = await callModel(this.#setup, JSON.parse(prompt!.text));
     const text = JSON.stringify(message);
-    const usage_metadata = { input_tokens: 0, output_tokens: tokens, total_tokens: tokens };
+    const usage_metadata = { input_tokens: 10, output_tokens: tokens - 10, total_tokens: tokens };
     const response_metadata = { model_name: 'gpt-4o' };
     return { generations: [{ text, message: new AIMessage({ content: text, usage_metadata, response_metadata }) }] };
   }

@@ -13,7 +13,7 @@ from ._loop import unobserved
 from ._output import Output
 from ._session import Session
 from ._transport import Transport, segment
-from ._untrusted import Mark, passed_on, tenant_headers
+from ._untrusted import Mark, current_work, passed_on, tenant_headers
 from .errors import LeaseLost, Suspended, TaskTimeout
 
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
@@ -40,6 +40,8 @@ class Attempt:
         self.untrusted: Mark | None = task.get("untrusted")
         self.instance = session.instance
         self.path = f"{session.path}/tasks/{segment(self.id)}"
+        self.fence: Mapping[str, Any] = {"token": self.token, "instance": self.instance}
+        """Identifies the attempt in its calls."""
         self.loop = asyncio.get_running_loop()
         self.output = Output(self._write, task.get("passages", ()))
         self.loan = Loan(lambda body: self.call("lend", body, even_if_ended=True)) if task.get("limits") else None
@@ -52,6 +54,13 @@ class Attempt:
         self.has_returned = False
         """Whether the handler has ended. Code that it has left running can no longer affect the task."""
         self._timer: asyncio.TimerHandle | None = None
+
+    def enter(self) -> None:
+        """Sets the context variables of its handler."""
+        current_attempt.set(self)
+        current_work.set(self)
+        for prepare in before_handler:
+            prepare(self)
 
     def has_default(self, behaviour: str) -> bool:
         """Whether the task's level of defaults has this behaviour of _defaults.py."""
@@ -110,7 +119,7 @@ class Attempt:
         """Posts to /agents/{id}/tasks/{task}/{verb} with the token. LeaseLost and Suspended abort the attempt."""
         if not even_if_ended:
             self.check()
-        fenced = {**body, "token": self.token, "instance": self.instance}
+        fenced = {**body, **self.fence}
         try:
             return await self.session.transport.call("POST", f"{self.path}/{verb}", fenced, wait=wait)
         except (LeaseLost, Suspended) as reason:
@@ -138,7 +147,7 @@ class Attempt:
 
     @property
     def headers(self) -> Mapping[str, str]:
-        return tenant_headers(self.task.get("tenant"), self.task.get("defaults") or BASE_LEVEL)
+        return tenant_headers(self.task.get("tenant"), self.task.get("defaults"))
 
     @property
     def outgoing_mark(self) -> Mark | None:

@@ -21,7 +21,7 @@ from ._steps import Steps
 from ._time import Duration, seconds
 from ._tracing import current_traceparent
 from ._transport import Content, segment
-from .errors import InvalidInput
+from .errors import InvalidInput, Suspended
 
 _task_log = logging.getLogger("muster.task")
 _task_log.setLevel(logging.INFO)
@@ -73,7 +73,8 @@ class TaskInfo:
 class Reservation:
     """A part of the budget that is set aside for one call."""
 
-    def __init__(self, attempt: Attempt, key: str) -> None:
+    def __init__(self, attempt: Attempt, key: str, amounts: Mapping[str, float] | None = None) -> None:
+        self._amounts = amounts or {}
         self._attempt = attempt
         self._key = key
         self._is_settled = False
@@ -86,9 +87,15 @@ class Reservation:
         return dict(answer["left"])
 
     async def _release(self) -> None:
-        # The API releases the reservations of an attempt that has ended.
-        if not self._is_settled and not self._attempt.aborted.done():
-            await self._attempt.call("unreserve", {"key": self._key})
+        attempt = self._attempt
+        if self._is_settled:
+            return
+        if not attempt.aborted.done():
+            await attempt.call("unreserve", {"key": self._key})
+        # Otherwise the API releases it, since the attempt has ended.
+        elif attempt.has_default("charges_lost_reservations") and not isinstance(attempt.aborted.result(), Suspended):
+            body = {"key": self._key, "used": self._amounts, "estimated": True}
+            await asyncio.shield(attempt.call("settle", body, even_if_ended=True))
 
 
 class SyncReservation(Blocking[Reservation]):
@@ -164,7 +171,7 @@ class Context(TaskInfo, Durable):
         body = {"key": key, "amounts": amounts, "wait_seconds": _WAIT}
         while not (await self._attempt.call("reserve", body, wait=_WAIT))["granted"]:
             pass
-        return Reservation(self._attempt, key)
+        return Reservation(self._attempt, key, amounts)
 
     async def artifact(
         self, name: str, content: bytes | str | os.PathLike[str], *, media_type: str | None = None

@@ -12,7 +12,12 @@ Level = Literal["0.2", "0.3"]
 _LEVELS: tuple[str, ...] = get_args(Level)
 BASE_LEVEL = "0.2"
 
-_SINCE = {"exact_conversations": "0.3", "strict_workflows": "0.3"}
+_SINCE = {
+    "charges_all_models": "0.3",
+    "charges_lost_reservations": "0.3",
+    "exact_conversations": "0.3",
+    "strict_workflows": "0.3",
+}
 """The level from which each behaviour is the default."""
 
 

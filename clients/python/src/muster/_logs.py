@@ -26,7 +26,7 @@ class TaskLogHandler(logging.Handler):
         attempt = current_attempt.get()
         if attempt is None or attempt.session is not self._session or record.name == "muster":
             return
-        if attempt.is_replaying:
+        if attempt.is_replaying or attempt.requester is not None:
             return
         try:
             fields = {name: _field(value) for name, value in vars(record).items() if name not in _STANDARD_FIELDS}

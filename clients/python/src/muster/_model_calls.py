@@ -32,6 +32,8 @@ _SAMPLES, _SAMPLE_LENGTH = 16, 500
 _MAX_RECEIVED = 4_000_000
 # In the names of exception classes. UserError is Pydantic AI's, and ClientError is that of boto3 and aiohttp.
 _UNSENT = re.compile("Connect|Transport|Credentials|^(OS|User|Client|ModelAPI|Muster)Error$")
+_TIMEOUTS = {"TimeoutError", "ReadTimeout", "APITimeoutError"}
+_RESETS = {"ReadError", "RemoteProtocolError", "ConnectionResetError", "ServerDisconnectedError"}
 
 node_name: ContextVar[Callable[[], str | None] | None] = ContextVar("muster.node_name", default=None)
 """Set in a graph, for the calls of other frameworks."""
@@ -90,7 +92,7 @@ class Charge:
 
 
 class ModelCall:
-    """Costs are recorded under `step`. A request has no budget, so its calls are neither reserved nor charged.
+    """Costs are recorded under `step`. The calls of a request are charged to the task and tenant that sent it.
 
     With `is_in_graph`, a refusal by the budget fails the attempt: middleware would turn the exception into an answer,
     and the graph would store it. `prices_syntax` shows the user how to state a price.
@@ -110,6 +112,8 @@ class ModelCall:
     ) -> None:
         self.charge = Charge()
         """Set by end() and fail()."""
+        self.has_reasoned = False
+        """Set it if reasoning has arrived, of which a stream shows only a summary."""
         self._attempt = attempt
         self._model = model
         self._is_in_graph = is_in_graph
@@ -130,7 +134,7 @@ class ModelCall:
         Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
         """
         with self._enforced():
-            return None if self._attempt.requester is not None else await self._reserve()
+            return await self._reserve()
 
     async def _reserve(self) -> int | None:
         self._call["key"], self._received = uuid.uuid4().hex, 0
@@ -145,10 +149,14 @@ class ModelCall:
                     await self._drain(steps)
                     body["may_suspend"] = True
         except asyncio.CancelledError:
-            # The API may have granted the request, and the attempt may continue.
-            await self._release()
+            # The API may have granted the request, and would charge a reservation that stays open.
+            await self._end(None, {"message": "The call was not made.", "retryable": False})
             raise
         except MusterError as error:
+            if error.code == "ROUTE_NOT_FOUND" and self._attempt.requester is not None:
+                # The API of release 0.2 charges only tasks.
+                del self._call["key"]
+                return None
             if error.code == "ROUTE_NOT_FOUND":
                 raise not_supported("This version of the API cannot charge model calls", "upgrade Muster") from error
             if error.code == "PRICE_UNKNOWN":
@@ -189,10 +197,11 @@ class ModelCall:
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown()
         if is_cut_off and "uncapped" in self._grant:
-            # The API refuses this, and so announces that the budget has stopped the task.
-            request = {"key": self._call["key"], "amounts": self._grant["uncapped"], "wait_seconds": 0}
-            await self._attempt.call("reserve", request)
-            await self._release()
+            if self._attempt.requester is None:
+                # The API refuses this, and so announces that the budget has stopped the task.
+                key = {"key": self._call["key"]}
+                await self._attempt.call("reserve", {**key, "amounts": self._grant["uncapped"], "wait_seconds": 0})
+                await self._attempt.call("unreserve", key)
             raise BudgetSpent(f"The budget has cut off an answer of model '{self._model.name}'. Next: raise it.")
         if is_cut_off and self._limit is not None:
             raise MusterError(
@@ -216,6 +225,9 @@ class ModelCall:
         )
         if usage is None and (self._received > 0 or _was_accepted(error)):
             usage = Usage()
+        # The API counts a call of which nothing was seen with its limit.
+        if self.has_reasoned or not _names_in(error).isdisjoint(_TIMEOUTS):
+            self._received = 0
         self._lowered = (await self._end(usage, failure)).get("default_output_tokens")
         return self._lowered is not None
 
@@ -224,8 +236,7 @@ class ModelCall:
         return self._grant.get("max_output_tokens")
 
     async def _end(self, usage: Usage | None, failure: Mapping[str, Any] | None) -> Mapping[str, Any]:
-        # The API releases the reservations of an attempt that has ended.
-        if self._attempt.requester is not None or (usage is None and self._attempt.aborted.done()):
+        if "key" not in self._call:
             return {}
         used = usage and {**_valid(asdict(usage)), "received_bytes": min(self._received, _MAX_RECEIVED)}
         body = {**self._call, **self._labels, **present(usage=used, failure=failure)}
@@ -233,10 +244,6 @@ class ModelCall:
         answer: Mapping[str, Any] = await asyncio.shield(self._attempt.call("end-model-call", body, even_if_ended=True))
         self.charge = Charge(answer.get("tokens", {}), answer["cost"])
         return answer
-
-    async def _release(self) -> None:
-        if not self._attempt.aborted.done():
-            await asyncio.shield(self._attempt.call("unreserve", {"key": self._call["key"]}))
 
     def _price_unknown(self) -> MusterError:
         name = self._model.name
@@ -281,13 +288,16 @@ def _status_of(error: BaseException) -> int | None:
     return next((status for status in statuses if isinstance(status, int)), None)
 
 
+def _names_in(error: BaseException) -> set[str]:
+    return {kind.__name__ for each in _causes(error) for kind in type(each).__mro__}
+
+
 def _was_accepted(error: BaseException) -> bool:
-    """A provider charges for the prompt of a request that was aborted or has timed out.
+    """A provider charges for a request that was aborted, has timed out or has lost its connection.
 
     Any other error that is neither a refusal nor a failure to connect, such as one of parsing, has followed an answer.
     """
-    names = {kind.__name__ for each in _causes(error) for kind in type(each).__mro__}
-    is_late = not names.isdisjoint({"CancelledError", "TimeoutError", "ReadTimeout", "APITimeoutError"})
-    if is_late:
-        return names.isdisjoint({"ConnectTimeout", "PoolTimeout"})
+    names = _names_in(error)
+    if not names.isdisjoint({"CancelledError", *_TIMEOUTS, *_RESETS}):
+        return names.isdisjoint({"ConnectTimeout", "ConnectError", "PoolTimeout"})
     return not (is_refusal(error) or (_status_of(error) or 0) >= 400 or any(map(_UNSENT.search, names)))

@@ -1,6 +1,7 @@
 """Answers requests with the handlers of the agent's capabilities. Nothing is stored, and nothing is retried."""
 
 import asyncio
+import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -11,12 +12,13 @@ from ._json import present
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log, request_chain
-from ._untrusted import Mark, current_work
+from ._untrusted import Mark
 from ._worker import Offer
 from .errors import MusterError, NonRetryable, TaskTimeout
 
 _MIN_CONCURRENCY = 16
 _WAIT = 30
+_MAX_SECONDS = 7 * 86_400
 _PRIORITIES = {"critical": "P0", "high": "P1", "medium": "P2", "low": "P3"}
 
 _Outcome = dict[str, Any]
@@ -28,7 +30,7 @@ class RequestAttempt(Attempt):
     def __init__(self, session: Session, claimed: Mapping[str, Any], is_guarded: bool) -> None:
         request = claimed["request"]
         task = {
-            "defaults": session.defaults,
+            "defaults": claimed.get("defaults"),
             "id": request["event_id"],
             "run": "",
             "key": "",
@@ -45,6 +47,10 @@ class RequestAttempt(Attempt):
         self.requester = request["source_agent"]
         self.claimed = claimed
         self.is_guarded = is_guarded
+        self.path = f"{session.path}/requests"
+        deadline = round((time.time() + min(request["timeout_seconds"], _MAX_SECONDS)) * 1000)
+        served = present(action=request["action"], tenant=task["tenant"], payer=claimed.get("payer"), deadline=deadline)
+        self.fence = {"request": served, "instance": self.instance}
 
     async def read_untrusted(self, mark: Mark) -> None:
         self.untrusted = self.untrusted or mark
@@ -66,6 +72,8 @@ class RequestAttempt(Attempt):
     async def call(self, verb: str, body: Mapping[str, Any], *, wait: float = 0, even_if_ended: bool = False) -> Any:
         if not even_if_ended:
             self.check()
+        if verb.endswith("-model-call"):
+            return await super().call(verb, body, wait=wait, even_if_ended=even_if_ended)
         if verb == "once":
             return body if "output" in body else {"idempotency_key": f"{self.id}/{body['key']}"}
         if verb not in ("progress", "output"):
@@ -109,6 +117,8 @@ class Responder:
             message = f"Agent '{self._session.agent_id}' is not accepting requests: {why}"
             self._jobs.start(self._respond(claimed, _failed(MusterError(message, code="AGENT_BUSY"))))
             return
+        # A child process gets the level with the claim.
+        claimed = {**claimed, "defaults": self._session.defaults}
         offer = self._offers.get(claimed["request"]["action"])
         attempt = RequestAttempt(self._session, claimed, offer is not None and "untrusted" in offer.record)
         handler = asyncio.create_task(self._handle(attempt, claimed["chain"]))
@@ -119,7 +129,7 @@ class Responder:
     async def _handle(self, attempt: Attempt, chain: str) -> _Outcome:
         action = attempt.task["capability"]
         request_chain.set(chain)
-        current_work.set(attempt)
+        attempt.enter()
         try:
             with span(f"serve {action}", attempt.task["traceparent"], {"muster.request.id": attempt.id}):
                 return {"status": "success", "result": await self._offers[action].invoke(attempt)}

@@ -9,6 +9,7 @@ from typing import Any, Literal, Protocol
 
 import httpx
 
+from ._defaults import BASE_LEVEL
 from ._json import dumps
 from ._redirect import ClientTransport
 from ._transport import Content, Transport, request_chain
@@ -43,7 +44,7 @@ current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
 class Delivery:
     """One call of a listener, with the mark and tenant of its event, message or vote."""
 
-    def __init__(self, record: Mapping[str, Any], defaults: str) -> None:
+    def __init__(self, record: Mapping[str, Any], defaults: str | None) -> None:
         self.headers = tenant_headers(record.get("tenant"), defaults)
         self.outgoing_mark: Mark | None = record.get("untrusted")
 
@@ -51,10 +52,10 @@ class Delivery:
         self.outgoing_mark = self.outgoing_mark or mark
 
 
-def tenant_headers(tenant: object, defaults: str) -> Mapping[str, str]:
+def tenant_headers(tenant: object, defaults: str | None) -> Mapping[str, str]:
     """The level decides whether the tenant has its own names. Any program can publish an event with any `tenant`."""
     is_valid = isinstance(tenant, str) and _TENANT.fullmatch(tenant)
-    return {"muster-tenant": str(tenant), "muster-defaults": defaults} if is_valid else {}
+    return {"muster-tenant": str(tenant), "muster-defaults": defaults or BASE_LEVEL} if is_valid else {}
 
 
 def passed_on(task: str, mark: Mark) -> Mark:
@@ -93,7 +94,11 @@ class MarkedTransport:
         """Like Transport.send()."""
         if callers := self.callers:
             mark = next(filter(None, (work.outgoing_mark for work in callers)), None)
-            options["headers"] = {**(options.get("headers") or {}), **callers[0].headers, "muster-chain": _chain_of(mark)}
+            options["headers"] = {
+                **(options.get("headers") or {}),
+                **callers[0].headers,
+                "muster-chain": _chain_of(mark),
+            }
         try:
             response = await self._transport.send(method, path, content, **options)
         except MusterError as error:

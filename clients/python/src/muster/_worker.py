@@ -6,14 +6,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from ._attempt import Attempt, Failed, before_handler, current_attempt
+from ._attempt import Attempt, Failed
 from ._blocking import cancel
 from ._failure import error_record, failure_of
 from ._results import Results
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log
-from ._untrusted import current_work
 from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
@@ -194,10 +193,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
     """Runs the handler of an attempt."""
     task = attempt.task
     name = task["capability"]
-    current_attempt.set(attempt)
-    current_work.set(attempt)
-    for prepare in before_handler:
-        prepare(attempt)
+    attempt.enter()
     try:
         offer = offers.get(name)
         if offer is None:

@@ -13,7 +13,7 @@ import { readRootOptions } from '../../input/root-options.js';
 import { type Output, painted } from '../../output/output.js';
 import { type Action, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { withClient } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 import { withTimeout } from '../../runtime/wait-for-result.js';
 import { type Approver, Follower } from './follower.js';
 
@@ -23,7 +23,7 @@ export const ask: Action = async (output, [request], options) => {
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   const isInteractive = process.stdin.isTTY === true && process.stderr.isTTY === true;
   const approver: Approver = options.yes === true ? 'flag' : isInteractive ? 'prompt' : 'others';
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const id = await start(client);
     output.note(`workflow ${id} (continues if you interrupt this command; 'muster workflow cancel ${id}' stops it)`);
     const outcome = await withTimeout(client, timeoutMs, new Follower(output, client, id, approver).follow());
@@ -57,7 +57,7 @@ function submitting(request: string | undefined, options: Options): Start {
 
 function resuming(id: string, request: string | undefined, options: Options): Start {
   const { capability, maxReplans, dryRun } = options;
-  const fixed = [request, capability, maxReplans, dryRun, ...Object.values(readRootOptions(options))];
+  const fixed = [request, capability, maxReplans, dryRun, options.tenant, ...Object.values(readRootOptions(options))];
   if (fixed.some((value) => value !== undefined))
     throw InvalidInput('--resume', 'the request cannot be changed. Only --yes and --wait-timeout apply');
   return async (client) => {

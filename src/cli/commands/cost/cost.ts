@@ -3,7 +3,7 @@
 import { systemClock } from '../../../base/time/clock.js';
 import type { Amounts } from '../../../features/budgets/contract.js';
 import type { CostReport } from '../../../features/costs/contract.js';
-import { costText, unitsOf } from '../../../features/costs/report.js';
+import { costText, reportedOf, unitsOf } from '../../../features/costs/report.js';
 import { dayOf } from '../../../features/costs/rules.js';
 import { showCosts } from '../../../operations/costs.js';
 import { checked } from '../../../operations/operation.js';
@@ -35,7 +35,7 @@ function readDay(options: Options, option: string): string | undefined {
   return dayOf(Math.max(0, systemClock.now() - readDuration(typed, `--${option}`)));
 }
 
-function linesOf({ by, root, from, to, total, saved, items, rest, omitted }: CostReport): string | string[] {
+function linesOf({ by, root, from, to, total, estimated, saved, items, rest, omitted }: CostReport): string | string[] {
   const scope = [root && `in the tree of ${root}`, from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ');
   const units = unitsOf(total);
   if (units.length === 0) return `No usage found ${scope}. Handlers report it with context.spend().`;
@@ -48,6 +48,8 @@ function linesOf({ by, root, from, to, total, saved, items, rest, omitted }: Cos
   if (rest !== undefined) rows.push(row(`(${rest.groups} more)`, undefined, rest.cost));
   if (omitted !== undefined) rows.push(row('(too many values)', undefined, omitted));
   rows.push(row(paint.bold('total'), undefined, total));
+  if (estimated !== undefined)
+    rows.push(row('  reported', undefined, reportedOf(total, estimated)), row('  estimated', undefined, estimated));
   if (saved !== undefined) rows.push(row('saved by the cache', undefined, saved));
   const titles = [by.replace(/^label:/, ''), ...(by === 'task' ? ['name'] : []), ...units];
   return [paint.dim(`Usage ${scope}`), ...table(titles, rows)];

@@ -30,6 +30,7 @@ import { type Output, paint } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
 import { checkBroker, checkStore, readPartitions } from '../../runtime/connections.js';
 import { inspectBlobs } from './blobs.js';
+import { budgetFindings } from './budgets.js';
 import { defaultsFindings } from './defaults.js';
 import {
   brokerFindings,
@@ -79,6 +80,7 @@ export async function doctor(output: Output): Promise<number> {
           ...defaultsFindings(await store.stores.agents.all(), config.MUSTER_DEFAULTS),
           ...(await notificationFindings(store.stores)),
           ...(await retentionFindings(store.stores)),
+          ...(await budgetFindings(store.stores, Date.now())),
           ...(await keyFindings(
             new RedisKeyStore(store.redis, keysFor(keyPrefix(store.redis, config.MUSTER_PREFIX))),
             Date.now(),

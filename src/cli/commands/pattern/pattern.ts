@@ -17,7 +17,7 @@ import { warnIfAbsent, warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { withClient } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 import { follow } from '../workflow/workflow.js';
 
 /** A directory does not shadow a built-in pattern of the same name. */
@@ -101,7 +101,7 @@ export async function startPattern(
   const input = checkedInput(pattern, passed);
   const root = rootOptions(readRootOptions(options));
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const { id } = await client.submit(RUN_PATTERN, { pattern, input }, root);
     await warnIfNoAgent(output, client, [RUN_PATTERN, ...capabilitiesOf(pattern)], {
       [RUN_PATTERN]: "'muster up --agents' starts such an agent, or add patterns() to your own agent's capabilities",

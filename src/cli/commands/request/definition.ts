@@ -11,6 +11,7 @@ export function registerRequest(program: Command): void {
       .argument('[input]', 'the input, as with --input')
       .description('send a request to an agent and print its reply; it is not stored')
       .option('-i, --input <json>', 'the input: JSON, @file, or - for stdin (default: {})')
+      .option('--tenant <name>', 'the tenant for which the agent works')
       .option('--timeout <duration>', 'how long to wait for the reply (default: 60s)')
       .option(
         '--strategy <name>',

@@ -5,7 +5,7 @@ import { readAs, readDuration, readInputOnce, readName } from '../../input/optio
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { withClient } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 
 export async function request(
   output: Output,
@@ -18,7 +18,7 @@ export async function request(
   const named = text(options, 'strategy');
   const strategy = named === undefined ? {} : { strategy: readAs(z.enum(STRATEGIES), named, '--strategy') };
   const input = readInputOnce(words[2], text(options, 'input'));
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const reply = await client.request(target, action, input, { timeoutMs, ...strategy });
     output.result(reply ?? null, () =>
       typeof reply === 'string' ? reply : JSON.stringify(reply ?? null, undefined, 2),

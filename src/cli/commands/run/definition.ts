@@ -8,6 +8,7 @@ export function registerRun(program: Command): void {
     run
       .argument('<file>', 'YAML or JSON that matches schemas/run.json, a swarm file, or - for stdin')
       .description('submit a run of tasks from a file; prints its id, or with --wait its outcome')
+      .option('--tenant <name>', 'the tenant of the tasks that name none')
       .option('-w, --wait', 'wait until all tasks have finished; exit 1 if the run failed')
       .option('--wait-timeout <duration>', 'how long to wait (default: 1h)'),
     async () => (await import('./run.js')).run,

@@ -10,7 +10,7 @@ import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { withClient } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 import { readRunFile } from './run-file.js';
 
@@ -23,7 +23,7 @@ export async function run(output: Output, [file]: readonly (string | undefined)[
   for (const note of notes) output.note(note);
   if ('pattern' in spec) return (await import('../pattern/pattern.js')).startPattern(output, spec, {}, options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const accepted = await client.run(spec);
     await warnIfNoAgent(
       output,

@@ -33,6 +33,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
@@ -40,7 +41,7 @@ const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
 export async function scheduleAdd(output: Output, words: Args, options: Options): Promise<number> {
   // Validate before connecting, so that invalid options fail immediately.
   const spec = readSchedule(nameOf(words), options);
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
     await warnIfNoAgent(output, client, [added.task.capability]);
     output.redactedResult(

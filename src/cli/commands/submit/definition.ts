@@ -44,7 +44,6 @@ export function registerSubmit(program: Command): void {
     .option('--parent <id>', 'submit a child of this task, which shares its budget and labels')
     .option('--step <name>', "the task's name in its tree")
     .option('--detached', 'keep the task running when the tree above it is cancelled')
-    .option('--tenant <name>', "the task's tenant; tenants share a limit round-robin")
     .option('--least-connections', 'route the task to the least loaded free agent')
     .option('--approval', "hold the task until 'muster task approve'")
     .option('--risk <number>', "with --approval: the risk, from 0 to 1; see 'muster autonomy allow'")

@@ -27,7 +27,7 @@ import { type Output, painted } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { withClient } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 
 const PROGRESS_MS = 1000;
@@ -42,7 +42,7 @@ export async function submit(
   const how = readOptions(options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '5m', '--wait-timeout');
   const input = readInputOnce(given, text(options, 'input'));
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const { id, deduplicated } = await client.submit(capability, input, how);
     const replaced = options.debounce === undefined ? '' : ' Its input was replaced.';
     if (deduplicated) output.note(`No new task was stored, since task ${id} has this unique key.${replaced}`);

@@ -6,7 +6,7 @@ import type { Tenant } from '../../../features/tenants/contract.js';
 import { describeTenants } from '../../../features/tenants/read.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { createTenant, setTenant, showTenant } from '../../../operations/tenants.js';
-import { readAmounts } from '../../input/budget-options.js';
+import { readAmounts, warnOfUnits } from '../../input/budget-options.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -20,6 +20,7 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
   const seconds = expires === undefined || expires === 'never' ? expires : readDuration(expires, '--expires') / 1000;
   const key = { role: text(options, 'role'), expires_in_seconds: seconds };
   const given = checked(createTenant, { name, ...readSettings(options), ...key }, 'The tenant');
+  warnOfUnits(output, options);
   const tenant = await withClient((client) => perform(createTenant, cliCaller(client), given));
   if (output.json || tenant.key !== undefined) output.result(tenant, () => tenant.key!);
   if (output.json) return undefined;
@@ -36,6 +37,7 @@ export async function tenantSet(output: Output, [name]: Args, options: Options):
   if (Object.values(settings).every((value) => value === undefined))
     throw InvalidInput('The command', 'it changes nothing; give an option such as --budget usd=50');
   const given = checked(setTenant, { tenant: name, ...settings }, 'The tenant');
+  warnOfUnits(output, options);
   const tenant = await withClient((client) => perform(setTenant, cliCaller(client), given));
   output.result(tenant, () => `${name}: ${summaryOf(tenant)}${tenant.status === 'spent' ? '; it is spent' : ''}`);
   return undefined;

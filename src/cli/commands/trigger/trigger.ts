@@ -8,6 +8,7 @@ import { TriggerNotFound } from '../../../features/triggers/errors.js';
 import { allTriggers, findTrigger, tryTrigger } from '../../../features/triggers/views.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { setTrigger, testTrigger } from '../../../operations/triggers.js';
+import { warnOfUnits } from '../../input/budget-options.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { readUnique } from '../../input/unique-options.js';
@@ -60,6 +61,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   });
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(setTrigger, spec, 'The trigger');
+  warnOfUnits(output, options);
   return withClient(async (client) => {
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await warnIfNoAgent(output, client, [trigger.task.capability]);

@@ -31,6 +31,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 import { stepLines } from './step-lines.js';
 
@@ -47,10 +48,11 @@ export async function workflowStart(output: Output, [word, given]: Args, options
   const idempotencyKey = text(options, 'idempotencyKey');
   const root = readRootOptions(options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const caller = { ...cliCaller(client), ...(idempotencyKey && { idempotencyKey }) };
     const started = await perform(startWorkflow, caller, {
       type,
+      tenant: client.marks.tenant,
       input: input as never,
       ...root,
       ...(priority === undefined ? {} : { priority: readPriority(priority) }),

@@ -1,7 +1,7 @@
 // Applies the markers of muster/ai: joins the pieces of large chunks, and finds the tool call of each sub-agent's chunk.
 import type { TaskStore } from '../../tasks/store.js';
 import type { ChunkEntry, StreamEntry } from '../contract.js';
-import { PIECE, SUBTASK, underOf } from '../markers.js';
+import { BUDGET, PIECE, SUBTASK, underOf } from '../markers.js';
 import type { Emitted } from './ui-message.js';
 
 export class Assembler {
@@ -47,6 +47,17 @@ export class Assembler {
       if (type === 'data-approval') this.#unlinked.push(entry);
       return [];
     }
+    // What the work has cost is not for its end user.
+    if (type === BUDGET)
+      return [
+        {
+          data: { ...Object(stored), data: { ...content, question: undefined } },
+          task,
+          segment,
+          step,
+          under: undefined,
+        },
+      ];
     if (type === PIECE) {
       this.#pieces.set(segment, (this.#pieces.get(segment) ?? '') + content);
       return [];

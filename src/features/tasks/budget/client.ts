@@ -4,9 +4,9 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import { splitTaskId, taskId } from '../../../base/names.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
+import { endAbandoned } from '../../budgets/abandoned.js';
 import { type Amounts, amounts, type Budget, type RaisedBudget } from '../../budgets/contract.js';
 import { toStoredBudget } from '../../budgets/fields.js';
-import { releaseAbandoned } from '../../budgets/reservations.js';
 import { approvalKeyOf, budgetTarget, toBudget } from '../../budgets/rules.js';
 import { NO_BUDGET } from '../../budgets/store.js';
 import type { Instance } from '../../instance.js';
@@ -122,7 +122,7 @@ export async function readBudget(stores: Stores, id: string): Promise<Budget> {
   if (record !== undefined) budget = toStoredBudget(new Map(Object.entries(record.fields)));
   if (task === undefined && (budget === undefined || id !== root)) throw TaskNotFound(id);
   if (Object.keys(budget?.reserved ?? {}).length > 0) {
-    await releaseAbandoned(stores, root);
+    await endAbandoned(stores, root);
     budget = await budgets.find(root);
   }
   const asker = budget?.asker === undefined ? undefined : await tasks.find(budget.asker);

@@ -8,7 +8,9 @@ import { type Lineage, pathOf } from '../lineage.js';
 import { hasUndoKey, undoneBy } from '../rules/of-workflow.js';
 import { handoffKeyOf } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
+import { showInStream } from './notice.js';
 import { awaitAnswer, type BudgetedAttempt } from './question.js';
+import { warnIfUnknown } from './unknown-tenants.js';
 
 /** The part of admitAttempt() for one of the attempt's budgetsOf(). Safe to repeat. */
 export async function admitUnderBudget(
@@ -21,6 +23,13 @@ export async function admitUnderBudget(
   const { id, token, root } = attempt;
   for (;;) {
     const budget = await budgets.find(budgetId);
+    // The asker resumes after every answer, whoever gave it and how.
+    if (budget?.asked === id)
+      await showInStream(instance.ports, id, budget.round - 1, {
+        state: budget.refused === undefined ? 'raised' : 'refused',
+      });
+    if (budget?.tenant !== undefined && Object.keys(budget.limits).length === 0)
+      warnIfUnknown(instance, id, budget.tenant.name);
     if (budget === undefined || !isSpent(budget)) return { budget };
     if (await isCompensating(instance, id, lineage, budget.tenant !== undefined)) return { budget: undefined };
     const history = await workflows.find(id);

@@ -1,10 +1,11 @@
 // What its budgets allow a running attempt to do, for every kind of agent. It only decides: the caller passes an error on
 // to the handler, or ends the attempt with a suspension.
 import { isDeepStrictEqual } from 'node:util';
+import { endAbandoned } from '../../budgets/abandoned.js';
 import type { Amounts } from '../../budgets/contract.js';
 import { findBudgets, type RoomWait, reserveInAll, waitForRoom } from '../../budgets/reservations.js';
 import { firstSpent, isExceeded, isSpent, spentError, suspends, tightest, withinBudget } from '../../budgets/rules.js';
-import type { StoredBudget } from '../../budgets/store.js';
+import type { StoredBudget, StoredReservation } from '../../budgets/store.js';
 import { budgetsOf } from '../../budgets/tenant.js';
 import type { Instance } from '../../instance.js';
 import type { Lineage } from '../lineage.js';
@@ -24,9 +25,15 @@ export interface BudgetPolicyDeps {
   readonly retry?: <T>(call: () => Promise<T>) => Promise<T>;
   /** Lets the other running steps of the attempt finish before it is suspended. */
   readonly drain?: () => Promise<void>;
+  /** The task has had earlier attempts, which may have left reservations. */
+  readonly isResumed?: boolean;
+  /** For a request, which cannot be suspended: when it will have ended, in Unix ms. */
+  readonly until?: number | undefined;
 }
 
-export interface ReservationRequest extends Omit<RoomWait, 'amounts'> {
+export interface ReservationRequest
+  extends Omit<RoomWait, 'amounts'>,
+    Pick<StoredReservation, 'estimate' | 'ifInterrupted'> {
   readonly id: string;
   /** The instance that runs the attempt. */
   readonly holder: string;
@@ -88,12 +95,21 @@ export class BudgetPolicy {
     return undefined;
   }
 
-  async reserve({ id, holder, needed, upTo, ...wait }: ReservationRequest): Promise<ReservationAnswer> {
-    const { instance, attempt, checkRunning } = this.#deps;
-    const { id: task, token } = attempt;
+  async reserve({
+    id,
+    holder,
+    needed,
+    upTo,
+    estimate,
+    ifInterrupted,
+    ...wait
+  }: ReservationRequest): Promise<ReservationAnswer> {
+    const { instance, attempt, checkRunning, isResumed, until } = this.#deps;
+    const { id: task, token, root } = attempt;
+    if (isResumed) await this.#call(() => endAbandoned(instance.ports, root, { task, emitter: instance.emitter }));
     let amounts = upTo?.most ?? needed;
     for (const forced = new Set<string>(); ; await checkRunning()) {
-      const reservation = { id, task, token, holder, amounts };
+      const reservation = { id, task, token, holder, amounts, estimate, ifInterrupted, until };
       const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, forced));
       if (refusal === undefined) return { granted: amounts };
       const fitting =
@@ -115,7 +131,7 @@ export class BudgetPolicy {
       const budget = firstSpent((await this.#find()).filter(applies), wanted);
       if (budget === undefined) return undefined;
       await this.#call(() => announceStop(instance, budget));
-      if (!suspends(budget)) return spentError(attempt.root, budget, wanted);
+      if (!suspends(budget) || this.#deps.until !== undefined) return spentError(attempt.root, budget, wanted);
       if (!isDrained && drain !== undefined) {
         await drain();
         continue;

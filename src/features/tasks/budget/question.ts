@@ -22,6 +22,7 @@ import type { AttemptEnd } from '../rules/verdict.js';
 import type { TaskStore } from '../store.js';
 import type { RequestedApproval } from '../store-types.js';
 import { applyAnswer } from './answer.js';
+import { showInStream } from './notice.js';
 
 export interface BudgetedAttempt {
   readonly id: string;
@@ -111,6 +112,7 @@ async function ask(
   await observe([], [{ key, question, schema: { json: raiseSchemaOf(budget), isOptional: true } }]);
   // A raise withdraws the approval, but only if it was requested by then.
   if ((await budgets.find(root))?.round !== round) return void (await observe([], []));
+  await showInStream(ports, id, round, { state: 'waiting', question });
   if (isNew || last === undefined) emitter.emit('budget.asked', { root, task: id, question });
   // Running tasks still change the figures, so the question is worded again after increasing delays.
   const refreshMs = isMoving ? Math.max(MIN_REFRESH_MS, clock.now() - offer.since) : MAX_REFRESH_MS;

@@ -1,6 +1,7 @@
 // What is stored for a task outside its record: its workflow history, its graph checkpoints and its blobs.
 import { isUtf8 } from 'node:buffer';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
+import { readJson } from '../../../base/json/parse.js';
 import { splitTaskId } from '../../../base/names.js';
 import { BLOB_KEY, type BlobRef, blobRef, rootOfBlob } from '../../blobs/contract.js';
 import { givenName, tenantPrefix } from '../../graphs/names.js';
@@ -41,6 +42,15 @@ export async function visitGraphThreads({ instance, tenant, found }: Visit): Pro
   const { graphs } = instance.ports;
   const threads = new Set<string>();
   for await (const page of graphs.startingWith(tenantPrefix(tenant))) for (const thread of page) threads.add(thread);
+  // At level 0.2 a thread keeps its name, and its checkpoints name the tenant.
+  for (let offset = 0, size = PAGE; size === PAGE; offset += PAGE) {
+    const page = await graphs.threads(offset, PAGE);
+    size = page.length;
+    for (const thread of page.filter((name) => name === givenName(name))) {
+      const read = readJson((await graphs.find(thread, ''))?.text ?? '');
+      if ('value' in read && Object(read.value).tenant === tenant) threads.add(thread);
+    }
+  }
   for (const thread of threads)
     await found('graph_threads', {
       count: 1,
@@ -50,6 +60,24 @@ export async function visitGraphThreads({ instance, tenant, found }: Visit): Pro
       },
       erase: () => graphs.delete(thread),
     });
+}
+
+/** Visits the workflows without a task that the tenant's work has created. */
+export async function visitPlainWorkflows({ instance, tenant, found }: Visit): Promise<void> {
+  const { workflows } = instance.ports;
+  for (
+    let page = await workflows.list({ limit: PAGE });
+    ;
+    page = await workflows.list({ after: page.next, limit: PAGE })
+  ) {
+    for (const { id } of page.found.filter((one) => one.tenant === tenant))
+      await found('histories', {
+        count: 1,
+        lines: () => historyLines(instance, id),
+        erase: () => workflows.delete(id),
+      });
+    if (page.next === undefined) return;
+  }
 }
 
 export async function deleteHistory({ ports }: Instance, task: string): Promise<void> {

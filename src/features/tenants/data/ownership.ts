@@ -1,5 +1,5 @@
-// Decides what belongs to a tenant. A task names its tenant. Most other records name only a task, a session, a thread or
-// a vote, so they can be attributed only while that is stored.
+// Decides what belongs to a tenant. Most records name their tenant. Some events, and some records of release 0.2, name
+// only a task, a session, a thread or a vote, and are attributed through that.
 import { TASK_ID_PATTERN } from '../../../base/names.js';
 import { tenantOf } from '../../breakers/contract.js';
 import type { JournalEntry } from '../../journal/store.js';
@@ -16,6 +16,8 @@ export class Ownership {
   readonly #tasks: TaskStore;
   readonly #data: TenantData;
   readonly #cache = new Map<string, Promise<boolean>>();
+  /** The tasks that the feed shows to be the tenant's. Events can outlast their task. */
+  readonly #announced = new Set<unknown>();
 
   constructor(tenant: string, tasks: TaskStore, data: TenantData) {
     this.tenant = tenant;
@@ -23,9 +25,16 @@ export class Ownership {
     this.#data = data;
   }
 
+  learnFrom({ tenant, task }: Fields): void {
+    if (tenant !== this.tenant || this.#announced.has(task)) return;
+    this.#announced.add(task);
+    this.#cache.delete(`task ${task}`);
+  }
+
   task(id: unknown): Promise<boolean> {
     return this.#cached('task', id, async (task) => {
-      return TASK_ID_PATTERN.test(task) && (await this.#tasks.find(task))?.tenant === this.tenant;
+      const found = TASK_ID_PATTERN.test(task) ? await this.#tasks.find(task) : undefined;
+      return found === undefined ? this.#announced.has(task) : found.tenant === this.tenant;
     });
   }
 

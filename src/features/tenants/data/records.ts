@@ -30,6 +30,7 @@ export async function visitEvents(visit: Visit): Promise<void> {
     const entries = (await feed.read(after, PAGE)) as readonly { seq: number; text: string }[];
     [after, size] = [String(entries.at(-1)?.seq), entries.length];
     const events = entries.map(({ text }): Fields => JSON.parse(text));
+    for (const event of events) owns.learnFrom(event);
     const own = await selected(events, (event) => owns.event(event));
     count += own.length;
     // A notification may also report on other tenants.

@@ -16,7 +16,7 @@ import { SESSION } from '../../sessions/keys.js';
 import { RUN } from '../../tasks/keys.js';
 import { ERASE } from '../../tasks/redis/scripts.js';
 import { THREAD } from '../../threads/keys.js';
-import { LABEL, partsOf, RANGES } from '../../throughput/charts/measures.js';
+import { LABEL, MEASURE, partsOf, RANGES } from '../../throughput/charts/measures.js';
 import { VOTE } from '../../votes/keys.js';
 import type { Erasure } from './contract.js';
 import { costsIn, treeCosts } from './redis-costs.js';
@@ -224,21 +224,30 @@ export class RedisTenantData implements TenantData {
       }
   }
 
-  async deliveries(trigger: string, owns: (task: unknown) => Promise<boolean>): Promise<Found> {
+  async deliveries(trigger: string, owns: (entry: Fields) => Promise<boolean>): Promise<Found> {
     const log = this.#space.keys.triggerLog(trigger, 'deliveries');
     const entries = await this.#space.read<string[]>('LRANGE', log, 0, -1);
-    const own = await selected(entries, (text) => owns(JSON.parse(text).task));
+    const own = await selected(entries, (text) => owns(JSON.parse(text)));
+    const latest = [this.#space.keys.triggerActivity, `${trigger} last`] as const;
+    const erase = async (): Promise<void> => {
+      const last = JSON.parse((await this.#space.read<string | null>('HGET', ...latest)) ?? '{}');
+      if (await owns(last))
+        await this.#space.write([['HSET', ...latest, JSON.stringify({ at: last.at, outcome: last.outcome })]]);
+      await this.#space.removeItems(log, own);
+    };
     return {
       count: own.length,
       lines: () => own.map((text) => ({ kind: 'delivery', trigger, delivery: JSON.parse(text) })),
-      erase: () => this.#space.removeItems(log, own),
+      erase,
     };
   }
 
-  async labelSeries(): Promise<Set<string>> {
-    const names = new Set<string>();
-    for await (const { series } of this.#chartFields()) if (partsOf(series)[0]?.startsWith(LABEL)) names.add(series);
-    return names;
+  async labelSeries(tenant: string): Promise<Map<string, boolean>> {
+    const found = new Map<string, boolean>();
+    for await (const { series, sums } of this.#chartFields())
+      if (partsOf(series)[0]?.startsWith(LABEL))
+        found.set(series, found.get(series) !== false && MEASURE.owner + tenant in JSON.parse(sums));
+    return found;
   }
 
   async deleteSeries(names: ReadonlySet<string>): Promise<void> {
@@ -246,14 +255,14 @@ export class RedisTenantData implements TenantData {
       if (names.has(series)) await this.#space.write([['HDEL', key, field]]);
   }
 
-  async *#chartFields(): AsyncGenerator<{ key: string; field: string; series: string }> {
+  async *#chartFields(): AsyncGenerator<{ key: string; field: string; series: string; sums: string }> {
     for (const [range, { periodMs, periods }] of Object.entries(RANGES)) {
       const last = Math.floor(systemClock.now() / periodMs);
       // One more period at each end allows for the clocks of other processes.
       for (let period = last - periods - 1; period <= last + 1; period++) {
         const key = this.#space.keys.chartPeriod(range, String(period));
         for await (const page of this.#space.fields(key))
-          for (const [field] of page) yield { key, field, series: field.slice(field.indexOf(' ') + 1) };
+          for (const [field, sums] of page) yield { key, field, sums, series: field.slice(field.indexOf(' ') + 1) };
       }
     }
   }

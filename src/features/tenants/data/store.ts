@@ -49,10 +49,10 @@ export interface TenantData extends PartitionData {
   deleteConversation(kind: Conversation, id: string): Promise<void>;
   /** Also the answers that an earlier version cached without naming their tenant; these have no lines. */
   answers(tenant: string): AsyncIterable<Found>;
-  /** The entries of a trigger's log whose task `owns` accepts. */
-  deliveries(trigger: string, owns: (task: unknown) => Promise<boolean>): Promise<Found>;
-  /** The names of the series of charts that are about a label. */
-  labelSeries(): Promise<Set<string>>;
+  /** The entries of a trigger's log that `owns` accepts. */
+  deliveries(trigger: string, owns: (entry: Fields) => Promise<boolean>): Promise<Found>;
+  /** The series of charts that are about a label, each with whether it has counted only this tenant's work. */
+  labelSeries(tenant: string): Promise<Map<string, boolean>>;
   deleteSeries(names: ReadonlySet<string>): Promise<void>;
   deleteBreaker(name: string): Promise<void>;
   /** Removes the data of the events that `owns` accepts. Their names, times and positions in the feed remain. */

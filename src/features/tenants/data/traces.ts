@@ -5,7 +5,7 @@ import { selected, taskPages, type Visit } from './visit.js';
 
 export async function visitDeliveries({ instance: { ports }, owns, data, found }: Visit): Promise<void> {
   for (const { spec } of await ports.triggers.list())
-    await found('deliveries', await data[0].deliveries(spec.name, (id) => owns.task(id)));
+    await found('deliveries', await data[0].deliveries(spec.name, (entry) => owns.event(entry)));
 }
 
 export async function visitMismatches({ instance: { ports }, tenant, owns, found }: Visit): Promise<void> {
@@ -21,9 +21,10 @@ export async function visitMismatches({ instance: { ports }, tenant, owns, found
 
 /** A chart sums the tasks of all tenants by label. A value that other work has too is not the tenant's. */
 export async function visitCharts({ instance, tenant, data: [store], found }: Visit): Promise<void> {
-  const unshared = await store.labelSeries();
+  const unshared = await store.labelSeries(tenant);
   if (unshared.size === 0) return;
-  const own = new Set<string>();
+  const own = new Set([...unshared.keys()].filter((series) => unshared.get(series)));
+  // Series of release 0.2 name no tenant.
   for await (const page of taskPages(instance, { outline: true }))
     for (const task of page)
       for (const [name, value] of Object.entries(task.labels ?? {})) {

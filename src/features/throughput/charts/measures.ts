@@ -31,6 +31,8 @@ export const MEASURE = {
   queueTime: 'W',
   runTime: 'R',
   cost: '$',
+  /** Followed by a tenant, in the series of a label that has counted only that tenant's work. For its erasure. */
+  owner: '@',
 } as const;
 
 /** The series of the whole fleet. */

@@ -31,8 +31,8 @@ export interface FleetLoad {
 
 export interface RecorderDeps extends CounterDeps {
   readonly readLoad: () => Promise<FleetLoad>;
-  /** The labels of a task, for events that lack them. */
-  readonly labelsOf: (task: string) => Promise<unknown>;
+  /** For events that lack the labels and tenant of their task. */
+  readonly findTask: (id: string) => Promise<{ readonly labels?: unknown; readonly tenant?: unknown } | undefined>;
 }
 
 interface OpenPeriod {
@@ -83,17 +83,18 @@ export class ChartRecorder extends EventCounter {
   }
 
   /** Any program may publish events, so their fields are checked. */
-  #add({ at, capability, labels }: EventData, measures: Measures): void {
+  #add({ at, capability, labels, tenant }: EventData, measures: Measures): void {
     if (typeof capability !== 'string') return;
     const groups: Group[] = NAME_PATTERN.test(capability) ? [[CAPABILITY, capability]] : [];
     for (const [name, value] of entriesOf(labels)) if (typeof value === 'string') groups.push([LABEL + name, value]);
-    for (const tally of this.#talliesAt(Date.parse(String(at)))) tally.add(measures, groups);
+    for (const tally of this.#talliesAt(Date.parse(String(at))))
+      tally.add(measures, groups, typeof tenant === 'string' ? tenant : undefined);
   }
 
   async #addDeath(death: EventData): Promise<void> {
-    const { labelsOf, emitter } = this.#deps;
-    const labels = await labelsOf(String(death.task)).catch((error) => reportFailure(emitter, 'charts', error));
-    this.#add({ ...death, labels }, { [MEASURE.dead]: 1 });
+    const { findTask, emitter } = this.#deps;
+    const task = await findTask(String(death.task)).catch((error) => reportFailure(emitter, 'charts', error));
+    this.#add({ ...death, labels: task?.labels, tenant: task?.tenant }, { [MEASURE.dead]: 1 });
   }
 
   async #sample(): Promise<void> {

@@ -25,16 +25,18 @@ export class Tally {
   /** The listed series, by dimension and value. */
   readonly #listed = new Map<string, Map<string, string>>([[CAPABILITY, new Map()]]);
   readonly #units = new Set<string>();
+  /** The series of labels that have counted the work of only one tenant. */
+  readonly #owners = new Map<string, string>();
   #changed = new Set<string>();
 
   /** Adds to the total and to each group. */
-  add(measures: Measures, groups: readonly Group[]): void {
+  add(measures: Measures, groups: readonly Group[], tenant?: string): void {
     const kept = this.#withListedUnits(measures);
     this.#addTo(TOTAL, kept);
-    for (const group of groups) this.addToGroup(kept, group);
+    for (const group of groups) this.addToGroup(kept, group, tenant);
   }
 
-  addToGroup(measures: Measures, [dimension, value]: Group): void {
+  addToGroup(measures: Measures, [dimension, value]: Group, tenant?: string): void {
     let values = this.#listed.get(dimension);
     if (values === undefined && this.#listed.size <= MAX_LABELS) {
       values = new Map();
@@ -43,6 +45,7 @@ export class Tally {
     if (values?.has(value) === false && values.size < (dimension === CAPABILITY ? MAX_CAPABILITIES : MAX_LABEL_VALUES))
       values.set(value, seriesName(dimension, value));
     const series = values?.get(value);
+    if (series !== undefined && dimension !== CAPABILITY) this.#attribute(series, tenant);
     if (series !== undefined) this.#addTo(series, measures);
     else this.#addTo(values === undefined ? LABELS_OVERFLOW : overflowOf(dimension), {});
   }
@@ -56,11 +59,21 @@ export class Tally {
     const names = this.#changed;
     this.#changed = new Set();
     try {
-      await put(new Map([...names].map((name) => [name, { ...this.#series.get(name) }])));
+      await put(new Map([...names].map((name) => [name, this.#stored(name)])));
     } catch (error) {
       for (const name of names) this.#changed.add(name);
       throw error;
     }
+  }
+
+  #attribute(series: string, tenant: string | undefined): void {
+    if (tenant !== undefined && !this.#series.has(series)) this.#owners.set(series, tenant);
+    else if (tenant !== this.#owners.get(series)) this.#owners.delete(series);
+  }
+
+  #stored(series: string): Measures {
+    const owner = this.#owners.get(series);
+    return { ...this.#series.get(series), ...(owner !== undefined && { [MEASURE.owner + owner]: 1 }) };
   }
 
   #addTo(series: string, measures: Measures): void {

@@ -2,6 +2,7 @@
 
 try:
     from ._capability import graph_capability
+    from ._embeddings import MeteredEmbeddings
     from ._host import ask, ask_sync, sync_task_context, task_context
     from ._saver import MusterSaver
 except ImportError as error:
@@ -11,4 +12,12 @@ except ImportError as error:
         "muster.langgraph needs LangGraph 1.3.6 or newer. Next: install Muster with its extra, as muster[langgraph]."
     ) from error
 
-__all__ = ["MusterSaver", "ask", "ask_sync", "graph_capability", "sync_task_context", "task_context"]
+__all__ = [
+    "MeteredEmbeddings",
+    "MusterSaver",
+    "ask",
+    "ask_sync",
+    "graph_capability",
+    "sync_task_context",
+    "task_context",
+]

@@ -86,7 +86,7 @@ class LinkedAttempt(Attempt):
             if self.stopped.is_set():
                 raise Suspended(f"The attempt at task '{self.id}' has ended.")
         own = self.session.transport
-        fenced = {**body, "token": self.token, "instance": self.instance}
+        fenced = {**body, **self.fence}
         try:
             return await transport_to(own.endpoint, own.retry_for).call(
                 "POST", f"{self.path}/{verb}", fenced, wait=wait

@@ -104,6 +104,8 @@ class Meter(BaseCallbackHandler):
         message = getattr(given.get("chunk"), "message", None)
         text = str(token if message is None else message.text)
         call.has_streamed = True
+        blocks = message.content if message is not None and isinstance(message.content, list) else ()
+        call.metered.has_reasoned |= any(type(b) is dict and b.get("type") in ("thinking", "reasoning") for b in blocks)
         call.metered.receive(text + "".join(part["args"] or "" for part in getattr(message, "tool_call_chunks", ())))
         if call.text is not None:
             call.text.add(text)

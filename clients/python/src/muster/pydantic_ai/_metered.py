@@ -5,12 +5,12 @@ import copy
 from collections.abc import AsyncGenerator, Coroutine
 from contextlib import AsyncExitStack, asynccontextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, TypeVar, cast
 
 from pydantic_ai import RunContext
 from pydantic_ai.exceptions import ModelHTTPError
-from pydantic_ai.messages import ModelMessage, ModelResponse, NativeToolCallPart
+from pydantic_ai.messages import ModelMessage, ModelResponse, NativeToolCallPart, ThinkingPart
 from pydantic_ai.models import Model, ModelRequestContext, ModelRequestParameters, StreamedResponse
 from pydantic_ai.models.fallback import FallbackModel
 from pydantic_ai.models.wrapper import WrapperModel
@@ -46,6 +46,9 @@ def metered(model: Model, attempt: Attempt, prices: Prices | None) -> Model:
     """The models of a FallbackModel have their own prices, so each is wrapped, in a copy."""
     inner = model
     while isinstance(inner, WrapperModel):
+        # A delegate may have been given the model of its caller.
+        if isinstance(inner, _Metered | _Replaced):
+            return model
         inner = inner.wrapped
     if not isinstance(inner, FallbackModel):
         return _Metered(model, attempt, prices)
@@ -161,7 +164,7 @@ class _Metered(WrapperModel):
 
     async def _begin(self, call: ModelCall, settings: ModelSettings | None) -> ModelSettings:
         try:
-            limit = await self._on_own_loop(call.begin())
+            limit = await on_loop_of(self._attempt, call.begin())
         except RateLimited as error:
             # A fallback reacts only to the errors of providers.
             self._note("unavailable", Charge(), None)
@@ -175,17 +178,24 @@ class _Metered(WrapperModel):
     async def _end(self, call: ModelCall, response: ModelResponse) -> None:
         # The poll of a job in the background reports its usage only once the job has ended.
         if response.state == "suspended" and not response.usage.input_tokens:
-            await self._on_own_loop(call.end(None))
+            await on_loop_of(self._attempt, call.end(None))
         else:
             call.receive(written_in(response))
-            await self._on_own_loop(call.end(_usage_of(response), is_cut_off=response.finish_reason == "length"))
+            await on_loop_of(
+                self._attempt, call.end(_usage_of(response), is_cut_off=response.finish_reason == "length")
+            )
         self._note("answered", call.charge, response)
 
     async def _fail(self, call: ModelCall, error: BaseException, partial: ModelResponse | None) -> bool:
         has_output = partial is not None and bool(partial.parts)
         if partial is not None:
             call.receive(written_in(partial))
-        if await self._on_own_loop(call.fail(error, _usage_of(partial) if partial and has_output else None)):
+            call.has_reasoned = any(isinstance(part, ThinkingPart) for part in partial.parts)
+        # Some providers report the first token of the output when a stream begins, and the rest only at its end.
+        usage = _usage_of(partial) if partial and has_output else None
+        if usage and partial and partial.finish_reason is None:
+            usage = replace(usage, output=None)
+        if await on_loop_of(self._attempt, call.fail(error, usage)):
             return True
         self._note("unavailable" if failure_of(error)["retryable"] else "failed", call.charge, None)
         return False
@@ -194,11 +204,12 @@ class _Metered(WrapperModel):
         if (made := tries.get()) is not None:
             made.append(Try(self.wrapped, outcome, charge, response))
 
-    async def _on_own_loop(self, work: Coroutine[Any, Any, T]) -> T:
-        """run_sync() in a synchronous step has a loop of its own."""
-        if asyncio.get_running_loop() is self._attempt.loop:
-            return await work
-        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._attempt.loop))
+
+async def on_loop_of(attempt: Attempt, work: Coroutine[Any, Any, T]) -> T:
+    """run_sync() in a synchronous step has a loop of its own."""
+    if asyncio.get_running_loop() is attempt.loop:
+        return await work
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, attempt.loop))
 
 
 def _usage_of(response: ModelResponse) -> Usage:

@@ -1,0 +1,85 @@
+"""The tenant and the bill follow a handler's work."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import httpx
+import pytest
+from langchain_core.embeddings import Embeddings
+from pydantic_ai import Agent as Assistant
+from pydantic_ai import Embedder
+from pydantic_ai.embeddings import TestEmbeddingModel as ScriptedEmbedder
+from pydantic_ai.models.test import TestModel as Scripted
+
+from muster import Agent, AsyncClient, Client, Context, TaskFailed
+from muster.langgraph import MeteredEmbeddings
+from muster.pydantic_ai import MusterDurability
+from muster.testing import World
+
+agent = Agent("desk", defaults="0.3")
+outer = AsyncClient()
+plain = Assistant(Scripted(model_name="plain"))
+lead = Assistant(Scripted(model_name="lead"), capabilities=[MusterDurability()])
+
+
+class Vectors(Embeddings):
+    def embed_documents(self, texts: list[str]) -> list[list[float]]:
+        return [[1.0] for _ in texts]
+
+    def embed_query(self, text: str) -> list[float]:
+        return [1.0]
+
+
+@lead.tool_plain
+async def delegate() -> str:
+    return (await plain.run("Help.")).output
+
+
+@agent.capability
+async def hop(path: list[str], context: Context) -> Any:
+    if not path:
+        return context.tenant
+    client = outer if path[0].startswith("outer") else context.client
+    if path[0].endswith("request"):
+        return await client.request("hop", "hop", {"path": path[1:]})
+    return await client.result(await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path)))
+
+
+@agent.capability
+async def call(way: str, context: Context) -> None:
+    if way == "request":
+        await context.client.request("call", "call", {"way": "agent"})
+    elif way == "embedder":
+        await Embedder(ScriptedEmbedder("vectors")).embed_query("Some words")
+    elif way == "embeddings":
+        await MeteredEmbeddings(Vectors()).aembed_query("Some words")
+    else:
+        await (lead if way == "delegate" else plain).run("Help.")
+
+
+@pytest.fixture
+def client(muster_world: World) -> Iterator[Client]:
+    with agent, Client() as opened:
+        yield opened
+
+
+def test_the_tenant_follows_every_client(client: Client) -> None:
+    for tenant in ("acme", "bits"):
+        path = ["outer task", "own request", "outer request", "own task", "own task"]
+        assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
+
+
+def test_every_model_call_is_charged(muster_world: World, client: Client) -> None:
+    ways = {
+        "agent": ["plain"],
+        "delegate": ["lead", "plain"],
+        "request": ["plain"],
+        "embedder": ["vectors"],
+        "embeddings": ["Vectors"],
+    }
+    for way, models in ways.items():
+        client.result(client.submit("call", {"way": way}, tenant=way))
+        costs = httpx.get(f"{muster_world.url}/api/v1/costs", params={"by": "model", "tenant": way}, trust_env=False)
+        assert sorted(item["key"] for item in costs.json()["items"]) == models
+        with pytest.raises(TaskFailed, match="budget"):
+            client.result(client.submit("call", {"way": way}, budget={"tokens": 1}))

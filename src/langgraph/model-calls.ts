@@ -1,0 +1,83 @@
+// Describes LangChain's model calls in the terms in which Muster prices them. Python's are in _metering.py.
+import type { AIMessage, BaseMessage } from '@langchain/core/messages';
+import type { ChatGeneration, LLMResult } from '@langchain/core/outputs';
+import type { Description } from '../ai/described.js';
+import type { ReportedUsage } from '../ai/remote-contract.js';
+import { count, valueAt } from '../ai/tokens.js';
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+const PROVIDERS: Readonly<Record<string, string>> = {
+  google_genai: 'google',
+  google_vertexai: 'google',
+  amazon_bedrock: 'amazon-bedrock',
+};
+const FILES: Readonly<Record<string, string>> = {
+  image: 'image/*',
+  audio: 'audio/*',
+  video: 'video/*',
+  file: 'application/pdf',
+};
+const LIMITS = ['max_tokens', 'max_completion_tokens', 'max_output_tokens'];
+const SAMPLE_CHARACTERS = 20_000;
+
+const firstText = (...values: unknown[]): string | undefined =>
+  values.find((value): value is string => typeof value === 'string' && value !== '');
+
+export function describeCall(
+  serialized: unknown,
+  messages: readonly BaseMessage[],
+  parameters: Fields,
+  metadata: Fields,
+): Description {
+  const provider = firstText(metadata.ls_provider, parameters._type) ?? 'unknown';
+  const setting = (...path: string[]): unknown => valueAt(serialized, 'kwargs', ...path);
+  const blocks = messages.flatMap((message) => message.contentBlocks as readonly object[] as readonly Fields[]);
+  const mediumOf = ({ type }: Fields): string | undefined => FILES[String(type)];
+  const tools: readonly Fields[] = Array.isArray(parameters.tools) ? parameters.tools : [];
+  const parts = [...blocks.filter((block) => !mediumOf(block)), ...tools, parameters.response_format ?? []].flat();
+  const text = parts.map((part) => firstText(valueAt(part, 'text')) ?? JSON.stringify(part)).join('\n');
+  return {
+    model: {
+      provider: PROVIDERS[provider] ?? provider,
+      name: firstText(metadata.ls_model_name, parameters.model, parameters.model_name) ?? provider,
+      url: firstText(setting('configuration', 'baseURL'), setting('anthropic_api_url'), setting('base_url')),
+    },
+    prompt: {
+      sample: text.slice(0, SAMPLE_CHARACTERS),
+      bytes: Buffer.byteLength(text),
+      messages: Math.max(1, messages.length),
+      files: blocks.filter(mediumOf).map((block) => firstText(block.mimeType, mediumOf(block))!),
+      has_tools: tools.length > 0,
+      provider_tools: tools
+        .map(({ type = 'function' }) => String(type))
+        .filter((type) => !/^(function|custom)$/.test(type)),
+      has_stored_context: Boolean(parameters.previous_response_id),
+      writes_cache: blocks.some((block) => 'cache_control' in block),
+      tier: firstText(parameters.service_tier),
+      max_output_tokens: [metadata.ls_max_tokens, ...LIMITS.map((name) => parameters[name])].map(count).find(Boolean),
+    },
+  };
+}
+
+export function usageOf({ generations, llmOutput }: LLMResult): ReportedUsage {
+  const [answer] = generations[0] ?? [];
+  const message = (answer as ChatGeneration | undefined)?.message as AIMessage | undefined;
+  const about: Fields = { ...llmOutput, ...message?.response_metadata };
+  const used = (...path: string[]): number | undefined => count(valueAt(message, 'usage_metadata', ...path));
+  const calls = message?.tool_calls?.map(({ args }) => JSON.stringify(args)) ?? [];
+  return {
+    input: used('input_tokens') ?? count(valueAt(about, 'tokenUsage', 'promptTokens')),
+    output: used('output_tokens') ?? count(valueAt(about, 'tokenUsage', 'completionTokens')),
+    cache_read: used('input_token_details', 'cache_read'),
+    cache_write: used('input_token_details', 'cache_creation'),
+    cache_write_hour: count(valueAt(about, 'usage', 'cache_creation', 'ephemeral_1h_input_tokens')),
+    reasoning: used('output_token_details', 'reasoning'),
+    input_audio: used('input_token_details', 'audio'),
+    output_audio: used('output_token_details', 'audio'),
+    web_searches: count(valueAt(about, 'usage', 'server_tool_use', 'web_search_requests')),
+    received_bytes: Buffer.byteLength([answer?.text, ...calls].join('')),
+    model: firstText(about.model_name, about.model),
+    tier: firstText(about.service_tier),
+  };
+}
