@@ -88,6 +88,8 @@ const FEATURES = [
 
 /** Imports against the order of the features, each with its reason. */
 const FEATURE_EXCEPTIONS = {
+  'features/costs/read.ts -> features/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
+  'features/costs/read.ts -> features/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
   'features/tasks/replay/ancestry.ts -> features/workflows/history-summary.ts':
     'only the workflow history shows whether a dead task is still wanted',
   'features/dead-letters/plan.ts -> features/workflows/forgotten-steps.ts':

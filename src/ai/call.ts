@@ -1,3 +1,9 @@
+// What happens inside the step of a model call: choose a model, reserve, send, settle, and try another model if needed.
+// model.ts records the result, so a replay never chooses again, and retries the step if this throws.
+//
+// Invariant: each request that a provider has accepted is charged exactly once, by estimate if its usage is unknown.
+// Every reservation is released, and no run of the step buys an answer that an earlier run has a receipt for.
+
 import type { CallReservation } from '../agent/attempt/budget.js';
 import type { Context } from '../agent/attempt/context.js';
 import { propertyOf } from '../base/errors/record.js';

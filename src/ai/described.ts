@@ -1,3 +1,5 @@
+// Meters a call that other code makes, from a description of its model, prompt and usage.
+
 import type { Instance } from '../features/instance.js';
 import { calibrationOf } from './account.js';
 import { configuredPrices } from './configured.js';

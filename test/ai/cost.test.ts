@@ -54,8 +54,8 @@ describe.each([false, true])('stream: %s', (stream) => {
       );
       expect({ output, reserved, calls: fleet.asked().length }).toEqual({ output: 'Hello', reserved: [], calls: 3 });
       expect(records[0]!.cost).toEqual(spent);
-      expect(spent.tokens).toBeGreaterThan(1015);
-      expect(spent.tokens).toBeLessThan(stream ? 1150 : 1050);
+      expect(spent.tokens).toBeGreaterThan(stream ? 1015 : 1515);
+      expect(spent.tokens).toBeLessThan(stream ? 1150 : 1550);
     });
   });
 
@@ -85,7 +85,7 @@ it('concurrent calls never exceed the budget, whatever happens to them', async (
     fleet.server.reset(({ index, body }) => {
       const next = replies[index % replies.length]!;
       const usage = { input: 10, output: body.max_tokens ?? 50_000 };
-      if (next.cutAfter !== undefined) broken += 1;
+      if (next.cutAfter !== undefined) broken += 17 + usage.output;
       else if (next.status === undefined) billed += usage.input + usage.output;
       return { text: 'a b', usage, ...next };
     });
@@ -98,8 +98,8 @@ it('concurrent calls never exceed the budget, whatever happens to them', async (
     );
     expect(reserved).toEqual([]);
     expect(spent.tokens ?? 0).toBeLessThanOrEqual(tokens);
-    // The estimate for the prompt of a broken response.
-    expect(spent.tokens ?? 0).toBe(billed + 17 * broken);
+    // A broken response counts with the estimate of its prompt, and its limit.
+    expect(spent.tokens ?? 0).toBe(billed + broken);
   });
   await fc.assert(property, { numRuns: caseCount(15) });
 });
@@ -198,7 +198,7 @@ it('records what was billed, and buys each answer once, wherever the runs of a s
   await fc.assert(property, { numRuns: caseCount(25) });
 });
 
-it('charges the prompt of a call that is cancelled', async () => {
+it('charges the prompt and the limit of a call that is cancelled', async () => {
   fleet.server.reset(() => new Promise(() => undefined));
   const { id } = await fleet.submit((ai) => generateText({ model: small(ai), prompt }), { budget: { usd: 1 } });
   await fleet.server.called(1);
@@ -207,7 +207,7 @@ it('charges the prompt of a call that is cancelled', async () => {
     () => fleet.client.budgets.get(id),
     ({ spent }) => spent.tokens !== undefined,
   );
-  expect(budget.spent.tokens).toBeLessThan(30);
+  expect(budget.spent.tokens).toBe(17 + 8192);
   expect(budget.reserved.usd ?? 0).toBe(0);
 });
 
@@ -222,7 +222,7 @@ it('refuses a list with an unknown price under a budget in usd, and otherwise re
   expect((await fleet.run(ask, { budget: { tokens: 100_000 } })).spent).toEqual({ tokens: 15 });
 });
 
-it('works in a request, which has no budget and no cache', async () => {
+it('works in a request, which has no cache', async () => {
   const answer = capability('answer').handle(async (_, context) => {
     return (await generateText({ model: small(durable(context), { cache: true }), prompt })).text;
   });

@@ -97,6 +97,8 @@ const AT_BASE_LEVEL = [
 let client: Client;
 let stop: () => Promise<unknown>;
 let tenants = 0;
+// LangChain prints each error of a callback before it throws it.
+beforeEach(() => void jest.spyOn(console, 'error').mockImplementation(() => undefined));
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const agents = [

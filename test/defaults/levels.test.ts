@@ -159,14 +159,13 @@ describe('the threads of MusterSaver', () => {
     let count = 0;
     const property = fc.asyncProperty(fc.array(turn, { minLength: 3, maxLength: 6 }), async (turns) => {
       const thread_id = `ticket-${++count}`;
-      const threads: Record<string, string[]> = {};
+      const threads: Record<string, { level: string; words: string[] }> = {};
       for (const [i, { level, tenant }] of turns.entries()) {
-        const wanted = level === '0.3' ? tenant : 'shared';
-        const begun = [tenant, 'shared'].find((owner) => owner in threads) ?? wanted;
-        if (begun === wanted) threads[wanted] = [...(threads[wanted] ?? []), `word ${i}`];
-        expect(await say(`word ${i}`, { level, tenant, thread_id })).toEqual(
-          begun === wanted ? threads[wanted] : 'NOT_SUPPORTED',
-        );
+        const isTaken = level === '0.2' && threads[tenant === 'acme' ? 'bits' : 'acme']?.level === level;
+        const own = threads[tenant] ?? { level, words: [] };
+        const refusal = isTaken ? 'INVALID_INPUT' : own.level === level ? undefined : 'NOT_SUPPORTED';
+        if (refusal === undefined) threads[tenant] = { level, words: [...own.words, `word ${i}`] };
+        expect(await say(`word ${i}`, { level, tenant, thread_id })).toEqual(refusal ?? threads[tenant]!.words);
       }
     });
     await fc.assert(property, { numRuns: 15 });

@@ -179,7 +179,7 @@ it("reports the model's opinion of a broken site, and repairs what the agents fo
   });
 });
 
-it('adds remarks to the review of a request, which has no budget', async () => {
+it('adds remarks to the review of a request', async () => {
   answer = [200, { choices: [{ message: { content: said } }], usage: { total_tokens: 70 } }];
   const host = await aGitServer();
   const repo = await aRepository({ 'a.js': 'one();\n' }, { 'a.js': 'two();\n' });

@@ -55,8 +55,16 @@ async function fateOf(stores: SweptStores, reservation: StoredReservation, sweep
       ? sweep.distrusts || (fate === 'released' && !keepsStoreConnection(holder))
       : until < (await stores.schedules.now());
   if (isOver) return fate;
+  if (fate === 'charged' && sweep.task === undefined && (await mayHaveReceipt(stores, reservation))) return 'kept';
   const agent = await stores.agents.find(agentOf(holder), holder);
   return agent?.instance !== holder || agent.status === 'offline' ? fate : 'kept';
+}
+
+/** The SDK stores the usage of a model call before it charges it. The next attempt then charges that, or the estimate. */
+async function mayHaveReceipt({ tasks }: SweptStores, { task, holder, until, ifInterrupted }: StoredReservation) {
+  if ((until ?? ifInterrupted) !== undefined || !keepsStoreConnection(holder)) return false;
+  const found = await tasks.find(task);
+  return found !== undefined && found.finished_at === undefined;
 }
 
 /** A handler that has returned or thrown has reported what it spent. */

@@ -49,7 +49,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   held: json('hl', 'true: a person paused it, so an agent cannot change its status'),
   approved: json('ap', 'true: the approval that its task needs before it runs was given'),
   initial_state: json('d0', 'JSON of the state that it was created with, unless that was empty'),
-  tenant: text('tn', 'for a workflow without a task: the tenant of the work that created it'),
+  tenant: json('tn', 'for a workflow without a task: JSON of the tenant of the work that created it'),
   untrusted: json('ut', 'JSON of the mark, if untrusted work has written to its state or timeline'),
   defaults: json('df', 'JSON of the level of defaults of its task, unless that is 0.2'),
   fork: json('fk', 'JSON; the workflow and the step from which it was forked'),
