@@ -2,6 +2,7 @@
 // agent is at capacity or the handler fails.
 
 import { markHandled } from '../base/async/mark-handled.js';
+import { isDirectReply, replyExchange } from '../base/bus/names.js';
 import type { Bus, IncomingMessage } from '../base/bus/port.js';
 import { exchangeName } from '../base/bus/topology.js';
 import type { DefaultsLevel } from '../base/defaults.js';
@@ -196,12 +197,12 @@ export class Responder {
     const sent = selectsStrict(message.headers) ? strictResponse(response) : response;
     try {
       const answer = {
-        exchange: exchangeName(prefix, 'reply'),
+        exchange: replyExchange(prefix, message.replyTo),
         routingKey: message.replyTo,
         body: Buffer.from(encodeResult(sent, `The response to '${event.action}'`)),
         persistent: false,
         type: 'agent_response',
-        correlationId: event.event_id,
+        correlationId: (isDirectReply(message.replyTo) && message.correlationId) || event.event_id,
       };
       bus.send(answer, (refused) => refused && failed(refused));
     } catch (error) {

@@ -4,7 +4,6 @@
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { z } from 'zod';
-import { inputCheckOf } from '../agent/http/input-check.js';
 import {
   admit,
   busy,
@@ -31,6 +30,7 @@ import type { AgentRecord } from '../features/registry/contract.js';
 import { responseEvent } from '../features/requests/contract.js';
 import { isPushed, requestDelivery } from '../features/requests/delivery.js';
 import { BAD_RESPONSE, LOST } from '../features/requests/reply.js';
+import { inputCheckOf } from '../manager/on-behalf/input-check.js';
 import { errorInText } from '../wire/agent-events.js';
 
 const MAX_POSTS = 1000;

@@ -163,7 +163,16 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
       { type: 'agent.register', agent: cardExample },
       { type: 'agent.heartbeat', agent_id: 'reviewer', in_flight: 1 },
       { type: 'agent.leave', agent_id: 'reviewer' },
-      { type: 'task.started', task_id: 'pr-17', agent_id: 'reviewer', redelivered: false },
+      {
+        type: 'task.started',
+        agent_id: 'reviewer',
+        delivery: {
+          nonce: 'c41f07d2',
+          body: '{"capability":"code-review"}',
+          routing_key: 'task.code-review.p2',
+          message_id: 'pr-17',
+        },
+      },
       { type: 'task.progressed', task_id: 'pr-17', agent_id: 'reviewer', fraction: 0.5, note: 'half of the files' },
       { type: 'task.completed', task_id: 'pr-17', agent_id: 'reviewer', output: { findings: 0 } },
       {

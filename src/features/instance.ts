@@ -156,6 +156,7 @@ export class Instance {
       bus,
       tasks,
       agents,
+      registry: () => this.agents(),
       clock,
       prefix,
       cloudEvents: config.MUSTER_CLOUDEVENTS === 'binary',

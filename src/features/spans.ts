@@ -5,6 +5,7 @@ import type { Attributes } from '@opentelemetry/api';
 import { PRIORITIES, type Priority, type PriorityClass } from '../base/priority.js';
 import { redactText } from '../base/telemetry/redact.js';
 import {
+  addPastSpan,
   addSpanEvent,
   currentTraceparent,
   failSpan,
@@ -137,6 +138,13 @@ export function processSpan<T>(task: TracedTask, place: ProcessPlace, agent: Tra
   return withSpan('consumer', `process ${place.template ?? place.queue}`, task.traceparent, attributes, run, {
     detached: true,
   });
+}
+
+/** Adds the span `process <capability>` for a finished attempt of a bus-only agent, which exports no spans itself. */
+export function addProcessSpan(task: TracedTask, agent: TracedAgent, how: Parameters<typeof addPastSpan>[3]): void {
+  if (!isTracing()) return;
+  const attributes = Object.assign(messaging('process', 'process', task.capability), ofTask(task), ofAgent(agent));
+  addPastSpan(`process ${task.capability}`, task.traceparent ?? '', attributes, how, 'consumer');
 }
 
 /** Approves inside the span `approve`, a child of the task's submit. It is linked to the active span, or to `by`. */

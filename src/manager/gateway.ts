@@ -7,9 +7,10 @@
 import { RETRY_DELAY_MS } from '../base/async/retry-call.js';
 import { reportFailure, type Service } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
+import { replyExchange } from '../base/bus/names.js';
 import type { Delivery, Subscription } from '../base/bus/port.js';
 import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../base/bus/topology.js';
-import { Malformed } from '../base/errors/errors.js';
+import { InvalidInput, Malformed } from '../base/errors/errors.js';
 import type { MusterError } from '../base/errors/muster-error.js';
 import { errorRecord } from '../base/errors/record.js';
 import { toClass } from '../base/priority.js';
@@ -17,13 +18,16 @@ import { isStoreFull } from '../base/redis/memory.js';
 import { newTraceparent } from '../base/telemetry/tracing.js';
 import { type Names, sleep } from '../base/time/clock.js';
 import type { Instance } from '../features/instance.js';
+import { AgentNotFound } from '../features/registry/errors.js';
 import { deadLetterMalformed } from '../features/tasks/attempts/dead-letter.js';
 import type { SettleForDeps } from '../features/tasks/attempts/settle-on-behalf.js';
-import { Reports, type ReportsDeps, withoutStack } from '../features/tasks/bus-only/reports.js';
+import type { Report, ReportResponse } from '../features/tasks/bus-only/contract.js';
+import { Reports, type ReportsDeps, refused } from '../features/tasks/bus-only/reports.js';
 import { type ParkedDeps, ParkedTasks } from '../features/tasks/dispatch/parked-tasks.js';
-import { parseBody } from '../features/tasks/dispatch/read-message.js';
-import { validateRunSpec } from '../features/tasks/prepare.js';
+import { decodeRun } from '../features/tasks/dispatch/read-message.js';
+import { takersOf } from '../features/tasks/dispatch/takers.js';
 import { copyOf } from '../features/tasks/recovery/left-inboxes.js';
+import { answerStart } from './on-behalf/start.js';
 
 const PREFETCH = 64;
 
@@ -35,9 +39,10 @@ export interface GatewayDeps extends ReportsDeps, ParkedDeps {
 
 export function gateway(instance: Instance, settling: SettleForDeps): Service {
   const { ports, registry, config } = instance;
-  return new Gateway({
+  return new Gateway(instance, {
     ...ports,
     ...settling,
+    registry,
     instance: instance.id,
     prefix: config.MUSTER_PREFIX,
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,
@@ -48,13 +53,15 @@ export function gateway(instance: Instance, settling: SettleForDeps): Service {
 }
 
 class Gateway implements Service {
+  readonly #instance: Instance;
   readonly #deps: GatewayDeps;
   readonly #reports: Reports;
   readonly #parked: ParkedTasks;
   readonly #subscriptions: Subscription[] = [];
   #stopped = false;
 
-  constructor(deps: GatewayDeps) {
+  constructor(instance: Instance, deps: GatewayDeps) {
+    this.#instance = instance;
     this.#deps = deps;
     this.#reports = new Reports(deps);
     this.#parked = new ParkedTasks(deps);
@@ -119,12 +126,20 @@ class Gateway implements Service {
 
   async #report(delivery: Delivery): Promise<void> {
     try {
-      this.#reply(delivery, await this.#reports.take(delivery), 'report_response');
+      const response = await this.#reports.take(delivery, (report) => this.#answer(report, delivery));
+      if (response !== undefined) this.#reply(delivery, response, 'report_response');
     } catch (error) {
-      if ((error as Partial<MusterError>).retryable !== true)
-        this.#reply(delivery, { status: 'refused', error: withoutStack(error) }, 'report_response');
+      if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error), 'report_response');
       throw error;
     }
+  }
+
+  async #answer(report: Report, delivery: Delivery): Promise<ReportResponse | undefined> {
+    if (report.type !== 'task.started' || report.delivery === undefined) return this.#reports.handle(report);
+    if (!delivery.message.replyTo) throw InvalidInput('The report', "with 'delivery', set the property reply_to");
+    const { agent } = (await this.#reports.renew(report.agent_id)) ?? {};
+    if (agent === undefined) return refused(AgentNotFound(report.agent_id));
+    return answerStart(this.#instance, agent, report.delivery, delivery);
   }
 
   async #submit(delivery: Delivery): Promise<void> {
@@ -132,7 +147,7 @@ class Gateway implements Service {
     const { message } = delivery;
     let isOrdered = false;
     try {
-      const spec = validateRunSpec(parseBody(message));
+      const spec = decodeRun(message);
       isOrdered = spec.tasks.some(({ order_key }) => order_key !== undefined);
       const header = message.headers.traceparent;
       const traceparent = spec.traceparent ?? (typeof header === 'string' ? header : newTraceparent(random, true));
@@ -147,8 +162,7 @@ class Gateway implements Service {
       this.#replyAccepted(delivery, accepted);
     } catch (error) {
       if (isStoreFull(error) && !isOrdered) return this.#defer(delivery);
-      if ((error as Partial<MusterError>).retryable !== true)
-        this.#reply(delivery, { status: 'refused', error: withoutStack(error) });
+      if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
       throw error;
     }
   }
@@ -168,23 +182,20 @@ class Gateway implements Service {
     this.#reply(delivery, isLarge ? { ...reply, tasks: [], omitted_tasks: tasks.length } : reply);
   }
 
-  /**
-   * Publishes a reply to `muster.reply`, with the sender's `reply_to` as the routing key. It is dropped if no queue is
-   * bound.
-   */
+  /** Publishes a reply with the sender's `reply_to` as the routing key. It is dropped if no queue is bound. */
   #reply(delivery: Delivery, body: object, type = 'run_response'): void {
-    const { bus, prefix } = this.#deps;
+    const { bus, prefix, emitter } = this.#deps;
     const { replyTo, correlationId, messageId } = delivery.message;
     if (replyTo === undefined) return;
-    const correlation = correlationId ?? messageId;
-    bus.send({
-      exchange: exchangeName(prefix, 'reply'),
+    const reply = {
+      exchange: replyExchange(prefix, replyTo),
       routingKey: replyTo,
       body: Buffer.from(JSON.stringify(body)),
       persistent: false,
       type,
-      correlationId: correlation,
-    });
+      correlationId: correlationId ?? messageId,
+    };
+    bus.send(reply, (error) => error && reportFailure(emitter, 'reply', error));
   }
 
   /**
@@ -199,7 +210,10 @@ class Gateway implements Service {
     const task = id === undefined ? undefined : await this.#deps.tasks.find(id);
     // With 0 ms, the dispatcher resends the task to the inbox immediately instead of after its usual interval.
     if (id !== undefined && task?.assigned_to !== undefined) {
-      await this.#deps.tasks.dispatched([{ id, priority: toClass(task.priority) }], 0);
+      const { kind } = takersOf(this.#deps.registry, { capability: task.capability, assignedTo: task.assigned_to });
+      // A relay could not tell that this message is gone.
+      if (kind === 'eager') await this.#instance.dispatcher.replaceMessage(id);
+      else await this.#deps.tasks.dispatched([{ id, priority: toClass(task.priority) }], 0);
       return;
     }
     await this.#deps.bus.publish(copyOf(delivery, exchangeName(this.#deps.prefix, 'task'), key));

@@ -9,13 +9,13 @@ import { priorityOfKey, taskQueue } from '../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../base/bus/port.js';
 import { ingestTopology, ingestTtlMs, taskKey } from '../base/bus/topology.js';
 import { TopologyMissing } from '../base/errors/errors.js';
-import { BUS_ONLY } from '../base/instances.js';
 import { toClass } from '../base/priority.js';
 import type { Instance } from '../features/instance.js';
 import { isWorthRetrying, storeTask, type TaskToClaim, toClaim } from '../features/tasks/attempts/claim.js';
 import type { TaskMessage } from '../features/tasks/contract.js';
 import { orderedBy } from '../features/tasks/dispatch/arrival-order.js';
 import { decodeTask } from '../features/tasks/dispatch/read-message.js';
+import { takersOf } from '../features/tasks/dispatch/takers.js';
 
 const PREFETCH = 256;
 /** The interval for checking whether an operator has declared the queue, if this manager may not. */
@@ -82,7 +82,6 @@ class Ingest implements Service {
       const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });
       const { capability } = decoded.task;
       if (message.routingKey !== taskKey(capability, classOfKey(message))) return undefined;
-      if (mayGetSecondMessage(decoded.task, message) && this.#hasBusOnlyAgent(capability)) return undefined;
       return toClaim(this.#instance, message, decoded);
     } catch {
       // The agent finds the same error, and reports it in the dead letter.
@@ -90,19 +89,11 @@ class Ingest implements Service {
     }
   }
 
-  /** Offline agents count only while no agent is online. */
-  #hasBusOnlyAgent(capability: string): boolean {
-    const { registry } = this.#instance;
-    const isOffered = registry.isOfferedNow(capability);
-    return registry
-      .byCapability(capability)
-      .some(({ instance, status }) => instance.startsWith(BUS_ONLY) && (status !== 'offline' || !isOffered));
-  }
-
-  /** A consumer of a capability that no registered agent offers can only be a bus-only agent. */
-  async #hasUnknownAgent({ capability }: TaskMessage, message: IncomingMessage): Promise<boolean> {
+  /** A consumer of a capability that no registered agent offers can only be an eager agent. */
+  async #hasEagerAgent({ capability }: TaskMessage, message: IncomingMessage): Promise<boolean> {
     const { registry, ports, config } = this.#instance;
-    if (registry.isOfferedNow(capability)) return false;
+    const { kind } = takersOf(registry, { capability });
+    if (kind !== 'unknown') return kind === 'eager';
     const queue = await ports.bus.inspect(taskQueue(config.MUSTER_PREFIX, capability, classOfKey(message)));
     return (queue?.consumers ?? 0) > 0;
   }
@@ -125,8 +116,8 @@ class Ingest implements Service {
 
   async #store(task: TaskToClaim, message: IncomingMessage): Promise<void> {
     const { dispatcher } = this.#instance;
-    if (mayGetSecondMessage(task.message, message) && (await this.#hasUnknownAgent(task.message, message))) return;
-    const ready = (await storeTask(this.#instance, task, message))?.ready;
+    if (isUnsafeForEagerAgent(task.message, message) && (await this.#hasEagerAgent(task.message, message))) return;
+    const ready = (await storeTask(this.#instance, task, message, !needsOwnMessage(task.message, message)))?.ready;
     if (ready === undefined) return;
     if (isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
     else dispatcher.queued(ready);
@@ -139,16 +130,14 @@ const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(ro
 const isInWrongQueue = (task: TaskMessage, message: IncomingMessage): boolean =>
   task.assigned_to !== undefined || task.route === 'least-connections' || toClass(task.priority) < classOfKey(message);
 
-/**
- * Whether storing the task may make Muster publish a message of its own, under this id or another. A bus-only agent runs
- * every message that it receives, so it would run such a task twice.
- */
-function mayGetSecondMessage(task: TaskMessage, message: IncomingMessage): boolean {
-  const { not_before, order_key, unique, event_source, limits = [], locks = [], constraints } = task;
-  return (
-    (not_before ?? order_key ?? unique ?? event_source) !== undefined ||
-    limits.length + locks.length > 0 ||
-    constraints?.requires_approval === true ||
-    isInWrongQueue(task, message)
-  );
+/** Whether the task starts only from a message of Muster, once it is stored. */
+const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>
+  task.unique?.debounce_ms !== undefined ||
+  task.constraints?.requires_approval === true ||
+  isInWrongQueue(task, message);
+
+/** Whether an eager agent would run the stored task twice, or under another id, or without its reports counting. */
+function isUnsafeForEagerAgent(task: TaskMessage, message: IncomingMessage): boolean {
+  const { order_key, unique, event_source, locks = [] } = task;
+  return (order_key ?? unique ?? event_source) !== undefined || locks.length > 0 || needsOwnMessage(task, message);
 }

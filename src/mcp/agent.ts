@@ -2,7 +2,6 @@
 // tasks.
 
 import { type HttpAgents, httpAgentsOf } from '../agent/http/agents.js';
-import type { HttpTask } from '../agent/http/claimed-task.js';
 import { inBackground, type Loop, repeat } from '../base/async/service.js';
 import { MusterError } from '../base/errors/muster-error.js';
 import { newTraceparent } from '../base/telemetry/tracing.js';
@@ -14,6 +13,7 @@ import { LeaseLost } from '../features/tasks/errors.js';
 import type { Origin } from '../features/tasks/origin.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
 import type { Work } from '../features/tasks/untrusted/work.js';
+import type { HttpTask } from '../manager/on-behalf/claimed-task.js';
 
 /**
  * A model may forget a task while this process keeps renewing the lease, so a task fails if no call refers to it for

@@ -1,4 +1,4 @@
-// The aliases in request bodies, and their translation to the fields of the core.
+// The aliases in the bodies of HTTP requests and AMQP messages, and their translation to the fields of the core.
 import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { digestOf } from '../base/json/digest.js';
@@ -28,8 +28,7 @@ export interface BodyAliases {
   /** Fields that also accept another JSON type, which `schema` converts. */
   readonly widened?: Readonly<Record<string, { readonly type: 'string' | 'object'; readonly schema: z.ZodType }>>;
   readonly nested?: Readonly<Record<string, BodyAliases>>;
-  /** The items of lists. `named`: a string stands for an item with that `name`. */
-  readonly lists?: Readonly<Record<string, BodyAliases & { readonly named?: true }>>;
+  readonly lists?: Readonly<Record<string, ListAliases>>;
   /** Optional fields that have one possible value, and no effect. */
   readonly constants?: Readonly<Record<string, string>>;
   /** The body may be wrapped in a coordination message of this type. */
@@ -44,6 +43,19 @@ export interface BodyAliases {
   };
 }
 
+/** For the items of a list. `named`: a string stands for an item with that `name`. */
+type ListAliases = BodyAliases & { readonly named?: true };
+
+export const TASK_ALIASES: BodyAliases = {
+  aliases: { type: 'capability' },
+  nested: {
+    constraints: { widened: { timeout: { type: 'string', schema: duration.transform((ms) => ms / 1000) } } },
+  },
+};
+export const RUN_ALIASES: BodyAliases = { lists: { tasks: TASK_ALIASES } };
+const card: BodyAliases = { lists: { capabilities: { named: true } } };
+export const REPORT_ALIASES: BodyAliases = { nested: { agent: card, task: TASK_ALIASES } };
+
 const finding: BodyAliases = {
   widened: { content: { type: 'object', schema: objectAsText } },
   lists: { evidence: {} },
@@ -51,7 +63,7 @@ const finding: BodyAliases = {
 
 /** By the name of the body's schema in the OpenAPI document. An empty entry only makes null mean absent. */
 export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
-  AgentRegistration: { lists: { capabilities: { named: true } } },
+  AgentRegistration: card,
   AgentRequest: { envelope: 'request' },
   RequestOutcome: { envelope: 'response', widened: { error: { type: 'string', schema: errorInText } } },
   NewSession: {},
@@ -91,12 +103,8 @@ export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
       message_metadata: 'metadata',
     },
   },
-  TaskSubmission: {
-    aliases: { type: 'capability' },
-    nested: {
-      constraints: { widened: { timeout: { type: 'string', schema: duration.transform((ms) => ms / 1000) } } },
-    },
-  },
+  TaskSubmission: TASK_ALIASES,
+  RunSubmission: RUN_ALIASES,
   VoteSpec: {
     constants: { type: 'voting' },
     aliases: { proposal: { of: 'question', schema: objectAsText }, timeout: { of: 'timeout_ms', schema: duration } },
@@ -130,13 +138,64 @@ export async function fromAliases(
   { actingAgent, session }: { readonly actingAgent?: string | undefined; readonly session?: string | undefined },
 ): Promise<{ readonly body: Fields; readonly actingAgent: string | undefined }> {
   const message = table.envelope && isEnvelope(sent) ? openEnvelope(table.envelope, sent, session) : undefined;
-  let agent = actingAgent ?? message?.agent;
+  const agent = actingAgent ?? message?.agent;
   if (message !== undefined && message.agent !== agent)
     throw InvalidInput('The message', `source.agent: it differs from the header ${ACTING_AGENT}; send only one`);
   const given = message?.body ?? sent;
-  const body = normalized(table, schema, given, []);
+  const caller = { agent };
+  const body = translateFields(table, schema, given, [], caller);
+  const { derived } = table;
+  const derives = derived !== undefined && given[derived.with] != null && derived.fields.some((one) => !(one in body));
+  return { body: derives ? { ...(await derived.read(body, lookup)), ...body } : body, actingAgent: caller.agent };
+}
+
+/**
+ * Translates the body of an AMQP message, or a part of any body, for `schema`, which must still validate it. Throws
+ * INVALID_INPUT like fromAliases().
+ */
+export function translate(
+  table: ListAliases,
+  schema: z.ZodType,
+  value: unknown,
+  path: readonly string[] = [],
+): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodNullable)
+    return translate(table, schema.unwrap() as z.ZodType, value, path);
+  if (schema instanceof z.ZodArray && Array.isArray(value))
+    return value.map((item, i) =>
+      table.named && typeof item === 'string'
+        ? { name: item }
+        : translate(table, schema.element as z.ZodType, item, [`${path.join('.')}[${i}]`]),
+    );
+  const options: readonly unknown[] = schema instanceof z.ZodUnion ? schema.options : [schema];
+  const objects = options.filter((option) => option instanceof z.ZodObject);
+  return objects.length === 1 && isFields(value) ? translateFields(table, objects[0]!, value, path, {}) : value;
+}
+
+/** Resolves aliases, converts widened fields, and drops null where it is not a value of the field. */
+function translateFields(
+  table: BodyAliases,
+  schema: z.ZodObject,
+  given: Fields,
+  path: readonly string[],
+  caller: { agent?: string | undefined },
+): Fields {
+  const body: Record<string, unknown> = { ...given };
+  for (const [name, value] of Object.entries(given)) {
+    if (!Object.hasOwn(schema.shape, name)) continue;
+    const field: z.ZodType = schema.shape[name];
+    const widened = table.widened?.[name];
+    if (value === null) {
+      if (!field.safeParse(null).success) delete body[name];
+    } else if (widened !== undefined && typeof value === widened.type) {
+      body[name] = read([...path, name], widened.schema, value);
+    } else {
+      body[name] = translate(table.nested?.[name] ?? table.lists?.[name] ?? {}, field, value, [...path, name]);
+    }
+  }
   for (const [name, value] of Object.entries(table.constants ?? {})) {
-    read([name], z.literal(value).nullish(), given[name]);
+    read([...path, name], z.literal(value).nullish(), given[name]);
     delete body[name];
   }
   for (const name of table.ignored?.(given) ?? []) delete body[name];
@@ -145,38 +204,12 @@ export async function fromAliases(
     delete body[name];
     if (given[name] === null) continue;
     const field = fieldOf(alias);
-    const value = read([name], typeof alias === 'string' ? schema.shape[field] : alias.schema, given[name]);
-    const other = field === ACTING_AGENT ? agent : body[field];
+    const value = read([...path, name], typeof alias === 'string' ? schema.shape[field] : alias.schema, given[name]);
+    const other = field === ACTING_AGENT ? caller.agent : body[field];
     if (other !== undefined && digestOf(read([field], schema.shape[field] ?? agentName, other)) !== digestOf(value))
       throw InvalidInput('The body', `${name}: it is an alias of '${field}', which has another value; send only one`);
-    if (field === ACTING_AGENT) agent = value as string;
+    if (field === ACTING_AGENT) caller.agent = value as string;
     else body[field] = value;
-  }
-  const { derived } = table;
-  const derives = derived !== undefined && given[derived.with] != null && derived.fields.some((one) => !(one in body));
-  return { body: derives ? { ...(await derived.read(body, lookup)), ...body } : body, actingAgent: agent };
-}
-
-/** Converts widened fields, and drops null where it is not a value of the field. */
-function normalized(table: BodyAliases, schema: z.ZodObject, given: Fields, path: readonly string[]) {
-  const body: Record<string, unknown> = { ...given };
-  for (const [name, value] of Object.entries(given)) {
-    if (!Object.hasOwn(schema.shape, name)) continue;
-    const field: z.ZodType = schema.shape[name];
-    const [widened, nested, list] = [table.widened?.[name], table.nested?.[name], table.lists?.[name]];
-    if (value === null) {
-      if (!field.safeParse(null).success) delete body[name];
-    } else if (widened !== undefined && typeof value === widened.type) {
-      body[name] = read([...path, name], widened.schema, value);
-    } else if (nested !== undefined && isFields(value)) {
-      body[name] = normalized(nested, (field as z.ZodOptional<z.ZodObject>).unwrap(), value, [...path, name]);
-    } else if (list !== undefined && Array.isArray(value)) {
-      const { element } = (field instanceof z.ZodDefault ? field.unwrap() : field) as z.ZodArray<z.ZodObject>;
-      body[name] = value.map((item, i) => {
-        if (list.named && typeof item === 'string') return { name: item };
-        return isFields(item) ? normalized(list, element, item, [...path, `${name}[${i}]`]) : item;
-      });
-    }
   }
   return body;
 }

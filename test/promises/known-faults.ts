@@ -12,20 +12,6 @@ export interface KnownFault extends Cells {
 }
 
 export const KNOWN_FAULTS: Record<string, KnownFault> = {
-  'amqp-runs-copies': {
-    description: 'An AMQP agent runs each copy that a manager publishes for a task that stays queued.',
-    ways: ['amqp'],
-    under: ['queue'],
-    symptoms: ['finished effect repeated'],
-    witness: 'amqp queue@approval',
-  },
-  'amqp-runs-cancelled-task': {
-    description: 'An AMQP agent runs a task that was cancelled while it was queued.',
-    ways: ['amqp'],
-    under: ['cancel'],
-    symptoms: ['effect after cancellation'],
-    witness: 'amqp queue@approval cancel@approved',
-  },
   'sub-agent-effects-forgotten': {
     description: 'The model is not told what a sub-agent did before it failed or was stopped, so a chat pays again.',
     ways: ['sub-agent', 'chat'],

@@ -4,6 +4,7 @@ import { capability } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
 import type { Delivery } from '../../src/base/bus/port.js';
 import { exchangeName, taskQueue } from '../../src/base/bus/topology.js';
+import { agentCard } from '../../src/features/registry/contract.js';
 import { reportsOf } from '../../src/features/tasks/bus-only/reports.js';
 import { ManualWorld } from '../../src/testing/simulation/manual-world.js';
 
@@ -32,6 +33,12 @@ async function take(): Promise<Delivery> {
   return taken;
 }
 
+/** Only the tasks of agents that claim get spare messages. This one takes none. */
+async function joinBusyAgent(): Promise<void> {
+  const card = agentCard.parse({ agent_id: 'busy', agent_name: 'Busy', capabilities: [{ name: 'work' }] });
+  await world.client.instance.ports.agents.join(card, 'http:busy-abcdef', 'http', 86_400_000);
+}
+
 /** Four tasks in a queue whose agent is down. The message of the first has been removed. */
 async function backlog(): Promise<{ ids: string[]; first: Delivery }> {
   const { client } = world;
@@ -47,6 +54,7 @@ async function backlog(): Promise<{ ids: string[]; first: Delivery }> {
 it('a message lost from a queue that is never empty is republished, and the other tasks run once', async () => {
   const { ids, first } = await backlog();
   first.ack();
+  await joinBusyAgent();
   await world.advance(20 * 60_000);
   expect(await waiting()).toBe(3);
   await world.advance(60_000);
@@ -65,6 +73,7 @@ it('a requeued duplicate does not take a task from a bus-only agent, but the ori
   const { ids, first } = await backlog();
   const { bus, tasks } = world.client.instance.ports;
   const { MUSTER_PREFIX: prefix } = world.client.instance.config;
+  await joinBusyAgent();
   await world.advance(21 * 60_000);
   const began = { type: 'task.started', task_id: ids[0], agent_id: 'cat', attempt: 1, copy: 0 };
   const body = Buffer.from(JSON.stringify(began));

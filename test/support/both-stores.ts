@@ -167,7 +167,7 @@ async function carryOut(
     case 'overdue':
       return store.overdue(command.graceMs, command.limit);
     case 'rescue':
-      return store.rescue(command.holder, command.maxLost, command.limit);
+      return store.rescue(command.holder, command.maxLost, command.limit, false, command.heartbeat);
     case 'expire':
       return store.expire(command.limit);
     case 'review': {

@@ -181,7 +181,12 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.95)
     return commands(() => ({ do: 'overdue', graceMs: chance.one([0, 1000]), limit: chance.one([1, 100]) }));
   if (draw < 0.965) {
-    return commands(() => ({ do: 'rescue', holder: chance.one(HOLDERS), maxLost: chance.one([0, 1, 5]), limit: 1000 }));
+    return commands(() => {
+      const holder = chance.one(HOLDERS);
+      const holding = [...(model.held.get(holder) ?? [])].filter(() => chance.hit(0.5));
+      const heartbeat = maybe(chance, 'heartbeat', { holding, leaseMs: chance.one([1, 1000, 45_000]) }, 0.3);
+      return { do: 'rescue', holder, maxLost: chance.one([0, 1, 5]), limit: 1000, ...heartbeat };
+    });
   }
   if (draw < 0.967) return commands(() => ({ do: 'reserveDeadLetters', limit: chance.one([1, 3, 100]) }));
   if (draw < 0.97) return commands(() => ({ do: 'markDeadLettersPublished', deaths: randomDeaths(chance, model) }));
@@ -266,6 +271,7 @@ function randomSubmit(chance: Chance, model: TaskModel): Command {
       ? { labels: { id }, step: id, ...(id < 's2' && { parent: 'above', untrusted: { source: 'hook' } }) }
       : undefined;
   const task = { ...given, ...(lineage && { lineage }), ...maybe(chance, 'unique', claim, 0.5) };
+  if (chance.hit(0.2)) task.hasMessage = true;
   if (task.unique === claim && claim !== unique) delete task.notBefore;
   const plain = randomContext(chance, id.split('.')[0]!);
   const digest = chance.one(['d1', 'd2']);
@@ -366,6 +372,7 @@ function randomClaim(chance: Chance, model: TaskModel): Command {
     id,
     holder,
     ...levelOf(holder),
+    ...(holder.startsWith('bus:') && maybe(chance, 'nonce', chance.one([7, 8]), 0.4)),
     redelivered: chance.hit(0.5),
     ...maybe(chance, 'deaths', chance.below(2), 0.3),
     ...maybe(chance, 'attempt', 1 + chance.below(2), 0.5),

@@ -22,6 +22,7 @@ import { MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
 import type { ReportResponse } from '../../src/features/tasks/bus-only/contract.js';
 import type { TaskStore } from '../../src/features/tasks/store.js';
 import { startManager } from '../../src/manager/manager.js';
+import { forwarded } from './amqp-agent.js';
 
 export const CAPABILITY = 'work';
 const AGENT = 'ann';
@@ -59,7 +60,7 @@ export interface TestAgent {
   stop(): Promise<void>;
 }
 
-export const KINDS = ['with the SDK', 'over HTTP', 'with RabbitMQ alone'] as const;
+export const KINDS = ['with the SDK', 'over HTTP', 'with RabbitMQ alone', 'that asks over RabbitMQ'] as const;
 export type Kind = (typeof KINDS)[number];
 
 export class Fleet {
@@ -153,7 +154,9 @@ export class Fleet {
       case 'over HTTP':
         return this.until(this.#overHttp());
       case 'with RabbitMQ alone':
-        return this.until(this.#onBus());
+        return this.until(this.#onBus(false));
+      case 'that asks over RabbitMQ':
+        return this.until(this.#onBus(true));
     }
   }
 
@@ -237,7 +240,7 @@ export class Fleet {
     };
   }
 
-  async #onBus(): Promise<TestAgent> {
+  async #onBus(asks: boolean): Promise<TestAgent> {
     const { bus } = this.#client.instance.ports;
     const prefix = this.#config.MUSTER_PREFIX;
     const [answers, key] = [`answers-${AGENT}`, `reply.${AGENT}`];
@@ -256,7 +259,14 @@ export class Fleet {
         await this.#pause();
       }
     };
-    await report('agent.register', { agent: cardOf() });
+    await report('agent.register', { agent: { ...cardOf(), asks_to_start: asks } });
+    const beat = (): void => {
+      const body = Buffer.from(JSON.stringify({ type: 'agent.heartbeat', agent_id: AGENT, holding: [...holding] }));
+      void bus.publish({ exchange: exchangeName(prefix, 'result'), routingKey: 'agent.heartbeat', body });
+      this.clock.after(15_000, beat);
+    };
+    const holding = new Set<string>();
+    if (asks) beat();
     const begin = async (delivery: Delivery): Promise<Work | undefined> => {
       const { body, headers, redelivered, messageId, routingKey } = delivery.message;
       const task = JSON.parse(Buffer.from(body).toString());
@@ -264,7 +274,13 @@ export class Fleet {
       const { cloudEvents_id: event, cloudEvents_source: source } = headers;
       const of = { task_id: task.id ?? event ?? messageId, agent_id: AGENT, attempt };
       const copy = Number(headers['x-muster-copy'] ?? 0);
-      const begin = () => report('task.started', { ...of, redelivered, copy, routing_key: routingKey, task });
+      const begin = () =>
+        report(
+          'task.started',
+          asks
+            ? { agent_id: AGENT, delivery: forwarded(delivery.message) }
+            : { ...of, redelivered, copy, routing_key: routingKey, task },
+        );
       let begun = await begin();
       if (begun.status === 'refused' && begun.error.code === 'IDEMPOTENCY_CONFLICT' && event !== undefined) {
         const name = createHash('sha256').update(`${source} ${event}`).digest('hex');
@@ -275,6 +291,8 @@ export class Fleet {
         delivery.ack();
         return undefined;
       }
+      if (begun.task !== undefined) Object.assign(of, { task_id: begun.task.id, attempt: begun.task.attempt });
+      holding.add(of.task_id);
       const say = async (type: string, fields: object): Promise<Heard> => {
         const { status } = await report(type, { ...of, ...fields });
         if (type !== 'task.progressed') delivery.ack();
@@ -282,8 +300,8 @@ export class Fleet {
       };
       return {
         id: of.task_id,
-        attempt,
-        parameters: task.parameters,
+        attempt: of.attempt,
+        parameters: (begun.task ?? task).parameters,
         complete: (output) => say('task.completed', { output }),
         fail: (failure) => say('task.failed', reported(failure)),
         progress: (fraction) => say('task.progressed', { fraction }),

@@ -34,11 +34,11 @@ import { removeFromRegistry } from '../../features/tasks/recovery/remove-agent.j
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { RunningAttempt } from '../../features/tasks/store-types.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
+import type { HttpTask } from '../../manager/on-behalf/claimed-task.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { acquireMark } from '../attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
 import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
-import type { HttpTask } from './claimed-task.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
 import { type HeartbeatWait, lostTasks } from './lost-tasks.js';

@@ -12,9 +12,9 @@ import {
   readTask,
   type TaskToClaim,
 } from '../../features/tasks/attempts/claim.js';
-import { deliverable, type HttpTask } from './claimed-task.js';
-import type { InputCheck } from './input-check.js';
-import { passesBreakers } from './probe.js';
+import { deliverable, type HttpTask } from '../../manager/on-behalf/claimed-task.js';
+import type { InputCheck } from '../../manager/on-behalf/input-check.js';
+import { passesBreakers } from '../../manager/on-behalf/probe.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;

@@ -14,10 +14,10 @@ import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js'
 import { heldTask } from '../../features/tasks/attempts/claim.js';
 import { handBack } from '../../features/tasks/attempts/settle.js';
 import { ClaimReplaced } from '../../features/tasks/errors.js';
+import { deliverable, type HttpTask } from '../../manager/on-behalf/claimed-task.js';
+import { type InputCheck, inputCheckOf } from '../../manager/on-behalf/input-check.js';
 import { restoreAgentQueues } from '../intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../intake/round-robin.js';
-import { deliverable, type HttpTask } from './claimed-task.js';
-import { type InputCheck, inputCheckOf } from './input-check.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { SharedConsumers } from './shared-consumers.js';
 

@@ -9,11 +9,11 @@ import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../features/breakers/capability.js';
 import type { Instance } from '../../features/instance.js';
 import type { RegistryChange } from '../../features/registry/store.js';
+import type { HttpTask } from '../../manager/on-behalf/claimed-task.js';
+import type { InputCheck } from '../../manager/on-behalf/input-check.js';
 import type { RoundRobin, Source } from '../intake/round-robin.js';
 import { BatchFetcher } from './batch-fetcher.js';
 import { DeliveryClaimer } from './claim-delivery.js';
-import type { HttpTask } from './claimed-task.js';
-import type { InputCheck } from './input-check.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
 export interface HttpPollDeps {

@@ -3,8 +3,8 @@
 
 import { z } from 'zod';
 import { reportFailure } from '../../base/async/service.js';
+import { isDirectReply, replyExchange } from '../../base/bus/names.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
-import { exchangeName } from '../../base/bus/topology.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord, withoutStack } from '../../base/errors/record.js';
 import { encodeResult } from '../../base/json/encode.js';
@@ -22,8 +22,9 @@ import { checkSource, RELAYED } from '../../features/requests/mailbox.js';
 import { BUSY } from '../../features/requests/reply.js';
 import { UntrustedRefused } from '../../features/tasks/errors.js';
 import { chainText, guardOf } from '../../features/tasks/untrusted/rules.js';
+import type { InputCheck } from '../../manager/on-behalf/input-check.js';
 import { completeRequest, selectsStrict, strictRequest, strictResponse } from '../../wire/agent-events.js';
-import type { InputCheck } from './input-check.js';
+import { translate } from '../../wire/requests.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
 const CLOCK_SKEW_MS = 2000;
@@ -44,6 +45,8 @@ const returnAddress = z.strictObject({
     .string()
     .refine((key) => Buffer.byteLength(key) <= 255)
     .optional(),
+  /** For a direct reply: the caller's AMQP correlation id. */
+  correlation: z.string().max(255).optional(),
   request: requestEvent.shape.event_id,
   source: requestEvent.shape.source_agent,
   action: requestEvent.shape.action,
@@ -65,7 +68,11 @@ export function readRequest(
 ): RelayedRequest | undefined {
   if (message.type === 'control') return undefined;
   try {
-    const request = validate(requestEvent, JSON.parse(message.body.toString()), 'The request');
+    const request = validate(
+      requestEvent,
+      translate({}, requestEvent, JSON.parse(message.body.toString())),
+      'The request',
+    );
     checkSource(config.MUSTER_IDENTITY, config.MUSTER_PREFIX, request.source_agent, message.userId);
     const since = ports.clock.now();
     // Python writes a time without an offset for both UTC and local time, so such a time does not give the age.
@@ -75,7 +82,8 @@ export function readRequest(
     if (timeout_seconds <= 0) return undefined;
     const { event_id, source_agent: source, action, untrusted } = request;
     const strict = selectsStrict(message.headers) || undefined;
-    const address = { key: message.replyTo, request: event_id, source, action, since, untrusted, strict };
+    const correlation = isDirectReply(message.replyTo) ? message.correlationId : undefined;
+    const address = { key: message.replyTo, correlation, request: event_id, source, action, since, untrusted, strict };
     const { traceparent } = message.headers;
     const isTraced = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
     return {
@@ -157,14 +165,14 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     created_at: isoTime(now),
   };
   const message = {
-    exchange: exchangeName(config.MUSTER_PREFIX, 'reply'),
+    exchange: replyExchange(config.MUSTER_PREFIX, key),
     routingKey: key,
     body: Buffer.from(
       encodeResult(address.strict ? strictResponse(response) : response, `The response to '${action}'`),
     ),
     persistent: false,
     type: 'agent_response',
-    correlationId: request,
+    correlationId: address.correlation ?? request,
     headers: { [RELAYED]: true },
   };
   await new Promise<void>((resolve, reject) =>

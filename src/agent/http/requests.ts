@@ -7,7 +7,7 @@ import { forbiddenCapability } from '../../features/access/rules.js';
 import type { Instance } from '../../features/instance.js';
 import type { AgentCard, AgentRecord } from '../../features/registry/contract.js';
 import { requestDelivery } from '../../features/requests/delivery.js';
-import { inputCheckOf } from './input-check.js';
+import { inputCheckOf } from '../../manager/on-behalf/input-check.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
 import { admit, type RelayedRequest, readRequest, requestFor } from './request-relay.js';
 

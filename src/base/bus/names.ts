@@ -124,3 +124,11 @@ export const COPY_HEADER = 'x-muster-copy';
 
 /** `true` on Muster's own task messages, whose tasks are stored. The broker copies all others to the ingest queue. */
 export const STORED_HEADER = 'x-muster-stored';
+
+/** Whether `reply_to` names RabbitMQ's direct reply-to, which Spring's sendAndReceive() uses. */
+export const isDirectReply = (replyTo: string | undefined): boolean =>
+  replyTo?.startsWith('amq.rabbitmq.reply-to.') === true;
+
+/** A direct reply arrives only through the default exchange. */
+export const replyExchange = (prefix: string, replyTo: string): string =>
+  isDirectReply(replyTo) ? '' : exchangeName(prefix, 'reply');

@@ -73,6 +73,27 @@ export function quoteLongNumbers(text: string): string {
   return done === 0 ? text : quoted + text.slice(done);
 }
 
+/** The short strings, integers and booleans among the fields of an object, even if the rest is not valid JSON. */
+export function salvageFields(text: string): ReadonlyMap<string, unknown> {
+  const member = /"(\w{1,64})"\s*:\s*("(?:[^"\\]|\\.){0,512}"|\d{1,15}|true|false)/y;
+  const fields = new Map<string, unknown>();
+  let depth = 0;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === 0x7b || code === 0x5b) depth++;
+    else if (code === 0x7d || code === 0x5d) depth--;
+    else if (code === QUOTE) {
+      member.lastIndex = at;
+      const [, name, written] = (depth === 1 && member.exec(text)) || [];
+      const read = written === undefined ? undefined : readJson(written);
+      if (read !== undefined && 'value' in read) fields.set(name!, read.value);
+      at = endOfString(text, at);
+      if (at < 0) break;
+    }
+  }
+  return fields;
+}
+
 /** The significant digits: without sign, point, exponent, and zeros at both ends. */
 function digitsOf(number: string): string {
   return number.replace(/e.*$/i, '').replace(/[-+.]/g, '').replace(/^0+/, '').replace(/0+$/, '');

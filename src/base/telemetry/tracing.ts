@@ -193,10 +193,11 @@ export function addPastSpan(
   traceparent: string,
   attributes: Attributes,
   { from, to, error }: { readonly from: number; readonly to: number; readonly error?: ErrorRecord | undefined },
+  kind: Kind = 'internal',
 ): void {
   const span = activeTracer()?.startSpan(
     name,
-    { startTime: new Date(from), attributes },
+    { kind: api.SpanKind[KINDS[kind]], startTime: new Date(from), attributes },
     parentContext(parseTraceparent(traceparent), true),
   );
   if (span === undefined) return;

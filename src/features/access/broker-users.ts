@@ -110,11 +110,11 @@ function busAgent(prefix: string, agent: RosterAgent): BrokerUser {
     name: agentsUser(prefix, agent),
     configure: whole(own),
     write: whole(own, exchanges(prefix, 'result', 'reply'), ...submitting),
-    read: whole(own, inbox(prefix, id), taskQueues(prefix, capabilities), exchanges(prefix, 'request')),
+    read: whole(own, inbox(prefix, id), taskQueues(prefix, capabilities), exchanges(prefix, 'request', 'reply')),
     topics: [
       ...(submits.length === 0 ? [] : [topic(prefix, 'task', `^task\\.${oneOf(submits)}\\.p[0-3]$`, NOTHING)]),
       topic(prefix, 'request', NOTHING, `^(request\\.bus:${id}|${BROADCAST_KEY})?$`),
-      topic(prefix, 'reply', anyKey('reply'), NOTHING),
+      topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
       topic(prefix, 'result', '^(agent|task)\\.[a-z]+$', NOTHING),
     ],
   };
@@ -125,6 +125,8 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
   const everything = `^${quoted(prefix)}\\.`;
   switch (user.role) {
     case 'manager':
+      // The default exchange is for direct replies.
+      return { name, configure: everything, write: `${everything}|^amq\\.default$`, read: everything, topics: [] };
     case 'provisioner':
       return { name, configure: everything, write: everything, read: everything, topics: [] };
     case 'operator': {

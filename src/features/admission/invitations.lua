@@ -106,7 +106,7 @@ local function withdraw_invitation(key, id)
   return true
 end
 
--- -> { window, has_bus_only: a bus-only agent is registered, or has recently started a task (claim.lua),
+-- -> { window, has_bus_only: an eager agent is registered, or has recently started a task (claim.lua),
 --   has_earlier: an agent of an earlier version is registered (registry/join.lua) }
 local agents = {}
 local function agents_of(capability)
@@ -118,7 +118,7 @@ local function agents_of(capability)
     for i = 2, #offers, 2 do
       local capacity, mark = string.match(offers[i], '^(%d+)(.)')
       slots, has_earlier = slots + capacity, has_earlier or mark == ' '
-      has_bus_only = has_bus_only or string.find(offers[i], ' bus:', 1, true) ~= nil
+      has_bus_only = has_bus_only or string.find(offers[i], '^%d+%.?0? bus:') ~= nil
     end
     local window = math.max(MIN_WINDOW, math.min(2 * math.max(slots, count), MAX_WINDOW))
     agents[capability] = { window = count == 0 and DEFAULT_WINDOW or window, has_bus_only = has_bus_only,
@@ -173,7 +173,7 @@ local function ms_until_room(key, id, task) return ms_until_room_on(route_of(tas
 -- The same, as if the task's agents had taken all older invitations.
 local function ms_until_shared_room(key, id, task) return ms_until_room_on(nil, key, id, task) end
 
--- Called for a task that has room at all its limits, and is about to become ready. A bus-only agent, or one of an earlier
+-- Called for a task that has room at all its limits, and is about to become ready. An eager agent, or one of an earlier
 -- version, starts whatever is published, so for its capabilities that is the moment of the start.
 local function invite(id, task)
   local takers = agents_of(task.capability)

@@ -4,7 +4,7 @@
 
 local function is_bus_only(instance) return string.sub(instance, 1, 4) == 'bus:' end
 
--- A bus-only agent would only receive a refused message again.
+-- A manager checks this for a bus-only agent that asks. An eager one has already started.
 local has_draining
 local function is_draining(instance)
   if has_draining == nil then has_draining = redis.call('EXISTS', PREFIX .. ':draining') == 1 end
@@ -12,13 +12,13 @@ local function is_draining(instance)
   return agent and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1
 end
 
--- What keeps a task from starting now. A bus-only agent reports a task after starting it, so no gate or limit can
--- refuse it.
+-- What keeps a task from starting now. No gate or limit can refuse a task that an eager agent is already running,
+-- which claim.lua marks with `has_started`.
 -- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks' | nil
-local function obstacle_of(id, task, instance)
+local function obstacle_of(id, task)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   if has_outdated_limits(task) then return 'outdated' end
-  local may_refuse = not (instance and is_bus_only(instance))
+  local may_refuse = not task.has_started
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
   if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
@@ -65,7 +65,7 @@ end
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
 local function try_start(id, task, instance, level, batch, unsaved)
   if instance and is_draining(instance) then return nil, 'agents' end
-  local obstacle = obstacle_of(id, task, instance)
+  local obstacle = obstacle_of(id, task)
   if obstacle then return nil, obstacle end
   if not instance then
     -- Only a grant from a claim or a settlement tells the agent about declared limits.

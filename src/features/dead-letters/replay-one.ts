@@ -11,9 +11,9 @@ import { splitTaskId } from '../../base/names.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { scheduleOfTask } from '../schedules/rules.js';
 import type { TaskMessage } from '../tasks/contract.js';
-import { decodeTask, eventHeaders, parseBody } from '../tasks/dispatch/read-message.js';
+import { decodeRun, decodeTask, eventHeaders, parseBody, translateTask } from '../tasks/dispatch/read-message.js';
 import { placeOf } from '../tasks/lineage.js';
-import { prepareForeign, validateRunSpec } from '../tasks/prepare.js';
+import { prepareForeign } from '../tasks/prepare.js';
 import { retiredText } from '../tasks/rules/of-workflow.js';
 import { APPROVAL } from '../tasks/rules/reserved-keys.js';
 import type { RedriveAnswer, UniqueClaim } from '../tasks/store-types.js';
@@ -139,7 +139,7 @@ function rewriteMessage(
 
 /** The fields of a task's message. Throws MALFORMED, since any client can write a dead letter with any body. */
 function fieldsOf(message: IncomingMessage): Record<string, unknown> {
-  const fields = parseBody(message);
+  const fields = translateTask(parseBody(message));
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields))
     throw Malformed('The message body', 'it is not a JSON object');
   return { ...fields };
@@ -213,7 +213,7 @@ async function resend(
   const message = messageOf(letter, body, letter.message_id, original);
   switch (letter.source) {
     case 'submit': {
-      const spec = validateRunSpec(parseBody(message));
+      const spec = decodeRun(message);
       const traceparent = spec.traceparent ?? letter.traceparent ?? newTraceparent(random, true);
       // The dead letter's id is the idempotency key, so a second replay returns the same run.
       const key = spec.idempotency_key ?? (spec.id === undefined ? letter.id : undefined);

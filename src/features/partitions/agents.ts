@@ -76,7 +76,7 @@ export function joinAgentStores(
       });
       await router.all((store, partition) => store.setLent(instance, shares[partition]!));
     },
-    reserve: async (capability, taskId) => router.of(taskId).reserve(capability, taskId),
+    reserve: async (capability, taskId, isLost) => router.of(taskId).reserve(capability, taskId, isLost),
     async silent(afterLossMs) {
       const [known, ...more] = await router.all((store) => store.silent(afterLossMs));
       const instances = new Set(known!.map(({ instance }) => instance));

@@ -72,7 +72,10 @@ export const agentCard = z.looseObject({
   }),
   defaults: defaultsLevel
     .optional()
-    .meta({ description: 'The level of defaults for the tasks that an SDK or HTTP agent begins. Default: 0.2.' }),
+    .meta({ description: 'The level of defaults for the tasks that the agent begins. Default: 0.2.' }),
+  asks_to_start: z.boolean().optional().meta({
+    description: 'If true, a bus-only agent runs a task only after a manager has accepted its `task.started`.',
+  }),
   strict_events: z.boolean().optional().meta({
     description:
       'If true, the request events of an HTTP or bus-only agent have all fields, a UUID as `event_id` and an integer `timeout_seconds`.',

@@ -46,12 +46,14 @@ if old and old.instance ~= instance and redis.call('HEXISTS', OWNERS, old.instan
   announce_left(agent, old.instance, 'replaced')
 end
 
+-- '.0' marks an agent that charges limits when it starts a task, and '.00' one that is also bus-only. Earlier versions
+-- read the same number.
+local mark = kind == 'bus' and cjson.decode('{' .. card).asks_to_start == true and '.00 ' or '.0 '
 local offered = {}
 for i = 10, #ARGV do
   local capability, limits = string.match(ARGV[i], '^(%S+) ?(.*)$')
   offered[capability] = true
-  -- '.0' marks an agent that charges limits when it starts a task. Earlier versions read the same number.
-  redis.call('HSET', PREFIX .. ':offers:' .. capability, agent, ms(capacity) .. '.0 ' .. instance)
+  redis.call('HSET', PREFIX .. ':offers:' .. capability, agent, ms(capacity) .. mark .. instance)
   declare_limits(capability, agent, limits)
 end
 for _, capability in ipairs(old and old.capabilities or {}) do

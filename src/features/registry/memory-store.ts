@@ -200,8 +200,9 @@ export class MemoryAgentStore implements AgentStore {
     else lent.delete(instance);
   }
 
-  async reserve(capability: string, taskId: string): ReturnType<AgentStore['reserve']> {
+  async reserve(capability: string, taskId: string, isLost = false): ReturnType<AgentStore['reserve']> {
     const world = this.#world;
+    if (!isLost && world.isReservedAtEagerAgent(taskId)) return { none: 'reserved' };
     world.releaseReserved(taskId);
     if (world.isPastReserving(taskId)) return { none: 'all_full' };
     const chosen = this.#choose(capability, taskId);

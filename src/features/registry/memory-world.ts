@@ -2,7 +2,7 @@
 // it, and memory-store.ts operates on it as the Lua scripts do on Redis.
 
 import { notifyLater } from '../../base/async/notify-later.js';
-import { BUS_ONLY, isAlive } from '../../base/instances.js';
+import { BUS_ONLY, isAlive, isEager } from '../../base/instances.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -153,17 +153,23 @@ export class MemoryRegistryWorld {
     this.leases.set(instance, { endsAt: 0, condemned: 'lease_expired' });
   }
   /** Frees the reserved slot after the task was claimed or has ended. */
+  isReservedAtEagerAgent(taskId: string): boolean {
+    return [...this.entries].some(
+      ([agent, { instance, card }]) => isEager(instance, card.asks_to_start) && this.reserved.get(agent)?.has(taskId),
+    );
+  }
+
   releaseReserved(taskId: string): void {
     for (const tasks of this.reserved.values()) tasks.delete(taskId);
   }
 
   /** The number of agents that offer a capability. */
-  offers(capability: string): { readonly instance: string; readonly capacity: number }[] {
+  offers(capability: string): { readonly instance: string; readonly capacity: number; readonly asks?: boolean }[] {
     return [...this.entries.values()]
       .filter(
         ({ instance, card }) => this.owners.has(instance) && card.capabilities.some(({ name }) => name === capability),
       )
-      .map(({ instance, card }) => ({ instance, capacity: card.capacity }));
+      .map(({ instance, card }) => ({ instance, capacity: card.capacity, asks: card.asks_to_start }));
   }
 
   /** Call it after the offers of these capabilities have changed. As in declarations.lua. */

@@ -89,11 +89,15 @@ export class Reaper {
     }
   }
 
-  /** If all agents are offline, assume that Redis was unavailable before this manager started. */
+  /**
+   * If all agents are offline, assume that Redis was unavailable before this manager started. The heartbeats of a
+   * bus-only agent may also be waiting for a manager.
+   */
   async #detectOutage(): Promise<void> {
     const { clock, store } = this.#deps;
     const agents = await store.all();
-    if (agents.length > 0 && agents.every(({ status }) => status === 'offline'))
+    const offline = agents.filter(({ status }) => status === 'offline');
+    if (offline.some(({ kind, in_flight }) => offline.length === agents.length || (kind === 'bus' && in_flight > 0)))
       this.#notBefore = clock.monotonic() + AFTER_OUTAGE_MS;
     this.#isFirst = false;
   }

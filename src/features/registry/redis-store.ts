@@ -75,10 +75,10 @@ export class RedisAgentStore implements AgentStore {
     this.#clock = options.clock ?? systemClock;
     this.#random = options.random ?? systemRandom;
     this.#now = options.now;
-    const reserve = batched<{ capability: string; taskId: string }, Choice>(TASKS_PER_RESERVE, (items) =>
+    const reserve = batched<Parameters<AgentStore['reserve']>, Choice>(TASKS_PER_RESERVE, (items) =>
       this.#reserveBatch(items),
     );
-    this.reserve = (capability, taskId) => reserve({ capability, taskId });
+    this.reserve = (...request) => reserve(request);
     redis.on('close', () => this.#processes.reset());
   }
 
@@ -156,12 +156,13 @@ export class RedisAgentStore implements AgentStore {
     await this.#run('forget', [instance]);
   }
 
-  async #reserveBatch(items: readonly { capability: string; taskId: string }[]): Promise<Choice[]> {
+  async #reserveBatch(items: readonly Parameters<AgentStore['reserve']>[]): Promise<Choice[]> {
     const args: Argument[] = [Math.floor(this.#random() * 2 ** 31)];
-    for (const { capability, taskId } of items) args.push(capability, taskId, this.#keys.task(taskId));
+    for (const [capability, taskId, isLost] of items)
+      args.push(capability, taskId, this.#keys.task(taskId), isLost ? 1 : 0);
     const replies = (await this.#run('reserve', args)) as [string, string][];
     return replies.map(([outcome, what]) =>
-      outcome === 'agent' ? { agent: what } : { none: what as 'no_agent' | 'all_full' },
+      outcome === 'agent' ? { agent: what } : { none: what as 'no_agent' | 'all_full' | 'reserved' },
     );
   }
 

@@ -6,8 +6,8 @@
 -- recorded for comparison. Where it has proved better, most tasks go to it.
 --
 -- ARGV[3]: a random integer
--- ARGV[4..], per task: capability, id, key of its hash
--- Reply, per task: {"agent", agent} | {"none", "no_agent" | "all_full"}
+-- ARGV[4..], per task: capability, id, key of its hash, 1 if its earlier message is known to be lost | 0
+-- Reply, per task: {"agent", agent} | {"none", "no_agent" | "all_full" | "reserved"}
 
 -- Up to 32 agents are compared exhaustively. Beyond that, 16 are sampled: the best of them is in the top fifth with a
 -- probability of 97%, and with 1,000 agents this takes 60 us instead of 900. If all 16 are full, up to 1,000 are read.
@@ -203,17 +203,24 @@ local function wait_for_slot(id, capability, task)
   if type(redis.pcall('ZADD', line, task.ready_at, id)) == 'number' then redis.call('PEXPIRE', line, UNPLACED_MS) end
 end
 
+local function is_eager(capability, agent)
+  return string.find(redis.call('HGET', PREFIX .. ':offers:' .. capability, agent) or '', '^%d+%.?0? bus:') ~= nil
+end
+
 local answers = {}
-for i = 4, #ARGV, 3 do
-  local capability, id, key = unpack(ARGV, i, i + 2)
+for i = 4, #ARGV, 4 do
+  local capability, id, key, is_lost = unpack(ARGV, i, i + 3)
   local task = HMGET(key, TASK.state, TASK.reserved_agent, TASK.attempt, TASK.priority, TASK.ready_at,
     TASK.least_connections)
+  local is_kept = task.reserved_agent and is_lost ~= '1' and is_eager(capability, task.reserved_agent)
   -- Release an existing reservation first: the reply to an earlier call was lost, or the message expired.
-  if task.reserved_agent then
+  if task.reserved_agent and not is_kept then
     if redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) == 1 then none, free_of = {}, {} end
     redis.call('HDEL', key, TASK.reserved_agent)
   end
-  if task.state and task.state ~= 'ready' then
+  if is_kept then
+    answers[#answers + 1] = { 'none', 'reserved' }
+  elseif task.state and task.state ~= 'ready' then
     -- Already claimed or finished, so the slot would never be released.
     answers[#answers + 1] = { 'none', 'all_full' }
   else

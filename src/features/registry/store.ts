@@ -85,12 +85,14 @@ export interface AgentStore {
   /**
    * Atomically reserves a slot for a task at the agent with the lowest load relative to its capacity, excluding full,
    * draining, unhealthy and offline agents. Also returns all_full if the slot is yielded to an older or higher-priority
-   * task, which becomes due for dispatch.
+   * task, which becomes due for dispatch. An eager agent would run a second message too, so a reservation there
+   * stands, with the result 'reserved', unless its message `isLost`.
    */
   reserve(
     capability: string,
     taskId: string,
-  ): Promise<{ readonly agent: string } | { readonly none: 'no_agent' | 'all_full' }>;
+    isLost?: boolean,
+  ): Promise<{ readonly agent: string } | { readonly none: 'no_agent' | 'all_full' | 'reserved' }>;
   /**
    * Instances whose lease has expired or whose process has closed its connections. Also returns, once each, instances
    * whose record disappeared several seconds ago, because nothing else would rescue their tasks.

@@ -14,6 +14,7 @@ import { Forbidden } from '../../base/errors/http-errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { validateQuickly } from '../../base/validation/validate.js';
 import { errorInText } from '../../wire/agent-events.js';
+import { translate } from '../../wire/requests.js';
 import { type IdentityRule, isAgentUser, maySendAs, senderProblem } from '../access/identity.js';
 import type { Emitter } from '../emitter.js';
 import {
@@ -26,6 +27,9 @@ import {
 } from './contract.js';
 
 const receivedResponse = responseEvent.extend({ error: responseEvent.shape.error.or(errorInText).optional() });
+
+const readBody: typeof validateQuickly = (isUsual, schema, body, what) =>
+  validateQuickly(isUsual, schema, isUsual(body) ? body : translate({}, schema, body), what);
 
 export interface MailboxDeps {
   readonly bus: Bus;
@@ -115,7 +119,7 @@ export class Mailbox {
       const isResponse = !message.type && Object(body).event_type === 'agent_response';
       switch (isResponse ? 'agent_response' : message.type) {
         case 'agent_response': {
-          const response = validateQuickly(isUsualResponse, receivedResponse, body, 'The response');
+          const response = readBody(isUsualResponse, receivedResponse, body, 'The response');
           this.#checkReply(response.source_agent, message);
           for (const handlers of this.#handlers) handlers.onResponse?.(response);
           break;
@@ -124,7 +128,7 @@ export class Mailbox {
           for (const handlers of this.#handlers) handlers.onControl?.(body as ControlCommand);
           break;
         default: {
-          const request = validateQuickly(isUsualRequest, requestEvent, body, 'The request');
+          const request = readBody(isUsualRequest, requestEvent, body, 'The request');
           checkSource(this.#deps.identity, this.#deps.prefix, request.source_agent, message.userId);
           for (const handlers of this.#handlers) handlers.onRequest?.(request, message);
         }

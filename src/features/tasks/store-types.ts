@@ -41,6 +41,8 @@ export interface NewTask {
    * message for a different task with the same id.
    */
   readonly hasPriorityOfKey?: boolean;
+  /** Another program has published a message from which the first attempt can start. */
+  readonly hasMessage?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */
   readonly lineage?: Lineage;
   /** Set for work that has begun before. Otherwise the agent of the first attempt supplies the level. */
@@ -114,6 +116,8 @@ export interface ReadyTask {
    * The number of earlier deaths. The message carries it, so that a message from before the last redrive is not run.
    */
   readonly deaths?: number;
+  /** RabbitMQ has an unclaimed message for this attempt, from the task's publisher or from before a pause. */
+  readonly hasMessage?: boolean;
   /** Set if the task is already assigned. Its message must go directly to that agent, not to a queue. */
   readonly assigned?: Assignment;
 }
@@ -213,7 +217,7 @@ type ClaimOutcome =
   | ({ readonly outcome: 'granted' } & Grant)
   /**
    * Instance `by` is running an attempt. `second`: the claimer is that instance, a bus-only agent that started the
-   * attempt from another copy of the message.
+   * attempt from another copy of the message, or with another nonce.
    */
   | { readonly outcome: 'held'; readonly by: string; readonly second?: true }
   /** The task has finished or is not ready, so the message is stale and can be dropped. */
@@ -237,8 +241,16 @@ export interface ClaimRequest {
   readonly deaths?: number;
   /** The priority in the message. If the task's has been changed to another, the message is obsolete. */
   readonly priority?: PriorityClass;
+  /** Set for a bus-only agent that waits for this decision. A repeat of its request has the same number. */
+  readonly nonce?: number | undefined;
   /** The holder's level of defaults. */
   readonly defaults?: DefaultsLevel | undefined;
+}
+
+/** The tasks that one process of an agent is running. An attempt is lost if no heartbeat lists it for `leaseMs`. */
+export interface Heartbeat {
+  readonly holding: readonly string[];
+  readonly leaseMs: number;
 }
 
 /** A task message that RabbitMQ confirmed. */

@@ -20,6 +20,7 @@ import type {
   HandoffAnswered,
   HandoffRecorded,
   HandoffRequest,
+  Heartbeat,
   NewRun,
   NewTask,
   Observation,
@@ -165,13 +166,14 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   /**
    * Reclaims the tasks of a lost instance and makes them ready again, without counting a failed attempt. A task lost
    * more than `maxLost` times is dead. With `spareAlive`, atomically checks the instance's lease and does nothing if it
-   * is valid.
+   * is valid. With `heartbeat`, renews the attempts that it lists, and reclaims only those that are lost.
    */
   rescue(
     holder: string,
     maxLost: number,
     limit: number,
     spareAlive?: boolean,
+    heartbeat?: Heartbeat,
   ): Promise<{ readonly rescued: readonly ReadyTask[]; readonly ended: SettleAnswer['ended']; readonly more: boolean }>;
   /**
    * Makes a dead task ready again under the same id. Resets its failed attempts and removes an expired deadline.

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { fromAmqp, toOptions } from '../../../src/base/bus/codec.js';
 import type { IncomingMessage, OutgoingMessage } from '../../../src/base/bus/port.js';
 import { MusterError } from '../../../src/base/errors/muster-error.js';
-import { readReport } from '../../../src/features/tasks/bus-only/reports.js';
+import { readReport } from '../../../src/features/tasks/bus-only/read-report.js';
 import { decodeTask, parseBody } from '../../../src/features/tasks/dispatch/read-message.js';
 import { prepareForeign } from '../../../src/features/tasks/prepare.js';
 

@@ -1,6 +1,6 @@
 // Decides how many tasks of a limit may be ready at once. The model of invitations.lua, which explains the rules.
 
-import { BUS_ONLY } from '../../../base/instances.js';
+import { isEager } from '../../../base/instances.js';
 import { burstOf } from '../../limits/rules.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { Invitation, LimitRecord, TaskModel, TaskRecord } from '../../tasks/memory/model.js';
@@ -47,7 +47,7 @@ function windowOf(model: TaskModel, capability: string): number {
 export function hasBusOnlyAgent(model: TaskModel, capability: string): boolean {
   const offers = agentsOf(model).offers(capability);
   return (
-    (model.busOnly.get(capability) ?? 0) > model.now || offers.some(({ instance }) => instance.startsWith(BUS_ONLY))
+    (model.busOnly.get(capability) ?? 0) > model.now || offers.some(({ instance, asks }) => isEager(instance, asks))
   );
 }
 

@@ -1,7 +1,7 @@
 // The only way into the state `running`. The model of start.lua.
 
 import { levelField } from '../../../base/defaults.js';
-import { BUS_ONLY } from '../../../base/instances.js';
+import { BUS_ONLY, isEager } from '../../../base/instances.js';
 import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
 import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
@@ -13,12 +13,16 @@ import { hasOutdatedLimits } from './declared.js';
 import { blockingStart, gatesStarted } from './gates.js';
 import { charge, hasRoom } from './slots.js';
 
-export type Starter = Pick<ClaimRequest, 'holder' | 'defaults'>;
+export type Starter = Pick<ClaimRequest, 'holder' | 'defaults' | 'nonce'>;
+
+/** An eager agent reports a task after starting it, so no gate or limit can refuse it. */
+export const hasStarted = (agent?: Starter): boolean =>
+  agent !== undefined && isEager(agent.holder, agent.nonce !== undefined);
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': no agent can take it. */
 export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
 
-/** A bus-only agent would only receive a refused message again. */
+/** A manager checks this for a bus-only agent that asks. An eager one has already started. */
 export const isDraining = (model: TaskModel, holder: string): boolean =>
   !holder.startsWith(BUS_ONLY) && agentsOf(model).isDraining(holder);
 
@@ -30,8 +34,7 @@ export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter):
   if (agent !== undefined && isDraining(model, agent.holder)) return 'agents';
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
   if (hasOutdatedLimits(model, record)) return 'outdated';
-  // A bus-only agent reports a task after starting it, so no gate or limit can refuse it.
-  const mayRefuse = agent?.holder.startsWith(BUS_ONLY) !== true;
+  const mayRefuse = !hasStarted(agent);
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
   if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';

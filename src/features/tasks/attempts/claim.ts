@@ -44,12 +44,14 @@ export interface ClaimedTask {
   /** The run that directly or indirectly submitted this task, and the number of submissions in between. */
   readonly root: string;
   readonly hops: number;
+  /** An earlier request with the claimer's nonce was granted this attempt. */
+  readonly isRepeat?: boolean;
 }
 
 /** A task as described by its message, plus the message properties that the claim needs. */
 export interface TaskToClaim
-  extends Omit<ClaimedTask, 'grant'>,
-    Required<Omit<ClaimRequest, 'holder' | 'priority' | 'defaults'>> {
+  extends Omit<ClaimedTask, 'grant' | 'isRepeat'>,
+    Required<Omit<ClaimRequest, 'holder' | 'priority' | 'defaults' | 'nonce'>> {
   /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
   readonly otherId: string | undefined;
   readonly stated: Stated;
@@ -81,6 +83,8 @@ export interface Claimer {
   readonly holder: string;
   /** The level of defaults of its agent. */
   readonly defaults?: DefaultsLevel | undefined;
+  /** Identifies the request of a bus-only agent, which repeats it if the response is lost. */
+  readonly nonce?: number;
   /** The claimer has stopped. If Redis is unavailable, the delivery is then requeued instead of held for a retry. */
   readonly isOver: boolean;
   /**
@@ -164,18 +168,21 @@ export async function claimTask(
         copy,
         priority,
         defaults: claimer.defaults,
+        nonce: claimer.nonce,
       });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
         case 'granted':
           return { grant: answer, message, traceparent, root, hops };
         case 'held': {
-          if (!isAnswerLost || answer.by !== holder || claimer.knows(id)) {
+          const mayBeOwn = claimer.nonce === undefined ? isAnswerLost : answer.second !== true;
+          if (!mayBeOwn || answer.by !== holder || claimer.knows(id)) {
             claimer.onHeld(task, answer.by, delivery);
             return undefined;
           }
           const held = await heldTask(tasks, id, holder);
-          if (held !== undefined) return { grant: held.grant, message, traceparent, root, hops };
+          if (held !== undefined)
+            return { grant: held.grant, message, traceparent, root, hops, isRepeat: !isAnswerLost };
           break;
         }
         case 'draining':
@@ -395,12 +402,13 @@ function text(value: unknown): string | undefined {
 /**
  * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
  * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
- * another task has its id.
+ * another task has its id. `hasMessage`: the message is still queued, and the task can start from it.
  */
 export async function storeTask(
   { config, taskCommands }: ClaimDeps,
   task: TaskToClaim,
   message: IncomingMessage,
+  hasMessage = false,
 ): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
   const { otherId, stated, traceparent, hops } = task;
   const isOwn = message.appId === 'muster';
@@ -410,7 +418,7 @@ export async function storeTask(
     const root = id === task.id ? task.root : id;
     const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
     const adopted = await taskCommands.submissions.adopt(
-      isOwn ? withoutDebounce(record) : record,
+      isOwn ? withoutDebounce(record) : { ...record, hasMessage },
       { traceparent, root, hops, isAccepted: isOwn },
       stated,
     );

@@ -5,10 +5,12 @@
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground } from '../../../base/async/service.js';
 import { extended } from '../../../base/extended.js';
-import { agentOf, keepsStoreConnection } from '../../../base/instances.js';
+import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
+import { toPriority } from '../../../base/priority.js';
 import { type AgentCapability, breakerRulesWith, count, limitsOf, namesOf } from '../../breakers/capability.js';
 import type { CountedResult } from '../../breakers/counted.js';
 import type { Instance } from '../../instance.js';
+import { addProcessSpan } from '../../spans.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
 import { isCompensation } from '../rules/of-workflow.js';
@@ -38,6 +40,8 @@ export type OnSettled = (
 export interface SettleForDeps extends SettleDeps {
   readonly offered: RetryPolicyOf;
   readonly counted: OnSettled;
+  /** The display name of an agent. */
+  readonly nameOf: (agent: string) => string;
 }
 
 /** Reads the attempt that `holder` is running. `task` may have been read before the attempt began. */
@@ -88,6 +92,7 @@ export async function settleFor(
   };
   const answer = await settleAttempt(deps, ended, end);
   if (answer.outcome !== 'settled') return 'stale';
+  if (holder.startsWith(BUS_ONLY)) traceAttempt(deps, ended, message, end);
   // SDK agents record their own attempts, including those ended here.
   if (!keepsStoreConnection(holder)) {
     const facts = {
@@ -99,6 +104,23 @@ export async function settleFor(
   }
   await dispatchReleased(deps, answer);
   return 'settled';
+}
+
+function traceAttempt(
+  { clock, nameOf }: SettleForDeps,
+  ended: EndedAttempt,
+  message: TaskMessage,
+  end: AttemptEnd,
+): void {
+  const { id, capability, attempt, agent } = ended;
+  const durationMs = end.kind === 'timed_out' ? (message.constraints?.timeout ?? 0) * 1000 : ended.durationMs;
+  const { priority, traceparent, workflow_type: workflowType } = message;
+  const now = clock.now();
+  addProcessSpan(
+    { id, capability, attempt, priority: toPriority(priority), traceparent, workflowType },
+    { id: agent, name: nameOf(agent) },
+    { from: now - durationMs, to: now, error: 'error' in end ? end.error : undefined },
+  );
 }
 
 // ---------------------------------------------------------------- with an instance
@@ -119,6 +141,7 @@ export async function settleForDeps(instance: Instance): Promise<SettleForDeps> 
     values: instance.values,
     backup: instance.backup,
     offered: (capability, holder) => registry.retryPolicy(capability, holder),
+    nameOf: (agent) => registry.get(agent)?.agent_name ?? agent,
     counted: (...attempt) => {
       // The task is already settled, so the caller need not wait.
       inBackground(emitter, 'breakers', judge(instance, ...attempt));
@@ -152,7 +175,7 @@ async function judge(instance: Instance, ...[attempt, holder, end]: Parameters<O
 export const proberOf = (holder: string, token: number): string => `${holder}#${token}`;
 
 /**
- * Counts the attempt as a probe if it has reserved one. A bus-only agent reserves none: its attempt is the probe if it
+ * Counts the attempt as a probe if it has reserved one. An eager agent reserves none: its attempt is the probe if it
  * started when one was due.
  */
 async function wasProbe(

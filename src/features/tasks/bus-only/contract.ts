@@ -12,9 +12,38 @@ const ofTask = {
   agent_id: agentName,
   attempt: z.int().min(1).optional().meta({
     description:
-      'The x-muster-attempt header of the task message, or 1 if absent. Lets the manager ignore a late report from an earlier attempt.',
+      'The `attempt` of the accepted task. Without `asks_to_start`: the x-muster-attempt header of the task message, or 1 if absent. Lets the manager ignore a late report from an earlier attempt.',
   }),
 };
+
+/** A task message, as an agent with `asks_to_start` received it. */
+const delivery = z.looseObject({
+  nonce: z.string().min(1).max(256).meta({
+    description: 'A new random string for each delivery. Keep it when repeating the report.',
+  }),
+  body: z.string().meta({ description: 'The body, unparsed.' }),
+  routing_key: z.string().max(255),
+  redelivered: z.boolean().optional(),
+  message_id: z.string().max(255).optional(),
+  app_id: z.string().max(255).optional(),
+  content_type: z.string().max(255).optional(),
+  headers: z.record(z.string(), json).optional().meta({ description: 'All headers. Values may be sent as strings.' }),
+});
+export type ReportedDelivery = z.infer<typeof delivery>;
+
+/** The attempt that an agent may run. */
+const acceptedTask = z.looseObject({
+  id: taskId,
+  attempt: z.int(),
+  capability: z.string(),
+  parameters: json,
+  parameters_blob: taskMessage.shape.parameters_blob,
+  tenant: z.string().optional(),
+  token: z.number().meta({ description: 'The fencing token, which increases with each attempt.' }),
+  timeout_seconds: z.number().optional(),
+  deadline_at: z.string().optional(),
+  traceparent: z.string(),
+});
 
 /** A message from a bus-only agent to the exchange `muster.result`. The AMQP `type` property repeats `type`. */
 export const report = z.discriminatedUnion('type', [
@@ -24,13 +53,18 @@ export const report = z.discriminatedUnion('type', [
     agent_id: agentName,
     in_flight: z.int().min(0).optional(),
     holding: z.array(taskId).max(10_000).optional().meta({
-      description: 'The tasks that the agent is running. With reply_to, the response lists those it has lost.',
+      description:
+        'The tasks that the agent is running. With reply_to, the response lists those it has lost. Required with `asks_to_start`.',
     }),
   }),
   z.looseObject({ type: z.literal('agent.leave'), agent_id: agentName }),
   z.looseObject({
     type: z.literal('task.started'),
     ...ofTask,
+    task_id: taskId.optional().meta({ description: 'Required without `delivery`.' }),
+    delivery: delivery.optional().meta({
+      description: 'The message whose task the agent asks to start. With it, only `type` and `agent_id` are needed.',
+    }),
     redelivered: z.boolean().optional().meta({
       description: 'The `redelivered` flag of the delivery. If true, the attempt started by the earlier delivery ends.',
     }),
@@ -68,6 +102,10 @@ export type Report = z.infer<typeof report>;
 export const reportResponse = z.discriminatedUnion('status', [
   z.looseObject({
     status: z.literal('accepted'),
+    task: acceptedTask.optional().meta({ description: 'For `task.started` with `delivery`: the task to run.' }),
+    heartbeat_seconds: z.number().optional().meta({
+      description: 'For a registration with `asks_to_start`: the interval of its heartbeats.',
+    }),
     rejoined: z.boolean().optional().meta({
       description:
         'True if the agent was considered lost and this heartbeat registered it again. Its tasks were reassigned.',
@@ -78,7 +116,7 @@ export const reportResponse = z.discriminatedUnion('status', [
       .meta({ description: 'The tasks in `holding` that the agent has lost. It must stop working on them.' }),
   }),
   z.looseObject({ status: z.literal('stale'), task_id: taskId }).meta({
-    description: 'The task has finished, or another agent holds it. The report had no effect.',
+    description: 'The agent must not run the task: it has finished, must wait, or is running elsewhere.',
   }),
   z.looseObject({ status: z.literal('refused'), error: errorRecord }),
 ]);

@@ -1,5 +1,6 @@
 // Handles the reports of bus-only agents about themselves and their tasks. These agents have no Redis connection, so
-// managers claim and settle tasks on their behalf. The holder of such a task is 'bus:<agent id>'.
+// managers claim and settle tasks on their behalf. The holder of such a task is 'bus:<agent id>'. A request to start a
+// task goes to manager/on-behalf/start.ts instead.
 
 import { Memoized } from '../../../base/async/memoized.js';
 import { Turns } from '../../../base/async/turns.js';
@@ -11,12 +12,13 @@ import { reportedAdvice } from '../../../base/errors/reported-advice.js';
 import { BUS_ONLY } from '../../../base/instances.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { sleep } from '../../../base/time/clock.js';
-import { validate } from '../../../base/validation/validate.js';
 import { type IdentityRule, senderProblem } from '../../access/identity.js';
 import type { Instance } from '../../instance.js';
 import { discardUnfinished } from '../../output/discard.js';
 import type { OutputStore } from '../../output/store.js';
+import type { AgentCard, AgentRecord } from '../../registry/contract.js';
 import { AgentNotFound } from '../../registry/errors.js';
+import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
 import { reportUnenforced } from '../../registry/unenforced.js';
 import { claimReported } from '../attempts/claim.js';
@@ -24,19 +26,22 @@ import { failedWith } from '../attempts/settle.js';
 import { heldAttempt, type SettleForDeps, settleFor, settleForDeps } from '../attempts/settle-on-behalf.js';
 import type { Task } from '../contract.js';
 import { openAgentQueues } from '../dispatch/agent-queues.js';
-import { misnamedIn, parseBody, readForeignTask, withPriorityOfKey } from '../dispatch/read-message.js';
+import { readForeignTask, withPriorityOfKey } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
 import { type Lineage, placeOf } from '../lineage.js';
 import { type Limits, prepareForeign, type Stated } from '../prepare.js';
+import { rescueAll } from '../recovery/rescuer.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import type { NewTask } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
 import { guardOf } from '../untrusted/rules.js';
-import { type Report, type ReportResponse, report as reportSchema } from './contract.js';
+import type { Report, ReportResponse } from './contract.js';
+import { failureInPlaceOf, readReport } from './read-report.js';
 
 export interface ReportsDeps extends SettleForDeps {
   readonly bus: Bus;
   readonly agents: AgentStore;
+  readonly registry: Registry;
   readonly output: OutputStore;
   readonly prefix: string;
   readonly heartbeatMs: number;
@@ -52,16 +57,10 @@ const ACCEPTED = { status: 'accepted' } as const;
 const ADOPTION_MS = 250;
 const ADOPTION_POLLS = 8;
 
-/** The fields of each report type. Unknown fields are allowed unless they look like a misnamed field (SYNONYMS). */
-const FIELDS = new Map(reportSchema.options.map(({ shape }) => [shape.type.value, Object.keys(shape)]));
-const SYNONYMS = {
-  output: ['result', 'results', 'value', 'returnvalue', 'response'],
-  error: ['exception'],
-  task: ['message'],
-  holding: ['held'],
-} as const;
+/** The nonce of a claim that a report other than 'task.started' causes, because Redis has lost the start. */
+const LOST_NONCE = 1;
 
-type OfTask = Extract<Report, { task_id: string }>;
+type OfTask = Extract<Report, { type: `task.${string}` }> & { readonly task_id: string };
 
 export class Reports {
   readonly #deps: ReportsDeps;
@@ -75,15 +74,39 @@ export class Reports {
   /**
    * Handles a report from RabbitMQ. Rejects with FORBIDDEN if another agent's user sent it, with MALFORMED or
    * INVALID_INPUT if it is invalid, and with a retryable error if it should be redelivered.
+   * An agent does not repeat a refused final report, so that ends its attempt.
    */
-  async take(delivery: Delivery): Promise<ReportResponse> {
-    const report = readReport(delivery.message);
+  async take(
+    { message }: Delivery,
+    answer = (report: Report): Promise<ReportResponse | undefined> => this.handle(report),
+  ): Promise<ReportResponse | undefined> {
+    let report: Report;
+    try {
+      report = readReport(message);
+    } catch (refusal) {
+      const failure = failureInPlaceOf(message, refusal);
+      if (failure !== undefined) await this.#endRefused(this.#authorized(failure, message));
+      throw refusal;
+    }
+    return answer(this.#authorized(report, message));
+  }
+
+  async #endRefused(failure: Report): Promise<void> {
+    try {
+      await this.handle(failure);
+    } catch (error) {
+      // An unknown task has no attempt to end.
+      if (errorRecord(error).code !== 'INVALID_INPUT') throw error;
+    }
+  }
+
+  #authorized(report: Report, { userId }: IncomingMessage): Report {
     const agent = report.type === 'agent.register' ? report.agent.agent_id : report.agent_id;
     const { identity = 'auto', prefix } = this.#deps;
-    const why = senderProblem(identity, prefix, agent, delivery.message.userId);
+    const why = senderProblem(identity, prefix, agent, userId);
     // Otherwise any user that may publish reports could end the tasks of any agent.
     if (why !== undefined) throw Forbidden(`To report as agent '${agent}'`, why);
-    return this.handle(report);
+    return report;
   }
 
   /** Handles a report whose sender is already authorized, such as one received over HTTP. */
@@ -95,58 +118,85 @@ export class Reports {
     switch (report.type) {
       case 'agent.register':
         await this.#register(report.agent);
-        return ACCEPTED;
+        return report.agent.asks_to_start === true
+          ? { ...ACCEPTED, heartbeat_seconds: this.#leaseMs(report.agent) / MISSED / 1000 }
+          : ACCEPTED;
       case 'agent.heartbeat':
         return this.#beat(report.agent_id, report.holding);
       case 'agent.leave':
-        if (await this.#deps.agents.leave(report.agent_id, holderOf(report.agent_id), 'stopped')) {
-          this.#deps.emitter.emit('agent.left', {
-            agent: report.agent_id,
-            instance: holderOf(report.agent_id),
-            reason: 'stopped',
-          });
-        }
+        await this.#leave(report.agent_id);
         return ACCEPTED;
-      default:
-        return (await this.#ofTask(report)) ? ACCEPTED : { status: 'stale', task_id: report.task_id };
+      default: {
+        const { task_id } = report;
+        if (task_id === undefined || (report.type === 'task.started' && report.delivery !== undefined))
+          throw InvalidInput('The report', 'its agent no longer waits for the response; discard it');
+        if (report.type === 'task.started' && this.#asks(report.agent_id))
+          throw InvalidInput('The report', "an agent with 'asks_to_start' must send the message as 'delivery'");
+        return (await this.#ofTask({ ...report, task_id })) ? ACCEPTED : { status: 'stale', task_id };
+      }
     }
   }
 
-  get #leaseMs(): number {
-    return this.#deps.heartbeatMs * MISSED;
+  #asks(id: string): boolean {
+    return this.#deps.registry.get(id)?.asks_to_start === true;
+  }
+
+  /** An agent that asks acknowledges its messages early, so only its lease reveals a crash. That lease is shorter. */
+  #leaseMs({ asks_to_start: asks }: AgentCard): number {
+    return Math.ceil((this.#deps.heartbeatMs * MISSED) / (asks === true ? 2 : 1));
   }
 
   /**
    * Renews an agent's lease. An agent that was considered lost does not know it, so it is registered again from its
-   * stored card. The response lists the tasks that it has lost.
+   * stored card. Resolves to undefined if there is none.
    */
+  async renew(id: string): Promise<{ readonly agent: AgentRecord; readonly rejoined: boolean } | undefined> {
+    const { agents } = this.#deps;
+    const agent = await agents.find(id);
+    if (agent?.instance !== holderOf(id)) return undefined;
+    const rejoined = (await agents.beat(agent.instance, this.#leaseMs(agent))) === 'lost';
+    if (rejoined) await this.#register(agent);
+    return { agent, rejoined };
+  }
+
+  /** The response lists the tasks that the agent has lost. */
   async #beat(id: string, holding: readonly string[] | undefined): Promise<ReportResponse> {
-    const { agents, tasks } = this.#deps;
-    const holder = holderOf(id);
-    const rejoined = (await agents.beat(holder, this.#leaseMs)) === 'lost';
-    if (rejoined) {
-      const record = await agents.find(id);
-      if (record?.instance !== holder) return { status: 'refused', error: withoutStack(AgentNotFound(id)) };
-      await this.#register(record);
+    const { agent, rejoined } = (await this.renew(id)) ?? {};
+    if (agent === undefined) return refused(AgentNotFound(id));
+    if (agent.asks_to_start === true) {
+      if (holding === undefined)
+        return refused(InvalidInput('The heartbeat', "list the running tasks in 'holding', or send [] for none"));
+      // The agent has restarted under its id, or never received the response that granted a task.
+      const heartbeat = { holding, leaseMs: this.#leaseMs(agent) };
+      await rescueAll(this.#deps, agent.instance, 'agent_gone', { own: true, heartbeat });
     }
-    const held = new Set(holding === undefined || holding.length === 0 ? [] : await tasks.held(holder));
+    const held = new Set(holding?.length ? await this.#deps.tasks.held(agent.instance) : []);
     const lost = holding?.filter((task) => !held.has(task));
     return { ...ACCEPTED, ...(rejoined ? { rejoined } : {}), lost };
   }
 
-  async #register(card: Extract<Report, { type: 'agent.register' }>['agent']): Promise<void> {
+  async #leave(agent: string): Promise<void> {
+    const { agents, tasks, emitter } = this.#deps;
+    const instance = holderOf(agent);
+    // Its successor under the same id may be running these tasks. If not, the lease expires.
+    if (this.#asks(agent) && (await tasks.held(instance)).length > 0) return;
+    if (await agents.leave(agent, instance, 'stopped'))
+      emitter.emit('agent.left', { agent, instance, reason: 'stopped' });
+  }
+
+  async #register(card: AgentCard): Promise<void> {
     const { agents, emitter } = this.#deps;
     const instance = holderOf(card.agent_id);
     const names = card.capabilities.map((capability) => capability.name);
     const all = [card, ...(await agents.all()).filter(({ agent_id: id }) => id !== card.agent_id)];
     const guarded = names.find((name) => guardOf(all, name) !== undefined);
-    if (guarded !== undefined)
+    if (guarded !== undefined && card.asks_to_start !== true)
       throw InvalidInput(
         'The agent card',
-        `'${guarded}' is guarded against untrusted work, which Muster cannot enforce for an agent that takes its tasks from RabbitMQ itself; use the SDK or the HTTP API`,
+        `'${guarded}' is guarded against untrusted work, which Muster cannot enforce for an agent that starts its tasks unasked; set 'asks_to_start', or use the SDK or the HTTP API`,
       );
     await openAgentQueues(this.#deps, card.agent_id, names);
-    const joined = await agents.join(card, instance, 'bus', this.#leaseMs);
+    const joined = await agents.join(card, instance, 'bus', this.#leaseMs(card));
     reportUnenforced(emitter, joined);
     emitter.emit('agent.joined', {
       agent: card.agent_id,
@@ -186,7 +236,8 @@ export class Reports {
     // The agent is repeating its report because it did not receive the first response.
     if (report.type === 'task.completed' && task.status === 'completed' && task.agent === holder && over)
       return report.attempt === task.attempt;
-    const by = { holder, redelivered, attempt: report.attempt, copy };
+    const nonce = this.#asks(report.agent_id) ? LOST_NONCE : undefined;
+    const by = { holder, redelivered, attempt: report.attempt, copy, nonce };
     const grant = over ? undefined : await claimReported(this.#deps, task, by);
     if (grant === undefined) {
       emitter.emit('task.stale', { task: task.id, capability: task.capability, agent: report.agent_id });
@@ -222,19 +273,25 @@ export class Reports {
     if (task.id !== undefined && task.id !== id)
       throw InvalidInput('The report', `its task_id '${id}' is not the id '${task.id}' of its task`);
     const traceparent = task.traceparent ?? newTraceparent(this.#deps.random, true);
-    return prepareForeign(id, withPriorityOfKey(task, report.routing_key ?? ''), traceparent, this.#deps.limits);
+    // The report does not show who published the message, and only Muster may set the level.
+    const message = { ...withPriorityOfKey(task, report.routing_key ?? ''), defaults: undefined };
+    return prepareForeign(id, message, traceparent, this.#deps.limits);
   }
 
   async #adopt(report: OfTask, record: NewTask | undefined): Promise<Task | undefined> {
     if (record === undefined || report.type !== 'task.started') return undefined;
-    readForeignTask(report.task);
+    readForeignTask({ ...report.task, defaults: undefined });
     const { tasks, taskCommands } = this.#deps;
     const { id, body } = record;
     const message = JSON.parse(body) as Lineage & { traceparent: string };
     // Drop what would delay the task: the agent has already started, and the task would otherwise run again later.
     const { notBefore: _, orderKey: __, ...begun } = withoutDebounce(record);
     const origin = { traceparent: message.traceparent, ...placeOf(id, message), isAccepted: true };
-    const { outcome } = await taskCommands.submissions.adopt(begun, origin, statedIn(report));
+    const { outcome } = await taskCommands.submissions.adopt(
+      { ...begun, hasMessage: !record.requiresApproval },
+      origin,
+      statedIn(report),
+    );
     if (outcome === 'conflict') throw IdempotencyConflict(id);
     return outcome === 'stored' ? tasks.find(id) : undefined;
   }
@@ -251,28 +308,10 @@ export class Reports {
   }
 }
 
-/** Throws MALFORMED or INVALID_INPUT. */
-export function readReport(message: IncomingMessage): Report {
-  const body = parseBody(message) as { type?: unknown } | null;
-  // The type may be in the AMQP property only.
-  const typed =
-    typeof body === 'object' && body !== null && body.type === undefined ? { ...body, type: message.type } : body;
-  const { type, task_id: task } = (typed ?? {}) as { readonly type?: unknown; readonly task_id?: unknown };
-  if (String(type).startsWith('task.') && task === undefined)
-    throw InvalidInput(
-      'The report',
-      "it has no task_id. If the message of the task has no id in its body, its publisher must set the field 'id'",
-    );
-  const report = validate(reportSchema, typed, 'The report');
-  const misnamed = misnamedIn(report, FIELDS.get(report.type) ?? [], SYNONYMS);
-  if (misnamed !== undefined) throw InvalidInput('The report', misnamed);
-  return report;
-}
-
-/** The code and message of an error, for other programs. */
-export function withoutStack(error: unknown): { code: string; message: string } {
+/** The response for an error, without its stack. */
+export function refused(error: unknown): Extract<ReportResponse, { status: 'refused' }> {
   const { code, message } = errorRecord(error);
-  return { code, message };
+  return { status: 'refused', error: { code, message } };
 }
 
 const statedIn = (report: OfTask): Stated => ({
@@ -297,7 +336,7 @@ function subjectOf(report: Report): string {
     case 'agent.leave':
       return report.agent_id;
     default:
-      return report.task_id;
+      return report.task_id ?? report.agent_id;
   }
 }
 
@@ -321,6 +360,7 @@ async function make(instance: Instance): Promise<Reports> {
     ...(await settleForDeps(instance)),
     bus: ports.bus,
     agents: ports.agents,
+    registry: instance.registry,
     output: ports.output,
     prefix: config.MUSTER_PREFIX,
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,

@@ -7,7 +7,7 @@ import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import { RECHECK_MS } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
-import type { ConfirmedMessage } from '../store-types.js';
+import type { ConfirmedMessage, ReadyTask } from '../store-types.js';
 
 /** Half of the 2 s after which a relay would republish the task. */
 const FLUSH_MS = 1000;
@@ -16,6 +16,11 @@ export interface ConfirmationsDeps {
   readonly tasks: TaskStore;
   readonly clock: Clock;
   readonly emitter: Emitter;
+}
+
+/** Identifies the confirmed message exactly: by the time the store is updated, the task may be at a later attempt. */
+export function messageOf({ id, priority, attempt, deaths = 0 }: ReadyTask, checks = 0): ConfirmedMessage {
+  return { id, priority, attempt, deaths, checks };
 }
 
 export class Confirmations {

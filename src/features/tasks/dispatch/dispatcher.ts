@@ -1,32 +1,39 @@
 // Publishes ready tasks to the broker, then records the publisher confirm in the store. After a crash between the two
 // steps the task is republished, and the claim drops the duplicate. A task that cannot be published stays due in the
-// store, and a manager's relay (relay() below) publishes it later.
+// store, and a manager's relay (relay() below) publishes it later. takers.ts has the rule for agents that do not claim.
 
 import { Memoized } from '../../../base/async/memoized.js';
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../base/bus/names.js';
-import type { Bus, HeaderValue, OutgoingMessage } from '../../../base/bus/port.js';
+import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../base/bus/port.js';
 import {
   agentKey,
   exchangeName,
+  inboxQueue,
   ladderEntrance,
   ladderTopology,
   taskKey,
   taskQueue,
 } from '../../../base/bus/topology.js';
+import { agentOf, BUS_ONLY } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
-import { PRIORITIES } from '../../../base/priority.js';
+import { PRIORITIES, toClass } from '../../../base/priority.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
+import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
 import { dispatchSpan } from '../../spans.js';
+import type { TaskMessage } from '../contract.js';
+import { placeOf } from '../lineage.js';
 import { recheck } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
-import type { ConfirmedMessage, ReadyTask } from '../store-types.js';
+import type { ReadyTask } from '../store-types.js';
 import type { AssignedTask } from './assigned/message.js';
 import type { AssignedSender } from './assigned/sender.js';
-import { Confirmations } from './confirmations.js';
+import { Confirmations, messageOf } from './confirmations.js';
+import { type DueTask, LossWatch } from './loss-watch.js';
 import { Packer } from './packs/packer.js';
+import { routeOf, type Takers, takersOf } from './takers.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
 const MAX_ACTIVE = 1024;
@@ -41,6 +48,7 @@ export interface DispatcherDeps {
   readonly bus: Bus;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
+  readonly registry: () => Promise<Registry>;
   readonly clock: Clock;
   readonly prefix: string;
   /** Whether task messages carry CloudEvents binary-mode headers. */
@@ -58,13 +66,15 @@ export interface DispatcherDeps {
  * checks: how many times the task was checked for a lost message before this copy (features/tasks/rules/outbox.ts).
  * elsewhere: the task's agent is unresponsive but still connected, so the broker could redeliver the task to it. The
  * task is therefore sent to the inbox of a free agent, if there is one.
+ * isLost: its earlier message is known to be gone.
  */
-type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean };
+type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };
 
 export class Dispatcher {
   readonly #deps: DispatcherDeps;
   readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
   readonly #confirmations: Confirmations;
+  readonly #lossWatch: LossWatch;
   readonly #packer: Packer;
   /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
   readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
@@ -80,6 +90,7 @@ export class Dispatcher {
   constructor(deps: DispatcherDeps) {
     this.#deps = deps;
     this.#confirmations = new Confirmations(deps);
+    this.#lossWatch = new LossWatch(deps, this.#confirmations, (id) => this.replaceMessage(id));
     this.#packer = new Packer(deps.bus);
   }
 
@@ -96,7 +107,29 @@ export class Dispatcher {
     }
   }
 
-  /** Records that the message that another program published for this task is in its queue. */
+  /** Publishes a task whose message was lost or dropped, unless it no longer waits for an agent. */
+  async replaceMessage(id: string): Promise<void> {
+    const { tasks } = this.#deps;
+    const [task, body] = await Promise.all([tasks.find(id), tasks.body(id)]);
+    if (task === undefined || body === undefined || !['ready', 'dispatched', 'retrying'].includes(task.status)) return;
+    const message = JSON.parse(body) as TaskMessage;
+    const replacement: Sending = {
+      id,
+      capability: task.capability,
+      priority: toClass(task.priority),
+      attempt: task.attempt + 1,
+      body,
+      traceparent: task.traceparent ?? '',
+      ...placeOf(id, message),
+      assignedTo: task.assigned_to,
+      leastConnections: message.route === 'least-connections',
+      deaths: task.deaths,
+      isLost: true,
+    };
+    this.dispatch([replacement], 1);
+  }
+
+  /** Records that RabbitMQ has a message for this task that this dispatcher did not publish. */
   queued(task: ReadyTask): void {
     this.#confirmations.add(messageOf(task));
   }
@@ -174,17 +207,21 @@ export class Dispatcher {
 
   async #publish(task: Sending, tries: number): Promise<void> {
     const { bus, agents, clock, prefix, emitter, cloudEvents } = this.#deps;
+    const mayHaveMessage = tries === 0 && (task.hasMessage === true || task.elsewhere === true);
+    if (mayHaveMessage && (await this.#hasEarlierMessage(task))) return this.queued(task);
     // On a retry the broker may already have the message, so it is marked as a copy.
     const copy = tries === 0 ? undefined : clock.now();
     let exchange = exchangeName(prefix, 'task');
     let routingKey = taskKey(task.capability, task.priority);
     const isAddressed = task.assignedTo !== undefined || task.leastConnections === true;
     if (isAddressed || task.elsewhere === true) {
-      const agent = task.assignedTo ?? (await this.#reserve(agents, task));
-      if (agent !== undefined) {
+      const { assignedTo: agent } = task;
+      const choice = agent === undefined ? await agents.reserve(task.capability, task.id, task.isLost) : { agent };
+      if ('agent' in choice) {
         exchange = exchangeName(prefix, 'agent');
-        routingKey = agent;
-      } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
+        routingKey = choice.agent;
+      } else if (choice.none === 'reserved') return this.queued(task);
+      else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
     }
     // Only a task's first message is packed. A task that has failed before is sent individually.
     const isFirst = tries === 0 && task.attempt === 1 && task.deaths === undefined && task.elsewhere !== true;
@@ -204,15 +241,24 @@ export class Dispatcher {
       if (code === 'BROKER_REFUSED' || code === 'PAYLOAD_TOO_LARGE') throw error;
       // UNROUTABLE means that the inbox does not exist: the agent never joined or has left. Retry later, possibly with
       // another agent.
-      return this.#later(task, tries, code === 'UNROUTABLE' ? undefined : error);
+      return code === 'UNROUTABLE' ? this.#later({ ...task, isLost: true }, tries) : this.#later(task, tries, error);
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
     this.#confirmations.add(messageOf(task, task.checks));
   }
 
-  async #reserve(agents: AgentStore, task: ReadyTask): Promise<string | undefined> {
-    const answer = await agents.reserve(task.capability, task.id);
-    return 'agent' in answer ? answer.agent : undefined;
+  /** Whether an eager agent could run the task from a message that RabbitMQ already has. */
+  async #hasEarlierMessage(task: Sending): Promise<boolean> {
+    const { registry, tasks, bus, prefix } = this.#deps;
+    const { kind } = takersOf(await registry(), task);
+    if (task.hasMessage === true) return kind !== 'claiming';
+    if (kind !== 'eager') return false;
+    // The message of a lost eager agent has returned to its queue, unless that agent is still connected.
+    const holder = (await tasks.find(task.id))?.agent;
+    if (holder?.startsWith(BUS_ONLY) !== true) return false;
+    const queues = [taskQueue(prefix, task.capability, task.priority), inboxQueue(prefix, agentOf(holder))];
+    const states = await Promise.all(queues.map((queue) => bus.inspect(queue)));
+    return states.some((state) => state !== undefined && state.messages > 0);
   }
 
   /**
@@ -255,30 +301,28 @@ export class Dispatcher {
     // Tasks waiting in this dispatcher go first. Tasks in the store stay due until the next iteration.
     if (bus.state !== 'ready' || this.#waiting.length > 0) return false;
     const due = await tasks.due(RELAY_BATCH);
-    const backlog = new Map<string, boolean>();
+    if (due.length === 0) return false;
+    const registry = await this.#deps.registry();
+    const routes = new Map<string, { readonly takers: Takers; readonly queue: Memoized<QueueState | undefined> }>();
     const send: Sending[] = [];
-    for (const { task, confirmed, checks: before } of due) {
-      const waits = confirmed && (await this.#hasBacklog(task, backlog));
-      const { checks, copy, nextInMs } = recheck(before);
-      if (!waits) send.push(task);
+    const watch: DueTask[] = [];
+    for (const one of due) {
+      const { task } = one;
+      const route = routes.get(routeOf(task)) ?? {
+        takers: takersOf(registry, task),
+        queue: new Memoized(() => bus.inspect(taskQueue(this.#deps.prefix, task.capability, task.priority))),
+      };
+      routes.set(routeOf(task), route);
+      const action = await relayAction(one, route.takers, () => route.queue.get());
+      const { checks, copy, nextInMs } = recheck(one.checks);
+      if (action === 'watch') watch.push(one);
+      else if (action === 'send') send.push(task);
       else if (copy) send.push({ ...task, checks });
       else this.#confirmations.add(messageOf(task, checks), nextInMs);
     }
     this.dispatch(send, LAST_TRY);
+    await this.#lossWatch.add(watch);
     return due.length === RELAY_BATCH;
-  }
-
-  /** Whether the task's queue still holds messages. If so, a task confirmed long ago is probably still in it. */
-  async #hasBacklog(task: ReadyTask, known: Map<string, boolean>): Promise<boolean> {
-    if (task.assignedTo !== undefined || task.leastConnections === true) return false;
-    const queue = taskQueue(this.#deps.prefix, task.capability, task.priority);
-    let waits = known.get(queue);
-    if (waits === undefined) {
-      const state = await this.#deps.bus.inspect(queue);
-      waits = state === undefined || state.messages > 0;
-      known.set(queue, waits);
-    }
-    return waits;
   }
 
   /** Whether the store may assign tasks to agents with free slots. CloudEvents consumers expect all tasks in queues. */
@@ -290,16 +334,29 @@ export class Dispatcher {
     this.#deps.assigned.stop();
     this.#stopped = true;
     this.#inFlight -= this.#waiting.splice(0).length + this.#retries.splice(0).length;
+    this.#lossWatch.stop();
     this.#confirmations.stop();
   }
 }
 
-const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
-
-/** Identifies the confirmed message exactly: by the time the store is updated, the task may be at a later attempt. */
-function messageOf({ id, priority, attempt, deaths = 0 }: ReadyTask, checks = 0): ConfirmedMessage {
-  return { id, priority, attempt, deaths, checks };
+/** What a relay does with a due task. 'recheck': its message is probably queued, and a spare one does no harm. */
+async function relayAction(
+  { task, confirmed }: DueTask,
+  { kind }: Takers,
+  readQueue: () => Promise<QueueState | undefined>,
+): Promise<'send' | 'recheck' | 'watch'> {
+  const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
+  // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
+  const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
+  if (kind === 'eager') return needsAgent && !isSent ? 'send' : 'watch';
+  if (!isSent || needsAgent || task.assignedTo !== undefined) return 'send';
+  const queue = await readQueue();
+  if (queue === undefined) return 'recheck';
+  if (kind === 'claiming') return queue.messages > 0 ? 'recheck' : 'send';
+  return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
 }
+
+const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
 
 /**
  * The AMQP message of a ready task. All headers are scalars, and those with a default value are left out, because each

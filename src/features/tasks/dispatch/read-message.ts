@@ -8,10 +8,11 @@ import { InvalidInput, Malformed, PayloadTooLarge } from '../../../base/errors/e
 import { readJson } from '../../../base/json/parse.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
+import { RUN_ALIASES, TASK_ALIASES, translate } from '../../../wire/requests.js';
 import { rootOfBlob } from '../../blobs/contract.js';
-import { constraints, type TaskMessage, taskMessage, uniqueness } from '../contract.js';
+import { constraints, type RunSpec, runSpec, type TaskMessage, taskMessage, uniqueness } from '../contract.js';
 import { MAX_LINEAGE_BYTES } from '../lineage.js';
-import type { Limits, Stated } from '../prepare.js';
+import { type Limits, type Stated, validateRunSpec } from '../prepare.js';
 
 /** The size limit for a run or report. A run of 200,000 small tasks is 20 MiB. Parsing 64 MiB takes about 200 MiB. */
 const MAX_BYTES = 64 * 1024 * 1024;
@@ -47,6 +48,10 @@ export function parseBody(message: IncomingMessage): unknown {
     );
   return unwrapped(message).data;
 }
+
+/** Throws MALFORMED or INVALID_INPUT. */
+export const decodeRun = (message: IncomingMessage): RunSpec =>
+  validateRunSpec(translate(RUN_ALIASES, runSpec, parseBody(message)));
 
 /**
  * Reads the task of a delivered message. Messages that Muster dispatched were validated when the task was submitted;
@@ -166,11 +171,16 @@ export function misnamedIn(data: unknown, fields: Iterable<string>, synonyms: Sy
   return found.length === 0 ? undefined : found.join('; ');
 }
 
+/** A task message without aliases and nulls. Throws INVALID_INPUT. */
+export const translateTask = (data: unknown): unknown => translate(TASK_ALIASES, taskMessage, data);
+
 /** Validates a task from another program. Throws INVALID_INPUT, including for unknown fields. */
 export function readForeignTask(data: unknown): TaskMessage {
   const misnamed = misnamedIn(data, FIELDS, TASK_SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The task message', misnamed);
-  const task = validate(foreignTask, data, 'The task message');
+  const task = validate(foreignTask, translateTask(data), 'The task message');
+  if (task.defaults !== undefined)
+    throw InvalidInput('The task message', "Muster sets 'defaults'; omit it, and set the level on the agent");
   const place = [task.parent, task.root, task.hops];
   if (place.includes(undefined) && place.some((field) => field !== undefined))
     throw InvalidInput(

@@ -9,7 +9,9 @@ import type { Opening, TaskModel, TaskRecord } from './model.js';
 export interface AgentView {
   isAgent(instance: string): boolean;
   /** The agents that offer a capability. */
-  offers(capability: string): readonly { readonly instance: string; readonly capacity: number }[];
+  offers(
+    capability: string,
+  ): readonly { readonly instance: string; readonly capacity: number; readonly asks?: boolean }[];
   /** Whether the agent is eligible for least-connections tasks. */
   isEligible(instance: string): boolean;
   isDraining(instance: string): boolean;

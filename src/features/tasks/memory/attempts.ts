@@ -6,13 +6,14 @@ import { applyDeclared } from '../../admission/memory/declared.js';
 import { blockingStart, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
-import { isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
+import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
   ClaimRequest,
   Grant,
+  Heartbeat,
   Overdue,
   ReadyTask,
   SettleAnswer,
@@ -41,7 +42,7 @@ import { resumeWaiters, suspend } from './suspended.js';
 
 /** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */
 const QUEUED_MS = 60_000;
-/** For this long, the store assumes that such an agent may take any task of the capability. */
+/** For this long, the store assumes that an eager agent may take any task of the capability. */
 const BUS_ONLY_MS = 3_600_000;
 
 export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
@@ -52,7 +53,7 @@ export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
 }
 
 function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
-  const { id, holder, deaths, attempt, copy } = request;
+  const { id, holder, deaths, attempt, copy, nonce } = request;
   const record = model.tasks.get(id);
   if (record === undefined) return { outcome: 'unknown' };
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
@@ -60,18 +61,26 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
   const isOwn = record.state === 'running' && record.holder === holder;
   if (record.finishedAt === undefined && !isOwn && isDraining(model, holder)) return { outcome: 'draining' };
+  // The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
+  if (!hasStarted(request)) record.queuedFor = undefined;
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
   const grant = isReady ? start(model, record, request) : undefined;
+  // An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
+  const source = nonce === undefined ? { attempt, copy } : { attempt: grant?.attempt, copy: nonce };
   if (grant === undefined) {
     if (record.state !== 'running') return { outcome: 'obsolete', state: record.state };
-    return { outcome: 'held', by: record.holder!, ...(isSecondCopy(record, request) ? { second: true } : {}) };
+    return {
+      outcome: 'held',
+      by: record.holder!,
+      ...(isSecondCopy(record, { ...request, ...source }) ? { second: true } : {}),
+    };
   }
   if (holder.startsWith(BUS_ONLY)) {
-    record.beganWith = { attempt, copy };
+    record.beganWith = source;
     model.queued.set(record.task.capability, model.now + QUEUED_MS);
-    model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
+    if (hasStarted(request)) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
   }
   return { outcome: 'granted', ...grant };
 }
@@ -86,11 +95,11 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
   } else if (isReturnedRetry(model, record)) {
     model.timers.delete(request.id);
     record.readyAt = Math.min(model.now, record.dueAt!);
-  } else if (record.state === 'limited' && record.task.locks === undefined && request.holder.startsWith(BUS_ONLY)) {
+  } else if (record.state === 'limited' && record.task.locks === undefined && hasStarted(request)) {
     // The agent has started it. Rejecting the claim would run the task twice.
     stopWaiting(model, record);
     record.readyAt = model.now;
-  } else if (record.state === 'scheduled' && record.task.locks === undefined && request.holder.startsWith(BUS_ONLY)) {
+  } else if (record.state === 'scheduled' && record.task.locks === undefined && hasStarted(request)) {
     // Likewise, from the message of another publisher.
     model.timers.delete(request.id);
     record.readyAt = model.now;
@@ -325,9 +334,12 @@ export function rescue(
   holder: string,
   maxLost: number,
   limit: number,
+  heartbeat?: Heartbeat,
 ): Awaited<ReturnType<TaskStore['rescue']>> {
   const changes = newChanges();
-  for (const id of [...(model.held.get(holder) ?? [])].sort().slice(0, limit)) {
+  const held = [...(model.held.get(holder) ?? [])].sort();
+  const lost = heartbeat === undefined ? held : held.filter((id) => !renew(model, model.tasks.get(id)!, heartbeat));
+  for (const id of lost.slice(0, limit)) {
     const record = model.tasks.get(id)!;
     record.lost += 1;
     addToHistory(model, record, { code: 'AGENT_LOST', message: 'Its agent vanished while running it.' });
@@ -346,7 +358,13 @@ export function rescue(
   const { more, budget } = releaseDependents(model, changes, DEPENDENT_BATCH_SIZE);
   admitFreed(model, changes, budget);
   resumeWaiters(model, changes);
-  return { rescued: changes.ready, ended: changes.ended, more: more || model.held.has(holder) };
+  return { rescued: changes.ready, ended: changes.ended, more: more || lost.length > limit };
+}
+
+/** Returns whether the attempt is still alive. */
+function renew({ now }: TaskModel, record: TaskRecord, { holding, leaseMs }: Heartbeat): boolean {
+  if (holding.includes(record.task.id)) record.renewedAt = now;
+  return now < Math.max(record.startedAt ?? 0, record.renewedAt ?? 0) + leaseMs;
 }
 
 export function overdue(model: TaskModel, graceMs: number, limit: number): Overdue[] {

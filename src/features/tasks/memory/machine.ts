@@ -18,6 +18,7 @@ import type {
   EndedRun,
   HandoffAnswer,
   HandoffRequest,
+  Heartbeat,
   NewRun,
   Redrive,
   Settlement,
@@ -90,8 +91,8 @@ const commands = {
   setOpenings,
   setGates,
   overdue: (model: TaskModel, c: { graceMs: number; limit: number }) => overdue(model, c.graceMs, c.limit),
-  rescue: (model: TaskModel, c: { holder: string; maxLost: number; limit: number }) =>
-    rescue(model, c.holder, c.maxLost, c.limit),
+  rescue: (model: TaskModel, c: { holder: string; maxLost: number; limit: number; heartbeat?: Heartbeat }) =>
+    rescue(model, c.holder, c.maxLost, c.limit, c.heartbeat),
   redrive: (model: TaskModel, c: Redrive) => redrive(model, c),
   retire: (model: TaskModel, c: { id: string; workflow: string }) => retire(model, c.id, c.workflow),
   reserveDeadLetters: (model: TaskModel, c: { limit: number; inHand?: readonly string[] }) =>
@@ -194,7 +195,11 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
       const entry = index.get(id)!;
       const record = model.tasks.get(id)!;
       if (record.withheldBy !== undefined) withhold(model, record, record.withheldBy);
-      if (record.withheldBy !== undefined || !mayPublish(model, record)) continue;
+      if (record.withheldBy !== undefined) continue;
+      if (!mayPublish(model, record)) {
+        if (isConfirmed(entry)) record.queuedFor = record.attempt + 1;
+        continue;
+      }
       // Keep the fraction, which encodes the confirm and the check count (rules/outbox.ts).
       index.set(id, model.now + DISPATCH_MS + (entry % 1));
       found.push({ task: describe(record), confirmed: isConfirmed(entry), checks: checksOf(entry) });

@@ -85,6 +85,10 @@ export interface TaskRecord {
   effects?: Map<string, string>;
   /** The message copy from which a bus-only agent started the attempt, if reported. */
   beganWith?: Pick<ClaimRequest, 'attempt' | 'copy'>;
+  /** When a heartbeat of a bus-only agent last listed it. */
+  renewedAt?: number;
+  /** The attempt for which RabbitMQ has a message from before the task last became ready. */
+  queuedFor?: number | undefined;
   /** For a retry whose message waits in RabbitMQ: when it is due. */
   dueAt?: number;
   /** The last `dueAt` whose message RabbitMQ confirmed. */

@@ -83,7 +83,9 @@ export function unblock(model: TaskModel, task: TaskRecord, changes: Changes): v
 }
 
 /** The ready task with everything needed to publish its message. */
-export function describe({ task, context, attempt, deaths }: TaskRecord): ReadyTask {
+export function describe({ task, context, attempt, deaths, queuedFor, submittedPriority }: TaskRecord): ReadyTask {
+  // A redrive or a change of priority makes a message obsolete.
+  const hasMessage = queuedFor === attempt + 1 && deaths === 0 && submittedPriority === undefined;
   return {
     id: task.id,
     capability: task.capability,
@@ -96,6 +98,7 @@ export function describe({ task, context, attempt, deaths }: TaskRecord): ReadyT
     assignedTo: task.assignedTo,
     ...(task.leastConnections === true ? { leastConnections: true } : {}),
     ...(deaths === 0 ? {} : { deaths }),
+    ...(hasMessage && { hasMessage }),
   };
 }
 

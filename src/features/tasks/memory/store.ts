@@ -363,10 +363,12 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'overdue', graceMs, limit });
   }
 
-  async rescue(...[holder, maxLost, limit, spare]: Parameters<TaskStore['rescue']>): ReturnType<TaskStore['rescue']> {
+  async rescue(
+    ...[holder, maxLost, limit, spare, heartbeat]: Parameters<TaskStore['rescue']>
+  ): ReturnType<TaskStore['rescue']> {
     this.#world.checkAvailable();
     if (spare === true && this.#world.registry.alive(holder)) return { rescued: [], ended: [], more: false };
-    return this.#world.carryOut({ do: 'rescue', holder, maxLost, limit });
+    return this.#world.carryOut({ do: 'rescue', holder, maxLost, limit, heartbeat });
   }
 
   async redrive(redrive: Parameters<TaskStore['redrive']>[0]): ReturnType<TaskStore['redrive']> {

@@ -59,6 +59,7 @@ export function submit(
     history: [],
     open: new Set(task.requiresApproval ? [APPROVAL] : []),
   };
+  if (task.hasMessage === true) record.queuedFor = 1;
   if (joinOrder(model, record)) record.state = 'blocked';
   askIfLast(model, record);
   model.tasks.set(task.id, record);

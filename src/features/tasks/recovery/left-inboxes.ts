@@ -96,7 +96,7 @@ async function replace(bus: Bus, delivery: Delivery, exchange: string, routingKe
  */
 function isAddressed({ message }: Delivery): boolean {
   try {
-    return (JSON.parse(message.body.toString()) as { assigned_to?: unknown } | null)?.assigned_to !== undefined;
+    return (JSON.parse(message.body.toString()) as { assigned_to?: unknown } | null)?.assigned_to != null;
   } catch {
     return false;
   }

@@ -7,7 +7,7 @@ import { TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
 import { type SettleForDeps, settleFor } from '../attempts/settle-on-behalf.js';
-import type { Overdue } from '../store-types.js';
+import type { Heartbeat, Overdue } from '../store-types.js';
 
 const INTERVAL_MS = 1000;
 /**
@@ -103,11 +103,11 @@ export async function rescueAll(
   { tasks, taskCommands, emitter }: Pick<SettleForDeps, 'tasks' | 'taskCommands' | 'emitter'>,
   instance: string,
   cause: RescueCause,
-  { own = false } = {},
+  { own = false, heartbeat }: { readonly own?: boolean; readonly heartbeat?: Heartbeat } = {},
 ): Promise<number> {
   let rescued = 0;
   for (let more = true; more; ) {
-    const answer = await tasks.rescue(instance, MAX_LOST, BATCH, !own);
+    const answer = await tasks.rescue(instance, MAX_LOST, BATCH, !own, heartbeat);
     rescued += answer.rescued.length;
     for (const task of answer.rescued)
       emitter.emit('task.rescued', { task: task.id, capability: task.capability, agent: agentOf(instance), cause });

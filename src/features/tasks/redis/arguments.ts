@@ -81,6 +81,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     risk: task.risk,
     defaults: task.defaults && indexOfLevel(task.defaults),
     order_key: task.orderKey,
+    queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,
     // Earlier versions do not compare a message with a task that has this field.
     merged: task.hasPriorityOfKey === true ? 0 : undefined,

@@ -111,8 +111,18 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
   async function claimBatch(items: readonly ClaimRequest[]): Promise<ClaimAnswer[]> {
     const args: Argument[] = [];
-    for (const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '', defaults } of items)
-      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority, indexOfLevel(defaults));
+    for (const {
+      id,
+      holder,
+      redelivered,
+      deaths = '',
+      attempt = '',
+      copy = '',
+      priority = '',
+      defaults,
+      nonce,
+    } of items)
+      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority, indexOfLevel(defaults), nonce ?? '');
     const replies = (await call('claim', args)) as Reply[];
     return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));
   }
@@ -352,8 +362,11 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return ids.filter((_, i) => each[i] === 0);
     },
 
-    async rescue(...[holder, maxLost, limit, spare]: Parameters<TaskStore['rescue']>): ReturnType<TaskStore['rescue']> {
-      const reply = await call('rescue', [holder, maxLost, limit, spare === true ? 1 : 0]);
+    async rescue(
+      ...[holder, maxLost, limit, spare, heartbeat]: Parameters<TaskStore['rescue']>
+    ): ReturnType<TaskStore['rescue']> {
+      const renewal = heartbeat === undefined ? [] : [heartbeat.leaseMs, ...heartbeat.holding];
+      const reply = await call('rescue', [holder, maxLost, limit, spare === true ? 1 : 0, ...renewal]);
       const { ready, ended, more } = releasedTasks(reply as Released);
       return { rescued: ready, ended, more };
     },

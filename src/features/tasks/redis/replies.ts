@@ -26,6 +26,7 @@ import type {
 type ReadyReply = [
   ...[id: string, capability: string, priority: PriorityClass, attempt: number, body: string],
   ...[traceparent: string, root: string, hops: number, assignedTo: string, leastConnections: string, deaths: number],
+  hasMessage: number,
 ];
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** A ReadyReply plus the fields that assign-ready.lua adds for an assigned task. */
@@ -58,6 +59,7 @@ export function readyTask(reply: Reply): ReadyTask {
     assignedTo,
     leastConnections,
     deaths,
+    hasMessage,
     holder,
     granted,
   ] = reply as ReadyReply | AssignedReply;
@@ -74,6 +76,7 @@ export function readyTask(reply: Reply): ReadyTask {
   if (assignedTo !== '') task.assignedTo = assignedTo;
   if (leastConnections !== '') task.leastConnections = true;
   if (deaths !== 0) task.deaths = deaths;
+  if (hasMessage === 1) task.hasMessage = true;
   if (holder !== undefined) task.assigned = { holder, grant: grant(id, granted!) };
   return task;
 }
@@ -205,6 +208,7 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   }
   if (reply === 'waits') return { outcome: 'accepted' };
   const ready = describe(task, context);
+  if (task.hasMessage === true) ready.hasMessage = true;
   const [, holder, token, level] = reply.split(' ');
   if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token), level) };
   return { outcome: 'accepted', ready };

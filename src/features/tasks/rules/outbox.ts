@@ -29,10 +29,13 @@ export function checksOf(entry: number): number {
   return isConfirmed(entry) ? ((entry % 1) - 0.5) * STEPS : 0;
 }
 
+/** The least time since a message was published, at the check that follows `checks` earlier ones. */
+export const minAgeMs = (checks: number): number => Math.max(0, checks - 1) * RECHECK_MS;
+
 export interface Recheck {
   /** Number of checks, including this one. */
   readonly checks: number;
-  /** Whether to publish a copy, because the message may be lost even though its queue is not empty. */
+  /** Whether to publish a copy, because the message may be lost even though its queue is not empty (see takers.ts). */
   readonly copy: boolean;
   readonly nextInMs: number;
 }

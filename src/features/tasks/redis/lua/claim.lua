@@ -9,6 +9,7 @@
 --   copy: the marker of a republished message | 0: the original
 --   class: the priority in the message
 --   level: the index of the holder's level of defaults
+--   nonce: identifies the request of a bus-only agent that waits for this decision
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
@@ -23,7 +24,7 @@ local EARLY_MS = 50
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
 local QUEUED_MS = 60000
--- For this long, the store assumes that such an agent may take any task of the capability (admission/invitations.lua).
+-- For this long, the store assumes that an eager agent may take any task of the capability (admission/invitations.lua).
 local BUS_ONLY_MS = 3600000
 
 -- Whether both values are known and different.
@@ -38,7 +39,7 @@ local function begun_with(task)
   return attempt, copy
 end
 
--- A bus-only agent acks a message only when its task is done, so a redelivery means that it has abandoned the task,
+-- An eager agent acks a message only when its task is done, so a redelivery means that it has abandoned the task,
 -- even with a valid lease: the agent may have restarted. Redelivery of a different copy proves nothing.
 local function is_abandoned(task, redelivered, attempt, copy)
   if task.state ~= 'running' or redelivered ~= '1' or not is_bus_only(task.holder) then return false end
@@ -87,7 +88,7 @@ end
 
 -- A message can also start a task that is not stored as ready. Treats such a task as ready.
 -- -> whether it is such a task
-local function make_claimable(id, task, holder, redelivered, attempt, copy)
+local function make_claimable(id, task, redelivered, attempt, copy)
   if is_abandoned(task, redelivered, attempt, copy) then
     redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
     drop_timeout(id, task.timeout, task.deadline_at)
@@ -97,11 +98,11 @@ local function make_claimable(id, task, holder, redelivered, attempt, copy)
   elseif task.state == 'retrying' and task.due_at and now + EARLY_MS >= tonumber(task.due_at) then
     -- The broker returns a retry when it is due.
     task.ready_at = digits(math.min(now, tonumber(task.due_at)))
-  elseif task.state == 'limited' and not task.locks and is_bus_only(holder) then
+  elseif task.state == 'limited' and not task.locks and task.has_started then
     -- The agent has started it. Rejecting the claim would run the task twice.
     limits().stop_waiting(id, task)
     task.ready_at = NOW
-  elseif task.state == 'scheduled' and not task.locks and is_bus_only(holder) then
+  elseif task.state == 'scheduled' and not task.locks and task.has_started then
     -- Likewise, from the message of another publisher.
     task.ready_at = NOW
   else
@@ -117,7 +118,7 @@ local function has_old_priority(id, task, class)
   return differ(class, current or '')
 end
 
-local function claim(id, holder, redelivered, deaths, attempt, copy, class, level)
+local function claim(id, holder, redelivered, deaths, attempt, copy, class, level, nonce)
   local task = read_task(id)
   if not task.state then return { 'unknown' } end
   -- The task was redriven since, possibly with another payload, capability or agent.
@@ -126,20 +127,30 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   if not task.finished_at and not (task.state == 'running' and task.holder == holder) and is_draining(holder) then
     return { 'draining' }
   end
+  task.has_started = is_bus_only(holder) and nonce == ''
+  -- The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
+  if task.queued_for and not task.has_started then
+    task.queued_for = nil
+    redis.call('HDEL', key_of('task', id), TASK.queued_for)
+  end
   local has_timer = task.state == 'retrying' or task.state == 'scheduled'
   local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
-    and make_claimable(id, task, holder, redelivered, attempt, copy)
+    and make_claimable(id, task, redelivered, attempt, copy)
   local grant = is_ready and start(id, task, holder, level)
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
   if is_ready and has_timer then redis.call('ZREM', PREFIX .. ':timers', id) end
+  -- An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
+  if nonce ~= '' then attempt, copy = grant and string.match(grant, '^%d+') or '', nonce end
   if not grant then
     if task.state ~= 'running' then return { 'obsolete', task.state } end
     return { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
   end
   if is_bus_only(holder) then
-    -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
     redis.call('HSET', key_of('task', id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
     redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
+  end
+  if task.has_started then
+    -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
     redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', BUS_ONLY_MS)
   elseif not leased[holder] then
     leased[holder] = true
@@ -151,8 +162,8 @@ end
 local answers = {}
 write_after(function()
   local budget, ready = BUDGET, {}
-  for i = 4, #ARGV, 8 do
-    local answer = claim(unpack(ARGV, i, i + 7))
+  for i = 4, #ARGV, 9 do
+    local answer = claim(unpack(ARGV, i, i + 8))
     budget = admit_freed(budget, ready)
     if #ready > 0 then answer, ready = { 'released', answer, ready }, {} end
     answers[#answers + 1] = answer

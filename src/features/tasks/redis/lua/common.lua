@@ -141,11 +141,14 @@ end
 -- The reply form of a ready task, parsed by `readyTask` in replies.ts. `record` is not sent; it saves the script a
 -- second read.
 local function describe(id, task)
+  local attempt = (tonumber(task.attempt) or 0) + 1
+  -- A redrive or a change of priority makes a message obsolete.
+  local has_message = tonumber(task.queued_for) == attempt and not task.deaths and not task.submitted_priority
   return {
     id,
     task.capability,
     tonumber(task.priority),
-    (tonumber(task.attempt) or 0) + 1,
+    attempt,
     redis.call('GET', key_of('body', id)) or '',
     task.traceparent or '',
     task.root or '',
@@ -153,6 +156,7 @@ local function describe(id, task)
     task.assigned_to or '',
     task.least_connections or '',
     tonumber(task.deaths) or 0,
+    has_message and 1 or 0,
     record = task,
   }
 end

@@ -22,6 +22,8 @@ for class = 0, 3 do
       local is_confirmed = fraction > 0
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
       found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, is_confirmed and (fraction - 0.5) * 2048 or 0 }
+    elseif score % 1 > 0 then
+      redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
     end
   end
   if #found >= max then break end

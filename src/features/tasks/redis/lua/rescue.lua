@@ -7,17 +7,38 @@
 --   max_lost: the maximum number of agents that a task may lose
 --   the maximum number of tasks to reclaim in this call
 --   only_ended: 1: do nothing if the instance's lease is valid | 0
+--   for a heartbeat: lease_ms, and the tasks that it lists. Only attempts that none has listed for that long are lost
 -- Reply: {tasks that are now ready}, {tasks that ended}, 1 if work remains | 0
-local holder, max_lost, max, only_ended = unpack(ARGV, 4, 7)
+local holder, max_lost, max, only_ended, lease_ms = unpack(ARGV, 4, 8)
 -- The instance may have renewed its lease since the caller checked, and may still be running its tasks.
 if only_ended == '1' then
   local lease = tonumber(redis.call('ZSCORE', PREFIX .. ':instances', holder) or 0)
   if lease > now then return { {}, {}, 0 } end
 end
 local held = PREFIX .. ':held:' .. holder
+
+-- Renews the listed attempts. -> up to `max` lost ones, which leave `held`; and whether there are more
+local function pop_unlisted()
+  local listed, lost = {}, {}
+  for i = 9, #ARGV do listed[ARGV[i]] = true end
+  for _, id in ipairs(redis.call('SMEMBERS', held)) do
+    local task = HMGET(key_of('task', id), TASK.started_at, TASK.renewed_at)
+    if listed[id] and task.started_at then
+      redis.call('HSET', key_of('task', id), TASK.renewed_at, NOW)
+    elseif now >= math.max(tonumber(task.started_at) or 0, tonumber(task.renewed_at) or 0) + tonumber(lease_ms) then
+      if #lost == tonumber(max) then return lost, true end
+      redis.call('SREM', held, id)
+      lost[#lost + 1] = id
+    end
+  end
+  return lost, false
+end
+
+local function pop_any() return redis.call('SPOP', held, max), redis.call('SCARD', held) > 0 end
+
 local ready, ended, parents = {}, {}, {}
 -- Sorted for determinism: if a dependent waits for several of these tasks, the first one decides how it ends.
-local ids = redis.call('SPOP', held, max)
+local ids, has_more = (lease_ms and pop_unlisted or pop_any)()
 table.sort(ids)
 for _, id in ipairs(ids) do
   local key = key_of('task', id)
@@ -43,6 +64,6 @@ end
 local more, budget = release_dependents(parents, BUDGET, ready, ended)
 admit_freed(budget, ready)
 resume_waiters(ready)
-if redis.call('SCARD', held) > 0 then more = 1 end
+if has_more then more = 1 end
 flush_notices()
 return { ready, ended, more }

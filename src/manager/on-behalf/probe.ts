@@ -1,5 +1,5 @@
-// The breaker check for a task that an HTTP agent has claimed. The result of a probe may be reported to another API
-// process or to a manager, so the probe stays reserved for as long as the agent holds the task.
+// The breaker check for a task that an HTTP or bus-only agent has claimed. The result of a probe may be reported to
+// another process, so the probe stays reserved for as long as the agent holds the task.
 
 import { agentOf } from '../../base/instances.js';
 import { isProbeStuck } from '../../features/admission/stuck-probe.js';

@@ -1,4 +1,4 @@
-// Checks a task's input against the schema that its HTTP agent registered, as an SDK agent does before its handler runs.
+// Checks a task's input against the schema that its agent registered, as an SDK agent does before its handler runs.
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkAgainst } from '../../base/json/schema.js';
 import type { CapabilityRecord } from '../../features/registry/contract.js';

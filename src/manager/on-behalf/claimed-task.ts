@@ -1,4 +1,4 @@
-// Prepares a claimed task for the claim response of an HTTP agent.
+// Prepares a claimed task for the response to an HTTP or bus-only agent.
 
 import { type DefaultsLevel, levelField } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
