@@ -13,6 +13,7 @@ const EXTENDED = [
   // Packaging and deployment.
   'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
   'deploy/',
+  'protocol/clients.test.ts',
   'faults/backup-restore.test.ts',
   'access/permissions.live.test.ts',
 ];

@@ -49,7 +49,7 @@ function asyncapi({ contracts, topology, events, version }) {
       { ...CAPABILITY, ...CLASS },
     ),
     submit: channel('Runs', 'run', exchange('submit'), ['run']),
-    result: channel('Reports of bus-only agents', '{type}', exchange('result'), ['report'], {
+    result: channel('Reports of bus-only agents', '{type}', exchange('result'), ['report', 'start-request'], {
       type: { description: "The report's type; not used for routing." },
     }),
     agent: channel(

@@ -42,7 +42,7 @@ const PARTS = {
     folders: ['agent', 'chaos', 'sim'],
   },
   packaging: {
-    description: 'The package, templates, deployment files and permissions',
+    description: 'The package, templates, AMQP clients, deployment files and permissions',
     projects: EXTENDED,
   },
 };

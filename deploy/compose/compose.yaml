@@ -16,9 +16,8 @@ x-safe: &safe
 x-muster: &muster
   <<: *safe
   image: muster:local
-  build: &build
-    context: ../..
-    target: muster
+  # One service builds each image, because concurrent builds of one tag can fail.
+  pull_policy: never
   stop_grace_period: 45s
   # Passes on the settings of .env. Those in `environment` take precedence.
   env_file: [settings.list]
@@ -113,6 +112,9 @@ services:
   # Creates the logins of managers and pools. Only this service uses the administrator logins.
   access:
     <<: *muster
+    build: &build
+      context: ../..
+      target: muster
     command: [access, apply, --agents, /etc/muster/agents.yaml, --redis, --rotate]
     restart: on-failure:5
     healthcheck: { disable: true }
@@ -173,9 +175,6 @@ services:
   greeter:
     <<: *muster
     image: muster-agents:local
-    build: &agents-build
-      <<: *build
-      target: agents
     entrypoint: [sh, -c, 'exec node /app/dist/cli/reference-agent.js greeter "greeter-$$(hostname)"']
     networks: *scraped
     depends_on: *after-topology
@@ -192,7 +191,10 @@ services:
   agents:
     <<: *muster
     image: muster-agents:local
-    build: *agents-build
+    # The greeter uses this image too.
+    build:
+      <<: *build
+      target: agents
     entrypoint: [sh, -c, 'exec node /app/dist/cli/reference-agent.js code-review "code-review-$$(hostname)"']
     networks: *scraped
     depends_on: *after-topology

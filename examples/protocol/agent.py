@@ -3,89 +3,100 @@
 
 It returns its input in upper case. For tests, the input can make it slow ("seconds") or make the first attempts fail ("failures").
 """
-import hashlib
 import json
 import os
-import re
 import signal
 import sys
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pika
 
 prefix = os.environ.get("MUSTER_PREFIX", "muster")
 agent, capability = sys.argv[1], sys.argv[2]
+card = {"agent_id": agent, "agent_name": agent, "asks_to_start": True}
+card["capabilities"] = [{"name": capability, "description": "Shouts.", "parameters": {"text": "str"}}]
 parameters = pika.URLParameters(os.environ["AMQP_URL"])
 user = parameters.credentials.username  # RabbitMQ refuses any other user_id, so Muster knows the sender
 connection = pika.BlockingConnection(parameters)
 channel = connection.channel()
-channel.confirm_delivery()
-stopping = False
-
-
-def report(kind, **fields):
-    """Returns when RabbitMQ has confirmed the report. Acknowledge the delivery only after that."""
-    channel.basic_publish(
-        f"{prefix}.result",
-        kind,
-        json.dumps({"type": kind, **fields}),
-        pika.BasicProperties(type=kind, content_type="application/json", delivery_mode=2, user_id=user),
-    )
+process = f"{agent}-{uuid.uuid4().hex[:6]}"  # the user of this agent may declare and bind names of this form
+worker = ThreadPoolExecutor(1)  # the main thread must keep sending heartbeats
+responses, holding, stopping = {}, [], False
 
 
 def handle(parameters, attempt):
-    connection.sleep(parameters.get("seconds", 0))  # sleeps, but still sends heartbeats to RabbitMQ
+    time.sleep(parameters.get("seconds", 0))
     if attempt <= parameters.get("failures", 0):
         raise RuntimeError(f"attempt {attempt} was to fail")
     return {"text": parameters["text"].upper(), "by": agent}
 
 
-def read(properties, body):
-    """Returns the id and the fields of a task, also from a CloudEvent. Raises ValueError if it is unreadable."""
-    task, headers = json.loads(body), properties.headers or {}
-    event = {name: headers.get(f"cloudEvents_{name}") for name in ("id", "source")}
-    if (properties.content_type or "").startswith("application/cloudevents"):
-        event, task = task, task.get("data") if isinstance(task, dict) else None
-    if not isinstance(task, dict) or "capability" not in task:
-        raise ValueError("it is no task: it names no capability")
-    task_id = task.get("id") or event["id"] or properties.message_id
-    if not task_id:
-        raise ValueError("it has no id")
-    if event["id"] == task_id and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,63}", task_id):
-        # An event id can be any string. Derive the task id as Muster does.
-        task_id = "event-" + hashlib.sha256(f"{event['source']} {task_id}".encode()).hexdigest()[:40]
-    return task_id, task
+def send(kind, call=None, **fields):
+    properties = pika.BasicProperties(delivery_mode=2, user_id=user, reply_to=f"reply.{process}", correlation_id=call)
+    channel.basic_publish(f"{prefix}.result", kind, json.dumps({"type": kind, "agent_id": agent, **fields}), properties)
+
+
+def ask(kind, **fields):
+    """Repeats a report until a manager responds, and returns the response."""
+    call, repeat_at = str(uuid.uuid4()), 0
+    responses[call] = None
+    while responses[call] is None:
+        if time.monotonic() >= repeat_at:
+            send(kind, call, **fields)
+            repeat_at = time.monotonic() + 10
+        connection.process_data_events(time_limit=1)
+    return responses.pop(call)
+
+
+def receive(_, method, properties, body):
+    if properties.type != "report_response":
+        return answer(method, properties, body)
+    response = json.loads(body)
+    if response["status"] == "refused":
+        print(response["error"]["message"], file=sys.stderr, flush=True)
+        if response["error"]["code"] == "AGENT_NOT_FOUND":
+            return send("agent.register", agent=card)
+    if properties.correlation_id in responses:
+        responses[properties.correlation_id] = response
 
 
 def take(method, properties, body):
+    delivery = {
+        "nonce": str(uuid.uuid4()),
+        "routing_key": method.routing_key,
+        "redelivered": method.redelivered,
+        "message_id": properties.message_id,
+        "app_id": properties.app_id,
+        "content_type": properties.content_type,
+        "headers": {name: str(value) for name, value in (properties.headers or {}).items()},
+    }
     try:
-        task_id, task = read(properties, body)
-    except (ValueError, RecursionError, KeyError) as error:
-        # Not requeued, since no agent can read it. `muster dlq list` shows the cause.
-        print(f"rejected a message: {error}", file=sys.stderr, flush=True)
-        channel.basic_reject(method.delivery_tag, requeue=False)
-        return
-    headers = properties.headers or {}
-    attempt, copy = headers.get("x-muster-attempt", 1), headers.get("x-muster-copy", 0)
-    of_task = {"task_id": task_id, "agent_id": agent, "attempt": attempt}
-    delivery = {"redelivered": method.redelivered, "copy": copy, "routing_key": method.routing_key}
-    report("task.started", **of_task, **delivery, task=task)
-    if properties.app_id != "muster" and task.get("constraints", {}).get("requires_approval"):
-        channel.basic_ack(method.delivery_tag)  # the task is now stored, and is published again after approval
-        return
-    try:
-        report("task.progressed", **of_task, fraction=0.1, note="warming up")
-        report("task.completed", **of_task, output=handle(task.get("parameters", {}), attempt))
-    except Exception as error:  # without a report, the task would be redelivered repeatedly
-        problem = {"code": type(error).__name__, "message": str(error)}
-        # A retry cannot fix invalid parameters.
-        is_wrong = isinstance(error, (KeyError, TypeError, AttributeError))
-        report("task.failed", **of_task, error=problem, retryable=not is_wrong)
+        delivery["body"] = body.decode()
+    except UnicodeDecodeError:
+        return channel.basic_reject(method.delivery_tag, requeue=False)
+    response = ask("task.started", delivery=delivery)
     channel.basic_ack(method.delivery_tag)
+    if response["status"] == "accepted":
+        run(response["task"])
 
 
-def answer(_, method, properties, body):
+def run(task):
+    about = {"task_id": task["id"], "attempt": task["attempt"]}
+    holding.append(task["id"])
+    send("task.progressed", **about, fraction=0.1, note="warming up")
+    work = worker.submit(handle, task["parameters"], task["attempt"])
+    while not work.done():
+        connection.process_data_events(time_limit=0.05)
+    if error := work.exception():
+        ask("task.failed", **about, error={"code": type(error).__name__, "message": str(error)})
+    else:
+        ask("task.completed", **about, output=work.result())
+    holding.remove(task["id"])
+
+
+def answer(method, properties, body):
     try:
         request = json.loads(body)
         event_id, source, action = request["event_id"], request["source_agent"], request["action"]
@@ -118,21 +129,9 @@ def answer(_, method, properties, body):
     )
 
 
-def beat():
-    report("agent.heartbeat", agent_id=agent)
-    connection.call_later(30, beat)
-
-
-def wait_for(queue):
-    """Waits for the queues, which a manager declares after the registration."""
-    while not stopping:
-        try:
-            probe = connection.channel()
-            probe.queue_declare(queue, passive=True)
-            probe.close()
-            return
-        except pika.exceptions.ChannelClosedByBroker:
-            connection.sleep(0.1)
+def beat(seconds):
+    send("agent.heartbeat", holding=holding)
+    connection.call_later(seconds, lambda: beat(seconds))
 
 
 def stop(*_):
@@ -144,19 +143,16 @@ signal.signal(signal.SIGTERM, stop)
 signal.signal(signal.SIGINT, stop)
 
 # Requests to this agent have the key `request.bus:<agent id>`, broadcasts have an empty key.
-mailbox = f"{prefix}.instance.{agent}-{uuid.uuid4().hex[:6]}"  # the user of this agent may declare a queue with this name
-channel.queue_declare(mailbox, exclusive=True)
-for key in (f"request.bus:{agent}", ""):
-    channel.queue_bind(mailbox, f"{prefix}.request", key)
-channel.basic_consume(mailbox, answer, auto_ack=True)
+mailbox = channel.queue_declare(f"{prefix}.instance.{process}", exclusive=True).method.queue
+for exchange, key in (("reply", f"reply.{process}"), ("request", f"request.bus:{agent}"), ("request", "")):
+    channel.queue_bind(mailbox, f"{prefix}.{exchange}", key)
+channel.basic_consume(mailbox, receive, auto_ack=True)
 
-card = {"agent_id": agent, "agent_name": agent, "capacity": 1}
-card["capabilities"] = [{"name": capability, "description": "Shouts.", "parameters": {"text": "str"}}]
-report("agent.register", agent=card)
+registration = ask("agent.register", agent=card)
+if "heartbeat_seconds" not in registration:
+    sys.exit("The card was refused, or the manager is older than 0.3.")
+beat(registration["heartbeat_seconds"])
 queues = [f"{prefix}.task.{capability}.p{priority}" for priority in range(4)] + [f"{prefix}.inbox.{agent}"]
-for queue in queues:
-    wait_for(queue)
-connection.call_later(30, beat)
 print("ready", flush=True)
 
 while not stopping:
@@ -167,5 +163,5 @@ while not stopping:
             break
     else:
         connection.process_data_events(time_limit=0.1)
-report("agent.leave", agent_id=agent)
+send("agent.leave")
 connection.close()

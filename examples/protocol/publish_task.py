@@ -18,7 +18,6 @@ channel.confirm_delivery()  # basic_publish then waits until RabbitMQ has stored
 channel.basic_publish(
     exchange=f"{prefix}.task",
     routing_key=f"task.{capability}.{priority}",
-    # The id is also the message_id. Agents that can read only the body, such as agent.sh, need it here.
     body=json.dumps(
         {"id": task_id, "capability": capability, "priority": priority.upper(), "parameters": parameters}
     ),

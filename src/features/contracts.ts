@@ -7,7 +7,7 @@ import { patternContract } from './patterns/contract.js';
 import { agentCard, capabilityRecord } from './registry/contract.js';
 import { requestEvent, responseEvent } from './requests/contract.js';
 import { scheduleSpec } from './schedules/contract.js';
-import { report, reportResponse, runResponse } from './tasks/bus-only/contract.js';
+import { report, reportResponse, runResponse, startRequest } from './tasks/bus-only/contract.js';
 import { runSpec, taskMessage, taskOutcome } from './tasks/contract.js';
 import { messageContract, threadContract } from './threads/contract.js';
 import { voteContract } from './votes/contract.js';
@@ -163,16 +163,7 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
       { type: 'agent.register', agent: cardExample },
       { type: 'agent.heartbeat', agent_id: 'reviewer', in_flight: 1 },
       { type: 'agent.leave', agent_id: 'reviewer' },
-      {
-        type: 'task.started',
-        agent_id: 'reviewer',
-        delivery: {
-          nonce: 'c41f07d2',
-          body: '{"capability":"code-review"}',
-          routing_key: 'task.code-review.p2',
-          message_id: 'pr-17',
-        },
-      },
+      { type: 'task.started', task_id: 'pr-17', agent_id: 'reviewer', redelivered: false },
       { type: 'task.progressed', task_id: 'pr-17', agent_id: 'reviewer', fraction: 0.5, note: 'half of the files' },
       { type: 'task.completed', task_id: 'pr-17', agent_id: 'reviewer', output: { findings: 0 } },
       {
@@ -181,6 +172,28 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
         agent_id: 'reviewer',
         error: { code: 'CLONE_FAILED', message: 'repository not found' },
         retryable: false,
+      },
+    ],
+  },
+  'start-request': {
+    title: 'Start request',
+    description: 'The report with which a bus-only agent asks whether it may run a task, on the exchange `result`.',
+    schema: startRequest,
+    io: 'input',
+    examples: [
+      {
+        type: 'task.started',
+        agent_id: 'reviewer',
+        delivery: {
+          nonce: 'c41f07d2',
+          body: '{"capability":"code-review"}',
+          routing_key: 'task.code-review.p2',
+          redelivered: false,
+          message_id: 'pr-17',
+          app_id: 'shop',
+          content_type: 'application/json',
+          headers: {},
+        },
       },
     ],
   },

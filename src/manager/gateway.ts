@@ -21,7 +21,7 @@ import type { Instance } from '../features/instance.js';
 import { AgentNotFound } from '../features/registry/errors.js';
 import { deadLetterMalformed } from '../features/tasks/attempts/dead-letter.js';
 import type { SettleForDeps } from '../features/tasks/attempts/settle-on-behalf.js';
-import type { Report, ReportResponse } from '../features/tasks/bus-only/contract.js';
+import type { ReportResponse, StartRequest } from '../features/tasks/bus-only/contract.js';
 import { Reports, type ReportsDeps, refused } from '../features/tasks/bus-only/reports.js';
 import { type ParkedDeps, ParkedTasks } from '../features/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../features/tasks/dispatch/read-message.js';
@@ -126,7 +126,7 @@ class Gateway implements Service {
 
   async #report(delivery: Delivery): Promise<void> {
     try {
-      const response = await this.#reports.take(delivery, (report) => this.#answer(report, delivery));
+      const response = await this.#reports.take(delivery, (request) => this.#start(request, delivery));
       if (response !== undefined) this.#reply(delivery, response, 'report_response');
     } catch (error) {
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error), 'report_response');
@@ -134,8 +134,7 @@ class Gateway implements Service {
     }
   }
 
-  async #answer(report: Report, delivery: Delivery): Promise<ReportResponse | undefined> {
-    if (report.type !== 'task.started' || report.delivery === undefined) return this.#reports.handle(report);
+  async #start(report: StartRequest, delivery: Delivery): Promise<ReportResponse | undefined> {
     if (!delivery.message.replyTo) throw InvalidInput('The report', "with 'delivery', set the property reply_to");
     const { agent } = (await this.#reports.renew(report.agent_id)) ?? {};
     if (agent === undefined) return refused(AgentNotFound(report.agent_id));

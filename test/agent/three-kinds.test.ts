@@ -407,7 +407,7 @@ it.each(KINDS)('a pause withholds a task from an agent %s', async (kind) => {
   const { agents } = fleet.client.instance.ports;
   await agents.setPaused(CAPABILITY, true);
   const { id } = await fleet.until(
-    fleet.client.submit(CAPABILITY, {}, kind === 'with RabbitMQ alone' ? {} : { assignedTo: 'ann' }),
+    fleet.client.submit(CAPABILITY, {}, kind.includes('RabbitMQ') ? {} : { assignedTo: 'ann' }),
   );
   const next = ann.next();
   await fleet.advance(2000);

@@ -122,6 +122,7 @@ const card = {
   base_url: 'http://ann.example',
   request_delivery: 'none',
   strict_events: true,
+  asks_to_start: true,
   defaults: '0.3',
   capabilities: [capability],
   capacity: 2,
@@ -196,7 +197,22 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
     },
   ],
   'report-response': [
-    { status: 'accepted', rejoined: true, lost: ['a'] },
+    { status: 'accepted', rejoined: true, lost: ['a'], heartbeat_seconds: 15 },
+    {
+      status: 'accepted',
+      task: {
+        id: 'a',
+        attempt: 1,
+        capability: 'x',
+        parameters: null,
+        parameters_blob: large.parameters_blob,
+        tenant: 'acme',
+        token: 1,
+        timeout_seconds: 1,
+        deadline_at: AT,
+        traceparent: '',
+      },
+    },
     { status: 'refused', error },
   ],
   'run-response': [

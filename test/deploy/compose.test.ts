@@ -9,6 +9,7 @@ import { copyWithSecrets, DEPLOY, inFolder, itWith, type Judged, read, run } fro
 
 interface Service {
   readonly image: string;
+  readonly build?: object;
   readonly command?: readonly string[] | null;
   readonly entrypoint?: readonly string[] | null;
   readonly environment?: Readonly<Record<string, string | null>>;

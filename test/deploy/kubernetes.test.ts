@@ -1,7 +1,9 @@
 // Checks deploy/k8s without a cluster: kustomize builds every overlay, and every object is validated strictly against
 // its schema and against our own rules. Each check is also run on a mistake that it must detect.
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { referenceAgents } from '../../src/reference/agents.js';
 import { wrongCore } from './core-resources.js';
 import { wrongCustom } from './custom-resources.js';
 import { build, problems, type Resource } from './kubernetes.js';
@@ -20,6 +22,8 @@ kind: Kustomization
 namespace: muster
 resources: [../../base]
 components:
+  - ../../components/sample-agents
+  - ../../components/jaeger
   - ../../components/external-broker
   - ../../components/external-redis
   - ../../components/external-postgres
@@ -32,6 +36,8 @@ const OVERLAYS = ['dev', 'prod', 'elsewhere', 'one-login'];
 const built = new Map<string, readonly Resource[]>();
 
 beforeAll(() => {
+  writeFileSync(join(copy, 'k8s/base/agents.yaml'), read('deploy/k8s/base/agents.yaml').replaceAll('# - {', '- {'));
+  execFileSync('sh', ['secrets.sh', USERS], { cwd: copy });
   mkdirSync(join(copy, 'k8s/overlays/elsewhere'));
   writeFileSync(join(copy, 'k8s/overlays/elsewhere/kustomization.yaml'), ELSEWHERE);
   mkdirSync(overlay('one-login'));
@@ -469,7 +475,9 @@ describe('[describe] additional rules', () => {
     const all = resources(name);
     const settings = all.find(({ data = {} }) => 'MUSTER_ENV' in data)!;
     expect(settings.data!.MUSTER_RETENTION_MS).toBe(String(30 * 86_400_000));
-    for (const { spec } of all.filter(({ kind }) => kind === 'Deployment')) {
+    for (const { spec } of all.filter(
+      ({ kind, metadata }) => kind === 'Deployment' && metadata.name !== 'muster-jaeger',
+    )) {
       const { containers, initContainers = [] } = spec.template.spec;
       for (const { env, envFrom } of [...initContainers, ...containers]) {
         expect(envFrom).toContainEqual({ configMapRef: { name: settings.metadata.name } });
@@ -477,6 +485,15 @@ describe('[describe] additional rules', () => {
       }
       expect(JSON.stringify([settings.data, containers[0].env])).toContain('"MUSTER_BLOBS"');
     }
+  });
+
+  withKustomize('all sample agents can be deployed, with one workspace', () => {
+    const all = resources('elsewhere');
+    for (const id of referenceAgents.keys())
+      expect(named(all, 'Deployment', `muster-agents-${id}`).spec.template.spec.volumes).toContainEqual({
+        name: 'work',
+        persistentVolumeClaim: { claimName: 'muster-work' },
+      });
   });
 
   withKustomize('Python agents need the policy that lets them reach the API', () => {

@@ -33,6 +33,7 @@ export interface Container {
   }[];
   readonly ports?: readonly { readonly name: string; readonly containerPort: number }[];
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
+  readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
   readonly livenessProbe?: Probe;
   readonly readinessProbe?: Probe;
   readonly startupProbe?: Probe;
@@ -259,7 +260,9 @@ function wrongMuster(workload: Resource, pod: PodSpec, container: Container, all
     const port = container.ports?.find(({ name }) => name === probe?.httpGet?.port)?.containerPort;
     if (String(port) !== served) found.push(`it is probed on ${probe?.httpGet?.port}, and listens on ${served}`);
   }
-  const drainMs = Number(env.MUSTER_DRAIN_MS);
+  const delayMs = Number(container.lifecycle?.preStop.exec.command[1] ?? 0) * 1000;
+  if (container.args?.[0] === 'api' && delayMs === 0) found.push('it stops while it still gets requests');
+  const drainMs = delayMs + Number(env.MUSTER_DRAIN_MS);
   if ((pod.terminationGracePeriodSeconds ?? 30) * 1000 < drainMs + AFTER_DRAIN_MS)
     found.push('it is killed while it drains');
   return found;

@@ -34,7 +34,8 @@ const BY_SECRET: Readonly<Record<string, readonly number[]>> = {
   AMQP_URL: [5672, 5671],
   // Without TLS and with it; Sentinels; the endpoint of Azure Managed Redis, and its first and last shard.
   REDIS_URL: [6379, 6380, 26379, 10000, 8500, 8599],
-  MUSTER_POSTGRES_URL: [5432],
+  // Directly, and through a pooler.
+  MUSTER_POSTGRES_URL: [5432, 6432],
 };
 const MANAGEMENT = [15672, 15671];
 /**

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A bus-only agent in shell. It returns the size of each task in bytes. Usage: agent.sh AGENT_ID CAPABILITY
+# The shell agent of release 0.2, which starts its tasks unasked. It returns the size of each task in bytes. Arguments: AGENT_ID CAPABILITY
 set -eu
 prefix="${MUSTER_PREFIX:-muster}"
 

@@ -16,8 +16,12 @@ import { deleteQueuesLater, namesWithQueues, newPrefix, openSharedRedis, queuesO
 import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
+export const EAGER_AGENT = path.join(__dirname, 'eager-agent.sh');
 const PYTHON = '/usr/bin/python3';
 const works = (command: string, args: string[]): boolean => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
+
+/** A script, relative to examples/protocol, or a command with its first arguments. */
+export type Program = string | readonly [string, ...string[]];
 
 /** Why the tests of an external client cannot run here, or undefined if they can. */
 export function missing(client: 'pika' | 'amqp-tools'): string | undefined {
@@ -81,7 +85,7 @@ export class Foreign {
   }
 
   /** Runs an example to its end. */
-  run(file: string, args: readonly string[] = [], input = ''): Promise<Finished> {
+  run(file: Program, args: readonly string[] = [], input = ''): Promise<Finished> {
     const { command, first } = this.#command(file);
     return new Promise((resolve) => {
       const child = execFile(command, [...first, ...args], { env: this.#env, timeout: 90_000 }, (error, out, err) =>
@@ -95,7 +99,7 @@ export class Foreign {
 
   /** Starts a long-running example. Resolves to its output lines once it prints `ready` on either stream. */
   async start(
-    file: string,
+    file: Program,
     args: readonly string[],
     ready?: string,
   ): Promise<{ child: ChildProcess; lines: string[] }> {
@@ -121,7 +125,7 @@ export class Foreign {
   }
 
   /** An external agent, tracked so that its queues are removed. */
-  startAgent(file: string, id: string, capability: string, ready?: string) {
+  startAgent(file: Program, id: string, capability: string, ready?: string) {
     this.remember(id, capability);
     return this.start(file, [id, capability], ready);
   }
@@ -165,8 +169,9 @@ export class Foreign {
     return { ...process.env, AMQP_URL: this.amqpUrl, MUSTER_PREFIX: this.prefix };
   }
 
-  #command(file: string): { command: string; first: string[] } {
-    const script = path.join(EXAMPLES, file);
+  #command(file: Program): { command: string; first: string[] } {
+    if (typeof file !== 'string') return { command: file[0], first: file.slice(1) };
+    const script = path.resolve(EXAMPLES, file);
     return file.endsWith('.py') ? { command: PYTHON, first: [script] } : { command: 'sh', first: [script] };
   }
 

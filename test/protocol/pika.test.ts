@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { capability } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
-import { Foreign, missing } from './foreign.js';
+import { EAGER_AGENT, Foreign, missing } from './foreign.js';
 
 jest.setTimeout(180_000);
 
@@ -113,7 +113,7 @@ describeIf('an agent in Python', () => {
   let foreign: Foreign;
   beforeAll(async () => {
     // Some of these tests fail many attempts, which must not open a breaker for the next test.
-    foreign = await Foreign.open({ MUSTER_BREAKER_VOLUME: '1000000' });
+    foreign = await Foreign.open({ MUSTER_BREAKER_VOLUME: '1000000', MUSTER_HEARTBEAT_MS: '6000' });
     await foreign.startAgent('agent.py', 'pika', 'shout', 'ready');
   });
   afterAll(() => foreign.close());
@@ -155,7 +155,7 @@ describeIf('an agent in Python', () => {
     expect(await foreign.client.outcome(id)).toMatchObject({ status: 'completed', output: { by: 'pika' } });
   });
 
-  it('rejects an unreadable message and continues; the dead letter names what is missing', async () => {
+  it('skips an unreadable message and continues; the dead letter names what is missing', async () => {
     const { bus, letters } = foreign.client.instance.ports;
     const unreadable = [
       '{"capability":"shout","parameters":{}}',
@@ -186,7 +186,7 @@ describeIf('an agent in Python', () => {
 
   it('a shell agent runs the task of a Python program', async () => {
     if (missing('amqp-tools') !== undefined) return;
-    await foreign.startAgent('agent.sh', 'sh-agent', 'count');
+    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
     const { out: id } = await foreign.run('publish_task.py', ['count', '{"x":2}']);
     await eventually(
       () => foreign.client.task(id),
@@ -203,12 +203,12 @@ describeIf('an agent in Python', () => {
     expect(await foreign.client.task(task.id)).toMatchObject({ attempt: 2, failed_attempts: 1 });
   });
 
-  it('fails with a non-retryable error, and the task is not retried', async () => {
+  it('never gets an input that does not match its card', async () => {
     const task = await foreign.client.submit('shout', { no: 'text' });
     expect(await foreign.client.outcome(task)).toMatchObject({
       status: 'dead',
-      reason: 'not_retryable',
-      error: { code: 'KeyError' },
+      reason: 'invalid_input',
+      error: { code: 'INVALID_INPUT' },
     });
   });
 
@@ -236,7 +236,7 @@ describeIf('an agent in Python', () => {
     }
   });
 
-  it('is killed mid-task, and the broker redelivers the task to another agent without using an attempt', async () => {
+  it('is killed mid-task, and another agent gets the task without using an attempt', async () => {
     const { child } = await foreign.startAgent('agent.py', 'pika-2', 'shout', 'ready');
     const slow = await Promise.all(
       [1, 2].map((n) => foreign.client.submit('shout', { text: `slow ${n}`, seconds: 6 })),

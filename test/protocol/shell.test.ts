@@ -3,7 +3,7 @@
 import { malformedQueue } from '../../src/base/bus/topology.js';
 import { capability } from '../../src/index.js';
 import { eventually } from '../support/eventually.js';
-import { Foreign, missing } from './foreign.js';
+import { EAGER_AGENT, Foreign, missing } from './foreign.js';
 
 jest.setTimeout(180_000);
 
@@ -35,7 +35,7 @@ describeIf('a shell script', () => {
   });
 
   it('works as an agent', async () => {
-    await foreign.startAgent('agent.sh', 'sh-agent', 'count');
+    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
     const found = await eventually(
       () => foreign.client.agents({ capabilities: ['count'] }),
       (agents) => agents.length > 0,
@@ -47,13 +47,13 @@ describeIf('a shell script', () => {
   });
 
   it('runs the task of another shell script', async () => {
-    await foreign.startAgent('agent.sh', 'sh-agent', 'count');
+    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
     await foreign.run('publish_task.sh', ['sh-to-sh', 'count', '{}']);
     expect(await outcomeOf('sh-to-sh')).toMatchObject({ status: 'completed', agent: 'bus:sh-agent' });
   });
 
   it('reports what is missing if it cannot identify its task', async () => {
-    await foreign.startAgent('agent.sh', 'sh-agent', 'count');
+    await foreign.startAgent(EAGER_AGENT, 'sh-agent', 'count');
     const target = ['--exchange', `${foreign.prefix}.task`, '--routing-key', 'task.count.p2'];
     const body = ['--body', '{"capability":"count"}'];
     expect(await foreign.exec('amqp-publish', ['--url', foreign.amqpUrl, ...target, ...body])).toMatchObject({

@@ -3,6 +3,7 @@
 
 import { traceIdOf } from '../../src/base/telemetry/tracing.js';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { startAmqpAgent } from '../support/amqp-agent.js';
 import { eventually } from '../support/eventually.js';
 import { JaegerCollector, NONE, type Span } from '../support/jaeger-collector.js';
 import { step, type World, world } from '../support/world.js';
@@ -110,4 +111,34 @@ it('of a standalone task names the run that the store assigned', async () => {
     (seen) => submit(seen) !== undefined,
     { withinMs: 60_000 },
   );
+});
+
+it("of a published task has a span for each attempt of a bus-only agent, in the publisher's trace", async () => {
+  const { bus, clock } = w.client.instance.ports;
+  await w.manager();
+  w.note('bob', ['mail']);
+  const bob = await startAmqpAgent({
+    bus,
+    clock,
+    prefix: w.prefix,
+    id: 'bob',
+    capability: { name: 'mail' },
+    asks: true,
+    work: async ({ attempt }) =>
+      attempt === 1 ? { type: 'task.failed', error: { code: 'BOUNCED', message: 'no' } } : {},
+  });
+  const [trace, parent] = ['1b'.repeat(16), '2c'.repeat(8)];
+  await bus.publish({
+    exchange: `${w.prefix}.task`,
+    routingKey: 'task.mail.p2',
+    headers: { traceparent: `00-${trace}-${parent}-01` },
+    body: Buffer.from(JSON.stringify({ id: 'mail-1', capability: 'mail', order_key: 'k', retry: { base_ms: 1 } })),
+  });
+  const spans = await eventually(
+    () => collector.jaegerSpans().filter(({ name }) => name === 'process mail'),
+    (seen) => seen.length === 2,
+  );
+  await bob.stop();
+  for (const span of spans) expect(span).toMatchObject({ trace, parent, tags: { 'gen_ai.agent.name': 'Agent bob' } });
+  expect(spans.map(({ tags }) => tags['error.type']).sort()).toEqual(['BOUNCED', undefined]);
 });

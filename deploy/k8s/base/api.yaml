@@ -21,7 +21,7 @@ spec:
         runAsGroup: 10001
         fsGroup: 10001
         seccompProfile: { type: RuntimeDefault }
-      # Longer than MUSTER_DRAIN_MS, to leave time for cleanup after the drain.
+      # Longer than the preStop delay plus MUSTER_DRAIN_MS, to leave time for cleanup after the drain.
       terminationGracePeriodSeconds: 60
       topologySpreadConstraints:
         - maxSkew: 1
@@ -36,6 +36,8 @@ spec:
         - name: api
           image: muster:0.3.0-dev
           args: [api]
+          # Keeps serving until Services and ingresses have stopped sending requests to this pod.
+          lifecycle: { preStop: { exec: { command: [sleep, '10'] } } }
           envFrom:
             - configMapRef: { name: muster-settings }
             # The MUSTER_SECRET_* variables of webhook triggers.

@@ -189,7 +189,8 @@ export const settings = z.object({
     description: 'Lease duration, renewed every third of it. An agent whose lease expires loses its tasks.',
   }),
   MUSTER_HEARTBEAT_MS: number(30_000, 100, 3_600_000).meta({
-    description: 'Heartbeat interval of bus-only agents. An agent is stale after three intervals.',
+    description:
+      'Heartbeat interval of bus-only agents, halved for those that ask to start. An agent is stale after three intervals.',
   }),
   MUSTER_RETENTION_MS: number(86_400_000, 1000, 31_536_000_000).meta({
     description:

@@ -49,7 +49,9 @@ async function open() {
       const open = async () => (await client.tasks()).filter(({ status }) => !isFinal(status));
       do await pass(10 * stepMs, stepMs);
       while ((await open()).length > 0 && clock.now() < end);
-      expect(await open()).toEqual([]);
+      expect((await client.tasks()).filter(({ status }) => status !== 'completed' && status !== 'cancelled')).toEqual(
+        [],
+      );
       await pass(10 * stepMs, stepMs);
       await fleet.close();
     },
@@ -97,6 +99,8 @@ describe('an agent that asks', () => {
 
       for (const [n, { exclusion, delayMs, assignedTo, isCancelled }] of tasks.entries()) {
         const own = runs.filter(({ id }) => id === `t${n}`);
+        if (own.length === 0 && !isCancelled)
+          require('fs').writeFileSync('/tmp/bus/ev', n + '\n' + fleet.events.map((e) => JSON.stringify(e)).join('\n'));
         expect(own).toHaveLength(isCancelled ? 0 : 1);
         for (const run of own) {
           expect(run.from).toBeGreaterThanOrEqual(began + Math.max(delayMs, pauseMs));

@@ -32,10 +32,13 @@ spec:
         # Azure Managed Redis: its endpoint and its shards. Add the ports of any other service here.
         - { protocol: TCP, port: 10000 }
         - { protocol: TCP, port: 8500, endPort: 8599 }
+        # PostgreSQL, and a pooler such as PgBouncer.
         - { protocol: TCP, port: 5432 }
+        - { protocol: TCP, port: 6432 }
         - { protocol: TCP, port: 26379 }
     - to:
         - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } }
+        - podSelector: { matchLabels: { app.kubernetes.io/name: muster-jaeger } }
       ports:
         - { protocol: TCP, port: 4318 }
         - { protocol: TCP, port: 14268 }
@@ -90,6 +93,9 @@ spec:
       ports: [{ protocol: TCP, port: 5672 }, { protocol: TCP, port: 5671 }]
     - from: [{ podSelector: { matchLabels: { app.kubernetes.io/name: muster-topology } } }]
       ports: [{ protocol: TCP, port: 15672 }]
+    # Applications that publish tasks, and bus-only agents.
+    - from: [{ namespaceSelector: { matchLabels: { muster.dev/amqp: allowed } } }]
+      ports: [{ protocol: TCP, port: 5672 }, { protocol: TCP, port: 5671 }]
     - from: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: keda } } }]
       ports: [{ protocol: TCP, port: 5672 }, { protocol: TCP, port: 5671 }]
     - from: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: rabbitmq-system } } }]
@@ -132,3 +138,18 @@ spec:
   egress:
     - to: [{ podSelector: { matchLabels: { app.kubernetes.io/name: muster-api } } }]
       ports: [{ protocol: TCP, port: 8009 }]
+---
+# Spans come from Muster and from the applications that publish to it. Grafana reads traces.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: muster-jaeger }
+spec:
+  podSelector: { matchLabels: { app.kubernetes.io/name: muster-jaeger } }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector: { matchLabels: { app.kubernetes.io/part-of: muster } }
+        - namespaceSelector: { matchLabels: { muster.dev/amqp: allowed } }
+      ports: [{ protocol: TCP, port: 4317 }, { protocol: TCP, port: 4318 }]
+    - from: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]
+      ports: [{ protocol: TCP, port: 16686 }]

@@ -7,6 +7,9 @@ namespace: muster
 resources:
   - ../../base
 components:
+  # Needs its pools in base/agents.yaml.
+  # - ../../components/sample-agents
+  # - ../../components/jaeger
   - ../../components/single-servers
   - ../../components/single-postgres
   - ../../components/shared-blobs

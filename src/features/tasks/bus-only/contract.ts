@@ -4,6 +4,7 @@ import { adviceFields } from '../../../base/errors/reported-advice.js';
 import { errorRecord } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, runId, taskId } from '../../../base/names.js';
+import { isFields } from '../../../wire/values.js';
 import { agentCard } from '../../registry/contract.js';
 import { taskMessage } from '../contract.js';
 
@@ -30,6 +31,13 @@ const delivery = z.looseObject({
   headers: z.record(z.string(), json).optional().meta({ description: 'All headers. Values may be sent as strings.' }),
 });
 export type ReportedDelivery = z.infer<typeof delivery>;
+
+/** The form of 'task.started' with which an agent asks whether it may run the task of a message. */
+export const startRequest = z.looseObject({ type: z.literal('task.started'), agent_id: agentName, delivery });
+export type StartRequest = z.infer<typeof startRequest>;
+
+export const isStartRequest = (body: { readonly [field: string]: unknown }): body is StartRequest =>
+  body.type === 'task.started' && isFields(body.delivery) && (body.task_id == null || 'nonce' in body.delivery);
 
 /** The attempt that an agent may run. */
 const acceptedTask = z.looseObject({
@@ -61,10 +69,6 @@ export const report = z.discriminatedUnion('type', [
   z.looseObject({
     type: z.literal('task.started'),
     ...ofTask,
-    task_id: taskId.optional().meta({ description: 'Required without `delivery`.' }),
-    delivery: delivery.optional().meta({
-      description: 'The message whose task the agent asks to start. With it, only `type` and `agent_id` are needed.',
-    }),
     redelivered: z.boolean().optional().meta({
       description: 'The `redelivered` flag of the delivery. If true, the attempt started by the earlier delivery ends.',
     }),

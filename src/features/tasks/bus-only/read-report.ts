@@ -6,9 +6,9 @@ import { errorRecord } from '../../../base/errors/record.js';
 import { salvageFields } from '../../../base/json/parse.js';
 import { validate } from '../../../base/validation/validate.js';
 import { REPORT_ALIASES, translate } from '../../../wire/requests.js';
-import { isFields } from '../../../wire/values.js';
+import { type Fields, isFields } from '../../../wire/values.js';
 import { misnamedIn, parseBody } from '../dispatch/read-message.js';
-import { type Report, report as reportSchema } from './contract.js';
+import { isStartRequest, type Report, report as reportSchema, type StartRequest, startRequest } from './contract.js';
 
 /** Unknown fields are allowed, unless they are among these names for a known one. */
 const SYNONYMS = {
@@ -19,18 +19,19 @@ const SYNONYMS = {
 } as const;
 
 /** Throws MALFORMED or INVALID_INPUT. */
-export function readReport(message: IncomingMessage): Report {
+export function readReport(message: IncomingMessage): Report | StartRequest {
   const body = parseBody(message);
   if (!isFields(body)) return validate(reportSchema, body, 'The report');
   // The type may be in the AMQP property only.
   const type = body.type ?? message.type;
+  const typed: Fields = { ...body, type };
+  if (isStartRequest(typed)) return validate(startRequest, translate({}, startRequest, typed), 'The report');
   const schema = reportSchema.options.find(({ shape }) => shape.type.value === type);
-  if (schema !== undefined && 'task_id' in schema.shape && (body.task_id ?? body.delivery) == null)
+  if (schema !== undefined && 'task_id' in schema.shape && body.task_id == null)
     throw InvalidInput(
       'The report',
       "it has no task_id. If the message of the task has no id in its body, its publisher must set the field 'id'",
     );
-  const typed = { ...body, type };
   const report = validate(reportSchema, schema ? translate(REPORT_ALIASES, schema, typed) : typed, 'The report');
   const misnamed = misnamedIn(report, Object.keys(schema!.shape), SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The report', misnamed);

@@ -35,7 +35,7 @@ import type { AttemptEnd } from '../rules/verdict.js';
 import type { NewTask } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
 import { guardOf } from '../untrusted/rules.js';
-import type { Report, ReportResponse } from './contract.js';
+import { isStartRequest, type Report, type ReportResponse, type StartRequest } from './contract.js';
 import { failureInPlaceOf, readReport } from './read-report.js';
 
 export interface ReportsDeps extends SettleForDeps {
@@ -60,7 +60,7 @@ const ADOPTION_POLLS = 8;
 /** The nonce of a claim that a report other than 'task.started' causes, because Redis has lost the start. */
 const LOST_NONCE = 1;
 
-type OfTask = Extract<Report, { type: `task.${string}` }> & { readonly task_id: string };
+type OfTask = Extract<Report, { task_id: string }>;
 
 export class Reports {
   readonly #deps: ReportsDeps;
@@ -78,20 +78,24 @@ export class Reports {
    */
   async take(
     { message }: Delivery,
-    answer = (report: Report): Promise<ReportResponse | undefined> => this.handle(report),
+    answerStart?: (request: StartRequest) => Promise<ReportResponse | undefined>,
   ): Promise<ReportResponse | undefined> {
-    let report: Report;
+    let report: Report | StartRequest;
     try {
       report = readReport(message);
     } catch (refusal) {
       const failure = failureInPlaceOf(message, refusal);
-      if (failure !== undefined) await this.#endRefused(this.#authorized(failure, message));
+      if (failure !== undefined) await this.#endRefused(failure, message);
       throw refusal;
     }
-    return answer(this.#authorized(report, message));
+    this.#authorize(report, message);
+    if (!isStartRequest(report)) return this.handle(report);
+    if (answerStart === undefined) throw InvalidInput('The report', 'its agent no longer waits for a response');
+    return answerStart(report);
   }
 
-  async #endRefused(failure: Report): Promise<void> {
+  async #endRefused(failure: Report, message: IncomingMessage): Promise<void> {
+    this.#authorize(failure, message);
     try {
       await this.handle(failure);
     } catch (error) {
@@ -100,13 +104,12 @@ export class Reports {
     }
   }
 
-  #authorized(report: Report, { userId }: IncomingMessage): Report {
+  #authorize(report: Report | StartRequest, { userId }: IncomingMessage): void {
     const agent = report.type === 'agent.register' ? report.agent.agent_id : report.agent_id;
     const { identity = 'auto', prefix } = this.#deps;
     const why = senderProblem(identity, prefix, agent, userId);
     // Otherwise any user that may publish reports could end the tasks of any agent.
     if (why !== undefined) throw Forbidden(`To report as agent '${agent}'`, why);
-    return report;
   }
 
   /** Handles a report whose sender is already authorized, such as one received over HTTP. */
@@ -126,14 +129,10 @@ export class Reports {
       case 'agent.leave':
         await this.#leave(report.agent_id);
         return ACCEPTED;
-      default: {
-        const { task_id } = report;
-        if (task_id === undefined || (report.type === 'task.started' && report.delivery !== undefined))
-          throw InvalidInput('The report', 'its agent no longer waits for the response; discard it');
+      default:
         if (report.type === 'task.started' && this.#asks(report.agent_id))
           throw InvalidInput('The report', "an agent with 'asks_to_start' must send the message as 'delivery'");
-        return (await this.#ofTask({ ...report, task_id })) ? ACCEPTED : { status: 'stale', task_id };
-      }
+        return (await this.#ofTask(report)) ? ACCEPTED : { status: 'stale', task_id: report.task_id };
     }
   }
 
@@ -336,7 +335,7 @@ function subjectOf(report: Report): string {
     case 'agent.leave':
       return report.agent_id;
     default:
-      return report.task_id ?? report.agent_id;
+      return report.task_id;
   }
 }
 
