@@ -49,7 +49,7 @@ function asyncapi({ contracts, topology, events, version }) {
       { ...CAPABILITY, ...CLASS },
     ),
     submit: channel('Runs', 'run', exchange('submit'), ['run']),
-    result: channel('Reports of bus-only agents', '{type}', exchange('result'), ['report', 'start-request'], {
+    result: channel('Reports of bus-only agents', '{type}', exchange('result'), ['report', 'startRequest'], {
       type: { description: "The report's type; not used for routing." },
     }),
     agent: channel(
@@ -98,7 +98,9 @@ function asyncapi({ contracts, topology, events, version }) {
         'Publish a task; a manager stores it on arrival, and an unknown capability is parked, not dropped.',
         kept,
       ),
-      takeTask: operation('receive', 'taskQueue', 'Take a task; acked once its report was confirmed.', { ack: true }),
+      takeTask: operation('receive', 'taskQueue', 'Take a task; acked once its start request has a response.', {
+        ack: true,
+      }),
       submitRun: operation('send', 'submit', 'Publish a run; answered if it names reply_to.', kept, 'reply'),
       report: operation(
         'send',
@@ -119,16 +121,24 @@ function asyncapi({ contracts, topology, events, version }) {
         run: message(contracts, 'run', 'run'),
         runResponse: message(contracts, 'run-response', 'run_response'),
         report: message(contracts, 'report'),
+        startRequest: message(contracts, 'start-request'),
         reportResponse: message(contracts, 'report-response', 'report_response'),
         request: message(contracts, 'request', 'agent_request'),
         response: message(contracts, 'response', 'agent_response'),
         event: message(contracts, 'event'),
       },
       schemas: Object.fromEntries(
-        ['task', 'run', 'run-response', 'report', 'report-response', 'request', 'response', 'event'].map((name) => [
-          name,
-          embedded(contracts, name),
-        ]),
+        [
+          'task',
+          'run',
+          'run-response',
+          'report',
+          'start-request',
+          'report-response',
+          'request',
+          'response',
+          'event',
+        ].map((name) => [name, embedded(contracts, name)]),
       ),
     },
   };

@@ -13,6 +13,7 @@ import { RELEASES, readFixture } from '../upgrade/releases.js';
 const MESSAGES = [
   'task',
   'report',
+  'start-request',
   'request',
   'response',
   'run-response',

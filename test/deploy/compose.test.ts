@@ -385,3 +385,9 @@ itWith('promtool')('promtool accepts the Prometheus configuration, and rejects o
   expect(judged.said).toContain('SUCCESS: 2 rule files found');
   expect(check(text.replace('scrape_configs:', 'scrape_config:')).ok).toBe(false);
 });
+
+it('exactly one service builds each local image', () => {
+  const local = Object.values(compose.services).filter(({ image }) => image.endsWith(':local'));
+  const built = local.filter(({ build }) => build !== undefined).map(({ image }) => image);
+  expect(built.sort()).toEqual([...new Set(local.map(({ image }) => image))].sort());
+});
