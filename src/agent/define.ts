@@ -8,7 +8,7 @@ import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
-import { isPoolUser, poolUser } from '../features/access/identity.js';
+import { brokerUserOf, isPoolUser, poolUser } from '../features/access/identity.js';
 import { Instance } from '../features/instance.js';
 import { outsideWork } from '../features/tasks/untrusted/work.js';
 import { RunningAgent } from './agent.js';
@@ -77,7 +77,7 @@ export function agent(
 
 /** The pool whose RabbitMQ login the process uses, if any. */
 function poolOf({ AMQP_URL, MUSTER_PREFIX }: Config): string | undefined {
-  const user = /^amqps?:\/\/([^:@/]+)[^/]*@/.exec(AMQP_URL ?? '')?.[1] ?? '';
+  const user = brokerUserOf(AMQP_URL) ?? '';
   return isPoolUser(MUSTER_PREFIX, user) ? user.slice(poolUser(MUSTER_PREFIX, '').length) : undefined;
 }
 

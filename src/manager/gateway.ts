@@ -17,12 +17,13 @@ import { toClass } from '../base/priority.js';
 import { isStoreFull } from '../base/redis/memory.js';
 import { newTraceparent } from '../base/telemetry/tracing.js';
 import { type Names, sleep } from '../base/time/clock.js';
+import { brokerUserOf } from '../features/access/identity.js';
 import type { Instance } from '../features/instance.js';
 import { AgentNotFound } from '../features/registry/errors.js';
 import { deadLetterMalformed } from '../features/tasks/attempts/dead-letter.js';
 import type { SettleForDeps } from '../features/tasks/attempts/settle-on-behalf.js';
 import type { ReportResponse, StartRequest } from '../features/tasks/bus-only/contract.js';
-import { Reports, type ReportsDeps, refused } from '../features/tasks/bus-only/reports.js';
+import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../features/tasks/bus-only/reports.js';
 import { type ParkedDeps, ParkedTasks } from '../features/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../features/tasks/dispatch/read-message.js';
 import { takersOf } from '../features/tasks/dispatch/takers.js';
@@ -48,6 +49,7 @@ export function gateway(instance: Instance, settling: SettleForDeps): Service {
     heartbeatMs: config.MUSTER_HEARTBEAT_MS,
     limits: { maxPayload: config.MUSTER_MAX_PAYLOAD },
     identity: config.MUSTER_IDENTITY,
+    user: brokerUserOf(config.AMQP_URL),
     isOffered: (capability) => registry.isOfferedNow(capability),
   });
 }
@@ -126,7 +128,10 @@ class Gateway implements Service {
 
   async #report(delivery: Delivery): Promise<void> {
     try {
-      const response = await this.#reports.take(delivery, (request) => this.#start(request, delivery));
+      const response = await this.#reports.take(delivery, {
+        start: (request) => this.#start(request, delivery),
+        defer: () => this.#defer(delivery, 'result', DEFERRED_KEY),
+      });
       if (response !== undefined) this.#reply(delivery, response, 'report_response');
     } catch (error) {
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error), 'report_response');
@@ -160,18 +165,18 @@ class Gateway implements Service {
       );
       this.#replyAccepted(delivery, accepted);
     } catch (error) {
-      if (isStoreFull(error) && !isOrdered) return this.#defer(delivery);
+      // The children of accepted tasks may be behind this run.
+      if (isStoreFull(error) && !isOrdered) return this.#defer(delivery, 'submit', message.routingKey);
       if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
       throw error;
     }
   }
 
-  /** Moves a new run to the end of the queue while Redis is full, so that it does not block the children of accepted tasks. */
-  async #defer(delivery: Delivery): Promise<void> {
+  /** Moves a message that must wait to the end of its queue, so that it does not block others. */
+  async #defer(delivery: Delivery, exchange: 'submit' | 'result', routingKey: string): Promise<undefined> {
     const { bus, clock, prefix } = this.#deps;
     await sleep(clock, RETRY_DELAY_MS);
-    if (!delivery.lost)
-      await bus.publish(copyOf(delivery, exchangeName(prefix, 'submit'), delivery.message.routingKey));
+    if (!delivery.lost) await bus.publish(copyOf(delivery, exchangeName(prefix, exchange), routingKey));
   }
 
   #replyAccepted(delivery: Delivery, { run, tasks }: { run: string; tasks: readonly string[] }): void {

@@ -51,3 +51,6 @@ export function maySendAs(prefix: string, user: string, instance: string): boole
   const sender = isHttp ? instance.slice(OVER_HTTP.length) : instance;
   return SUFFIX.test(sender) && isUserOf(prefix, user, sender.replace(SUFFIX, ''));
 }
+
+export const brokerUserOf = (url: string | undefined): string | undefined =>
+  /^amqps?:\/\/([^:@/]+)[^/]*@/.exec(url ?? '')?.[1];

@@ -12,13 +12,15 @@ local function is_draining(instance)
   return agent and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 1
 end
 
--- What keeps a task from starting now. No gate or limit can refuse a task that an eager agent is already running,
--- which claim.lua marks with `has_started`.
+-- By record: the tasks that an eager agent is already running, which no gate or limit can refuse.
+local has_started = {}
+
+-- What keeps a task from starting now.
 -- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks' | nil
 local function obstacle_of(id, task)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   if has_outdated_limits(task) then return 'outdated' end
-  local may_refuse = not task.has_started
+  local may_refuse = not has_started[task]
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
   if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end

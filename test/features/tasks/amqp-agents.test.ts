@@ -60,7 +60,7 @@ async function open() {
 
 describe('an agent that asks', () => {
   const task = fc.record({
-    exclusion: fc.constantFrom({}, { locks: ['l'] }, { limits: ['one'] }, { tenant: 'acme' }, { order_key: 'k' }),
+    exclusion: fc.constantFrom({}, { locks: ['file:a'] }, { limits: ['one'] }, { tenant: 'acme' }, { order_key: 'k' }),
     delayMs: fc.constantFrom(0, 0, 8000),
     assignedTo: fc.constantFrom(undefined, undefined, 'bob'),
     copies: fc.integer({ min: 1, max: 3 }),
@@ -99,8 +99,6 @@ describe('an agent that asks', () => {
 
       for (const [n, { exclusion, delayMs, assignedTo, isCancelled }] of tasks.entries()) {
         const own = runs.filter(({ id }) => id === `t${n}`);
-        if (own.length === 0 && !isCancelled)
-          require('fs').writeFileSync('/tmp/bus/ev', n + '\n' + fleet.events.map((e) => JSON.stringify(e)).join('\n'));
         expect(own).toHaveLength(isCancelled ? 0 : 1);
         for (const run of own) {
           expect(run.from).toBeGreaterThanOrEqual(began + Math.max(delayMs, pauseMs));
@@ -142,7 +140,13 @@ describe('an agent that asks', () => {
 describe('an eager agent', () => {
   const work = fc.oneof(
     fc.record({
-      published: fc.constantFrom({}, { tenant: 'acme' }, { limits: ['one'] }, { order_key: 'k' }, { locks: ['l'] }),
+      published: fc.constantFrom(
+        {},
+        { tenant: 'acme' },
+        { limits: ['one'] },
+        { order_key: 'k' },
+        { locks: ['file:a'] },
+      ),
     }),
     fc.record({
       submitted: fc.constantFrom({}, { route: 'least-connections' }, { assignedTo: 'ann' }, { priority: 'P3' }),
@@ -174,7 +178,7 @@ describe('an eager agent', () => {
       await pass({ none: 0, absent: 21, paused: 11 }[wait] * MINUTE);
       await agents.setPaused('work', false);
       if (wait === 'absent') await joinAll();
-      while (ran().length < ids.length) await pass(MINUTE);
+      for (let minute = 0; minute < 60 && ran().length < ids.length; minute++) await pass(MINUTE);
       await finish();
       expect(ran()).toEqual(ids.sort());
     });
@@ -197,6 +201,31 @@ describe('an eager agent', () => {
     expect(ran()).toContain(ids[0]);
     await finish();
     expect(ran()).toEqual(ids.sort());
+  });
+
+  it.each([{ locks: ['file:a'] }, { order_key: 'k' }])(
+    'keeps the result of a task that should have waited: %j',
+    async (fields) => {
+      const { fleet, ran, publish, join, finish } = await open();
+      for (const id of 'ab') await publish(id, fields);
+      await fleet.advance(100);
+      await join('ann', { asks: false, ms: MINUTE });
+      await join('bob', { asks: false });
+      await finish();
+      expect(ran()).toEqual(['a', 'b']);
+    },
+  );
+
+  it('that skips a stale task gets it again when its lock is free', async () => {
+    const { fleet, publish } = await open();
+    const ann = await fleet.start('with RabbitMQ alone');
+    for (const id of 'ab') await publish(id, { locks: ['file:a'] });
+    const first = await fleet.until(ann.next());
+    const second = ann.next();
+    await fleet.advance(1000);
+    await fleet.until(first.complete(1));
+    expect(await fleet.until(second)).toMatchObject({ id: 'b' });
+    await fleet.close();
   });
 
   it('repeats only the interrupted attempt after it was down for longer than its lease', async () => {

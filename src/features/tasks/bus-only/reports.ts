@@ -31,6 +31,7 @@ import { IdempotencyConflict } from '../errors.js';
 import { type Lineage, placeOf } from '../lineage.js';
 import { type Limits, prepareForeign, type Stated } from '../prepare.js';
 import { rescueAll } from '../recovery/rescuer.js';
+import { ORDER } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import type { NewTask } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
@@ -48,8 +49,12 @@ export interface ReportsDeps extends SettleForDeps {
   readonly limits: Limits;
   /** Whether a report must carry the RabbitMQ user that sent it. Default: auto. */
   readonly identity?: IdentityRule;
+  /** The RabbitMQ user of the managers. */
+  readonly user?: string | undefined;
 }
 
+/** The routing key under which a manager queues a report again, after it has authorized the sender. */
+export const DEFERRED_KEY = 'deferred';
 /** An agent is considered lost after this many missed heartbeats. */
 const MISSED = 3;
 const ACCEPTED = { status: 'accepted' } as const;
@@ -57,10 +62,20 @@ const ACCEPTED = { status: 'accepted' } as const;
 const ADOPTION_MS = 250;
 const ADOPTION_POLLS = 8;
 
-/** The nonce of a claim that a report other than 'task.started' causes, because Redis has lost the start. */
-const LOST_NONCE = 1;
+/** For a claim without a start request, as when Redis has lost the start of an agent that asks. */
+const IMPLIED_NONCE = 1;
 
 type OfTask = Extract<Report, { task_id: string }>;
+
+/** 'early': an eager agent has finished a task that still waits for its locks or its order key. */
+type Handled = ReportResponse | 'early';
+
+/** What only the consumer of the queue can do with a report. Undefined: no response is due yet. */
+export interface ReportConsumer {
+  start(request: StartRequest): Promise<ReportResponse | undefined>;
+  /** Queues the report again. */
+  defer(): Promise<undefined>;
+}
 
 export class Reports {
   readonly #deps: ReportsDeps;
@@ -76,35 +91,38 @@ export class Reports {
    * INVALID_INPUT if it is invalid, and with a retryable error if it should be redelivered.
    * An agent does not repeat a refused final report, so that ends its attempt.
    */
-  async take(
-    { message }: Delivery,
-    answerStart?: (request: StartRequest) => Promise<ReportResponse | undefined>,
-  ): Promise<ReportResponse | undefined> {
+  async take({ message }: Delivery, consumer?: ReportConsumer): Promise<ReportResponse | undefined> {
     let report: Report | StartRequest;
     try {
       report = readReport(message);
     } catch (refusal) {
       const failure = failureInPlaceOf(message, refusal);
-      if (failure !== undefined) await this.#endRefused(failure, message);
+      if (failure !== undefined && (await this.#endRefused(failure, message)) === 'early' && consumer)
+        return consumer.defer();
       throw refusal;
     }
     this.#authorize(report, message);
-    if (!isStartRequest(report)) return this.handle(report);
-    if (answerStart === undefined) throw InvalidInput('The report', 'its agent no longer waits for a response');
-    return answerStart(report);
+    if (isStartRequest(report)) {
+      if (consumer === undefined) throw InvalidInput('The report', 'its agent no longer waits for a response');
+      return consumer.start(report);
+    }
+    const response = await this.handle(report, message.replyTo !== undefined);
+    return response === 'early' ? consumer?.defer() : response;
   }
 
-  async #endRefused(failure: Report, message: IncomingMessage): Promise<void> {
+  async #endRefused(failure: Report, message: IncomingMessage): Promise<Handled | undefined> {
     this.#authorize(failure, message);
     try {
-      await this.handle(failure);
+      return await this.handle(failure);
     } catch (error) {
       // An unknown task has no attempt to end.
-      if (errorRecord(error).code !== 'INVALID_INPUT') throw error;
+      if (errorRecord(error).code === 'INVALID_INPUT') return undefined;
+      throw error;
     }
   }
 
-  #authorize(report: Report | StartRequest, { userId }: IncomingMessage): void {
+  #authorize(report: Report | StartRequest, { userId, routingKey }: IncomingMessage): void {
+    if (routingKey === DEFERRED_KEY && userId !== undefined && userId === this.#deps.user) return;
     const agent = report.type === 'agent.register' ? report.agent.agent_id : report.agent_id;
     const { identity = 'auto', prefix } = this.#deps;
     const why = senderProblem(identity, prefix, agent, userId);
@@ -113,11 +131,11 @@ export class Reports {
   }
 
   /** Handles a report whose sender is already authorized, such as one received over HTTP. */
-  handle(report: Report): Promise<ReportResponse> {
-    return this.#turns.run([subjectOf(report)], () => this.#apply(report));
+  handle(report: Report, awaitsResponse = false): Promise<Handled> {
+    return this.#turns.run([subjectOf(report)], () => this.#apply(report, awaitsResponse));
   }
 
-  async #apply(report: Report): Promise<ReportResponse> {
+  async #apply(report: Report, awaitsResponse: boolean): Promise<Handled> {
     switch (report.type) {
       case 'agent.register':
         await this.#register(report.agent);
@@ -129,10 +147,13 @@ export class Reports {
       case 'agent.leave':
         await this.#leave(report.agent_id);
         return ACCEPTED;
-      default:
+      default: {
         if (report.type === 'task.started' && this.#asks(report.agent_id))
           throw InvalidInput('The report', "an agent with 'asks_to_start' must send the message as 'delivery'");
-        return (await this.#ofTask(report)) ? ACCEPTED : { status: 'stale', task_id: report.task_id };
+        const counts = await this.#ofTask(report, awaitsResponse);
+        if (counts === 'early') return counts;
+        return counts ? ACCEPTED : { status: 'stale', task_id: report.task_id };
+      }
     }
   }
 
@@ -207,7 +228,7 @@ export class Reports {
   /**
    * Handles a task report. Returns false, with no effect, if the task is finished, unknown or held by another agent.
    */
-  async #ofTask(report: OfTask): Promise<boolean> {
+  async #ofTask(report: OfTask, awaitsResponse: boolean): Promise<boolean | 'early'> {
     const { tasks, taskCommands, emitter } = this.#deps;
     const holder = holderOf(report.agent_id);
     const record = this.#recordOf(report);
@@ -235,9 +256,14 @@ export class Reports {
     // The agent is repeating its report because it did not receive the first response.
     if (report.type === 'task.completed' && task.status === 'completed' && task.agent === holder && over)
       return report.attempt === task.attempt;
-    const nonce = this.#asks(report.agent_id) ? LOST_NONCE : undefined;
+    const nonce = this.#asks(report.agent_id) ? IMPLIED_NONCE : undefined;
     const by = { holder, redelivered, attempt: report.attempt, copy, nonce };
-    const grant = over ? undefined : await claimReported(this.#deps, task, by);
+    let grant = over ? undefined : await claimReported(this.#deps, task, by);
+    if (grant === undefined && nonce === undefined && waitsForTurn(task)) {
+      if (!awaitsResponse && (report.type === 'task.completed' || report.type === 'task.failed')) return 'early';
+      // An agent that reads the response drops its message, as one that asks does.
+      if (started && awaitsResponse) grant = await claimReported(this.#deps, task, { ...by, nonce: IMPLIED_NONCE });
+    }
     if (grant === undefined) {
       emitter.emit('task.stale', { task: task.id, capability: task.capability, agent: report.agent_id });
       return false;
@@ -312,6 +338,9 @@ export function refused(error: unknown): Extract<ReportResponse, { status: 'refu
   const { code, message } = errorRecord(error);
   return { status: 'refused', error: { code, message } };
 }
+
+const waitsForTurn = ({ status, attempt, waiting_for }: Task): boolean =>
+  attempt === 0 && (status === 'limited' || (status === 'blocked' && waiting_for.join() === ORDER));
 
 const statedIn = (report: OfTask): Stated => ({
   priority: report.type === 'task.started' ? report.task?.priority : undefined,

@@ -98,11 +98,11 @@ local function make_claimable(id, task, redelivered, attempt, copy)
   elseif task.state == 'retrying' and task.due_at and now + EARLY_MS >= tonumber(task.due_at) then
     -- The broker returns a retry when it is due.
     task.ready_at = digits(math.min(now, tonumber(task.due_at)))
-  elseif task.state == 'limited' and not task.locks and task.has_started then
+  elseif task.state == 'limited' and not task.locks and has_started[task] then
     -- The agent has started it. Rejecting the claim would run the task twice.
     limits().stop_waiting(id, task)
     task.ready_at = NOW
-  elseif task.state == 'scheduled' and not task.locks and task.has_started then
+  elseif task.state == 'scheduled' and not task.locks and has_started[task] then
     -- Likewise, from the message of another publisher.
     task.ready_at = NOW
   else
@@ -127,9 +127,9 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   if not task.finished_at and not (task.state == 'running' and task.holder == holder) and is_draining(holder) then
     return { 'draining' }
   end
-  task.has_started = is_bus_only(holder) and nonce == ''
+  has_started[task] = is_bus_only(holder) and nonce == ''
   -- The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
-  if task.queued_for and not task.has_started then
+  if task.queued_for and not has_started[task] then
     task.queued_for = nil
     redis.call('HDEL', key_of('task', id), TASK.queued_for)
   end
@@ -149,7 +149,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
     redis.call('HSET', key_of('task', id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
     redis.pcall('SET', PREFIX .. ':queued:' .. task.capability, now + QUEUED_MS, 'PX', QUEUED_MS)
   end
-  if task.has_started then
+  if has_started[task] then
     -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
     redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', BUS_ONLY_MS)
   elseif not leased[holder] then
