@@ -137,6 +137,9 @@ async function admit(instance: Instance, agent: AgentRecord, claimed: ClaimedTas
   try {
     const task = await deliverable(instance, agent.instance, claimed, inputCheckOf(agent.capabilities));
     if (task === undefined) return stale;
+    // No report says that a handler is still running after its timeout, so the grace period is granted in advance.
+    const { timeout_seconds: timeout, grace_seconds: grace } = task;
+    if (timeout && grace) await instance.ports.tasks.extend(grant.id, grant.token, Math.ceil((timeout + grace) * 1000));
     // A large input would not fit into the response.
     const { parameters, parameters_blob, tenant } = message;
     const input = parameters_blob === undefined ? (parameters ?? {}) : null;
