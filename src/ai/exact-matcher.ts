@@ -28,10 +28,13 @@ interface Call {
 }
 
 const POLL_MS = 20;
+const REORDERED = "the order of the conversations has changed, so 'reuse' gave this record to another one";
 
 export class ExactMatcher implements Matcher {
   readonly #steps: Steps;
   readonly #records: Records;
+  /** By series and recorded prompt: the conversations that another prompt has taken by their position. */
+  readonly #reused = new Map<string, string>();
 
   constructor(steps: Steps, records: Records) {
     this.#steps = steps;
@@ -80,7 +83,11 @@ export class ExactMatcher implements Matcher {
     const own = series.withId(prompt);
     for (const superseded of own.slice(0, -1)) series.claim(superseded);
     const past = own.at(-1) ?? this.#withOtherIdentity(call, ordinal);
+    const isOwn = own.length > 0 || past?.digests?.all === prompt.all;
+    const taken = isOwn ? undefined : this.#reused.get(series.prefix + prompt.all);
+    if (taken !== undefined) return this.#hold(modelStep(taken), REORDERED);
     if (past === undefined) return this.#add(call, ordinal);
+    if (reuses && !isOwn && past.digests) this.#reused.set(series.prefix + past.digests.all, past.name);
     series.claim(past);
     if (reuses || !past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
     // Its answer rests on a result that has been undone.
@@ -111,7 +118,10 @@ export class ExactMatcher implements Matcher {
     const [unreached] = await this.#awaitRecords(call);
     if (unreached === undefined) return this.#records.stopped ?? name;
     const step = modelStep(unreached);
-    const difference = this.#difference(step, call);
+    return this.#hold(step, this.#difference(step, call));
+  }
+
+  #hold(step: string, difference: string): Promise<never> {
     const followsUndone = this.#steps.progress().mayBeOutdated(step);
     return this.#records.stop(step, PromptChanged(step, followsUndone, difference, { details: { step, difference } }));
   }

@@ -111,6 +111,18 @@ it('holds an interrupted call after a rollback, if other code has taken its plac
   expect([(await settled(await start('desk'))).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann']]);
 });
 
+it("repeats no tool if 'reuse' is applied to reordered conversations", async () => {
+  const release = (customers: string[], options?: Loop) =>
+    workflow('desk', async (_, { context }) => {
+      for (const customer of customers) await serve(context, customer, { ...options, asks: customer === 'bob' });
+    });
+  await deploy(release(['ann', 'bob', 'cy']));
+  const id = await start('desk');
+  await deploy(release(['cy', 'bob', 'ann'], { changedPrompt: 'reuse' }));
+  await world.until(world.client.approve(id));
+  expect([(await settled(id)).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann', 'bob/bob']]);
+});
+
 it('refuses a key that two conversations share', async () => {
   await deploy(
     workflow('desk', async (_, { context }) => [

@@ -1,7 +1,9 @@
 """A run receives only its own record, judged by the payments of a tool and by the answers."""
 
+import functools
 import itertools
 import threading
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -13,12 +15,16 @@ from pydantic_ai.models.test import TestModel
 
 from muster import Agent, Flow
 from muster.pydantic_ai import MusterDurability
+from muster.pydantic_ai._deps import deps_digest
 from muster.testing import Server, World, check_workflows
 
 
 class Customer:
     def __init__(self, name: str) -> None:
         self.name = name
+
+    def greet(self) -> str:
+        return self.name
 
 
 @dataclass
@@ -113,3 +119,17 @@ def test_a_key_allows_new_instructions_which_a_check_reports(
     assert [gap.kind for gap in report.gaps] == ["reused"]
     assert {finding.kind for finding in report.findings} == {"behind", "unreached"}
     assert paid == ["ann", "fee"]
+
+
+def test_deps_differ_wherever_they_hold_the_customer() -> None:
+    holders: list[Callable[[Any], object]] = [
+        Customer,
+        Deps,
+        lambda inner: {"customer": [inner]},
+        lambda inner: Customer(inner).greet,
+        lambda inner: functools.partial(print, inner),
+        lambda inner: lambda: inner,
+    ]
+    for outer, inner in itertools.product(holders, repeat=2):
+        ann, again, bob = (deps_digest(outer(inner(name))) for name in ("ann", "ann", "bob"))
+        assert ann == again != bob

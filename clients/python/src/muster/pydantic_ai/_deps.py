@@ -1,19 +1,21 @@
 """A digest of the data in the `deps` of a run, which is the same in every process."""
 
+import contextlib
 import dataclasses
 import functools
 import sys
 import sysconfig
 from collections import deque
-from collections.abc import Mapping, Set
+from collections.abc import Callable, Mapping, Set
 from datetime import date, time, timedelta
 from enum import Enum
 from numbers import Number
 from pathlib import PurePath
-from types import ModuleType, SimpleNamespace
+from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import UUID
 
+import httpx
 from pydantic import BaseModel, SecretBytes, SecretStr
 
 from ._messages import digest_of, text_of
@@ -23,15 +25,22 @@ _SCALARS = (str, bytes, Number, Enum, UUID, PurePath, date, time, timedelta, typ
 
 
 def deps_digest(deps: object) -> str:
-    return digest_of(_data_in(deps, ()))
+    return digest_of(_data_in(deps, {}, 0))
 
 
-def _data_in(value: Any, around: tuple[int, ...]) -> Any:
+def _data_in(value: Any, seen: dict[int, tuple[object, str | None]], depth: int) -> str | None:
+    """`seen`: by id, each object and its digest, so that a graph of objects is read once."""
     if isinstance(value, _SCALARS):
         return ascii(value) if isinstance(value, str | bytes) else str(value)
-    if id(value) in around or len(around) > _MAX_DEPTH:
+    if depth > _MAX_DEPTH:
         return None
-    inner = functools.partial(_data_in, around=(*around, id(value)))
+    if id(value) not in seen:
+        seen[id(value)] = (value, None)
+        seen[id(value)] = (value, digest_of(_parts_of(value, lambda part: _data_in(part, seen, depth + 1))))
+    return seen[id(value)][1]
+
+
+def _parts_of(value: Any, inner: Callable[[Any], str | None]) -> Any:
     if isinstance(value, Mapping):
         return sorted(([inner(name), inner(item)] for name, item in value.items()), key=text_of)
     if isinstance(value, Set):
@@ -48,7 +57,16 @@ def _fields_of(value: Any) -> dict[str, Any]:
     if isinstance(value, SecretStr | SecretBytes):
         return {"secret": value.get_secret_value()}
     if isinstance(value, BaseModel):
-        return dict(value)
+        return {**dict(value), **(value.__pydantic_private__ or {})}
+    if isinstance(value, functools.partial):
+        return {"function": value.func, "args": value.args, "keywords": value.keywords}
+    if isinstance(value, MethodType):
+        return {"name": value.__name__, "self": value.__self__}
+    if isinstance(value, FunctionType):
+        return _bound_in(value)
+    if isinstance(value, httpx.Client | httpx.AsyncClient):
+        headers = {name: text for name, text in value.headers.items() if name not in ("user-agent", "accept-encoding")}
+        return {"url": str(value.base_url), "params": str(value.params), "headers": headers}
     if dataclasses.is_dataclass(value):
         return {each.name: getattr(value, each.name, None) for each in dataclasses.fields(value)}
     slots = [name for base in kind.__mro__ for name in getattr(base, "__slots__", ()) if not name.startswith("__")]
@@ -57,6 +75,15 @@ def _fields_of(value: Any) -> dict[str, Any]:
         return fields
     # The inner state of a library's client, such as its pool of connections, differs between attempts.
     return {name: each for name, each in fields.items() if isinstance(each, _SCALARS) and not name.startswith("_")}
+
+
+def _bound_in(function: FunctionType) -> dict[str, Any]:
+    cells = []
+    for cell in function.__closure__ or ():
+        # Its variable may have no value yet.
+        with contextlib.suppress(ValueError):
+            cells.append(cell.cell_contents)
+    return {"name": function.__name__, "cells": cells, "defaults": [function.__defaults__, function.__kwdefaults__]}
 
 
 @functools.cache

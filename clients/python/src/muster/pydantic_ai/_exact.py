@@ -43,8 +43,12 @@ def _recorded(records: Records, series: str, identity: Identity, reuses: bool) -
     others = [past for past in unclaimed if past not in keyed]
     found = equal(keyed, "keyed", "uses") or equal(others, "all", "deps")
     if not found and reuses:
+        for past in equal([each for each in records.reused if each.series == series], "all", "deps"):
+            reordered = "the order of the runs has changed, so 'reuse' gave this record to another one"
+            records.stop(prompt_changed(f"model {past.name}", reordered))
         needs_deps = records.is_handler_retry and "keyed" not in identity
         found = equal(equal(others, "deps") if needs_deps else others, "ordinal")
+        records.reused.extend(found)
     return min(found, key=lambda past: abs(past.identity["repeats"] - identity["repeats"]), default=None)
 
 

@@ -70,6 +70,8 @@ class Records:
         self.history = history
         self.by_name: dict[str, Past] = {}
         self.by_step: dict[str, Past] = {}
+        self.reused: list[Past] = []
+        """Those that another request has taken by their position."""
         self.last: str | None = None
         """The last step that code which follows the history reaches."""
         for name, step in history.steps.items():

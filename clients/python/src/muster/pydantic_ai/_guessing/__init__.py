@@ -112,7 +112,10 @@ class _Matcher:
             unclaimed = [past for past in self._records.own if past.claimed_by is None]
             for past in unclaimed:
                 if past.has_acted and (past.series == start.series or past.identity["messages"] == start.messages):
-                    self._records.history.assume(self._doubt(f"model {past.name}"), [identity_step(past.name)])
+                    self._records.history.assume(
+                        self._doubt(f"model {past.name}", None if _has_deps(past, start) else "the deps differ"),
+                        [identity_step(past.name)],
+                    )
             # Later steps may have used an answer that this run would replace.
             answered = [past for past in unclaimed if past.series == start.series and not past.has_acted]
             if answered and self._records.steps.versions is not None:
@@ -126,9 +129,9 @@ class _Matcher:
                 self._records.history.assume(self._doubt(f"model {answered[0].name}"), [step])
             return
 
-    def _doubt(self, step: str) -> MusterError:
+    def _doubt(self, step: str, difference: str | None = None) -> MusterError:
         # Such a handler has probably asked something else without any deployment, so waiting would not help.
-        return prompt_changed(step, retryable=not self._records.is_handler_retry)
+        return prompt_changed(step, difference, retryable=not self._records.is_handler_retry)
 
     def _stop(self, step: str) -> NoReturn:
         self._records.stop(self._doubt(step))
