@@ -113,3 +113,13 @@ test('a wait completes if the API server lacks the route', async () => {
   await manual.say('complete', await manual.one(), { output: 7 });
   expect(await fleet.client.outcome(id)).toMatchObject(completion(7));
 });
+
+test('a subtask whose failure the handler has read is superseded', async () => {
+  const { id } = await fleet.client.submit('delegates', {}, { retry: { max_attempts: 1 } });
+  await manual.say('complete', await manual.one({ capabilities: ['manual'] }));
+  const subtask = await manual.one();
+  await manual.say('fail', subtask, { error: { code: 'DOWN', message: 'down' }, retryable: false });
+  await fleet.client.outcome(id);
+  const { body } = await http.ask(`GET /api/v1/dead-letters/${subtask.id}`);
+  expect(body.superseded).toMatchObject({ by: id, cause: 'resubmits' });
+});

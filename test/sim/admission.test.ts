@@ -10,6 +10,14 @@ it.each(testSeeds(Number(process.env.MUSTER_TEST_SCENARIOS ?? 12)))('keeps every
   expect(judge(await simulated(drawScenario(seed)))).toEqual([]);
 });
 
+it.each([
+  [22, 'kept for a paused task'],
+  [45, "kept from the child of a lock's holder"],
+  [49, "wasted while one agent's breaker deferred a task"],
+])('uses the capacity that seed %i once %s', async (seed) => {
+  expect(judge(await simulated(drawScenario(seed)))).toEqual([]);
+});
+
 const jobs = (count: number, fields: Partial<Job> = {}): Job[] =>
   Array.from({ length: count }, (_, n) => ({
     at: 500,

@@ -8,7 +8,8 @@ import { toPriority } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../../features/emitter.js';
-import { failureSeenKey } from '../../features/tasks/rules/reserved-keys.js';
+import { isIdOfKey } from '../../features/tasks/prepare.js';
+import { isFailure, recordFailedWait } from '../../features/tasks/replay/failed-waits.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
@@ -25,9 +26,6 @@ export interface WaitDeps extends LimitLoanDeps {
   readonly maxWaiting: number;
   readonly waiting: () => number;
 }
-
-/** The states of a task or run that has ended without its result. */
-const FAILED = new Set<unknown>(['dead', 'cancelled', 'failed']);
 
 export class AttemptWaits {
   /** The last report of the handler, which is restored after a wait. */
@@ -61,7 +59,7 @@ export class AttemptWaits {
     this.#clientWaits += 1;
     try {
       const outcome = await this.lend(id, this.#unlessBehind(id, wait), signal);
-      if (FAILED.has(propertyOf(outcome, 'status'))) await this.#recordFailure(id);
+      if (isFailure(propertyOf(outcome, 'status'))) await this.#recordFailure(id);
       return outcome;
     } finally {
       this.#clientWaits -= 1;
@@ -87,12 +85,11 @@ export class AttemptWaits {
     this.#lender?.stop();
   }
 
-  /** The handler may now do the work in another way, which a replay of the dead letter must know. */
   async #recordFailure(target: string): Promise<void> {
     const { tasks, clock, emitter } = this.#deps;
-    const { id, token } = this.#offered.task.grant;
+    const { grant } = this.#offered.task;
     const retrying = { what: 'record a failed wait', clock, emitter, isOver: () => this.#lifetime.signal.aborted };
-    await untilStored(retrying, () => tasks.once(id, token, failureSeenKey(target), 'true'));
+    await untilStored(retrying, () => recordFailedWait(tasks, grant, target, { isKeyed: isIdOfKey(target) }));
   }
 
   #unlessBehind<T>(target: string, wait: (signal: AbortSignal | undefined) => Promise<T>): typeof wait {

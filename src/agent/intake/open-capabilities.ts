@@ -162,6 +162,16 @@ export class OpenCapabilities {
     this.#refresh(gate);
   }
 
+  /** Whether the agent's own breaker has opened since it got a task that any other agent could run now. */
+  leavesToOthers({ task }: Work): boolean {
+    const { instance, agentId: agent } = this.#deps;
+    if (instance.breakers.known.isQuiet) return false;
+    const { capability, parameters, assigned_to, route } = task!.message;
+    const mayReturn = assigned_to !== undefined || route === 'least-connections';
+    if (mayReturn || isCompensation(task!.grant.id, parameters)) return false;
+    return (ownProbeIn(instance.breakers, { capability, agent }) ?? 0) > 0;
+  }
+
   /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */
   async offer(work: Work): Promise<GatedOffer | undefined> {
     const { instance, agentId: agent } = this.#deps;

@@ -80,7 +80,7 @@ export class TaskRunner {
    * rejects.
    */
   async run(first: Work, slot: Slot): Promise<void> {
-    const { instance, tasks, scheduler } = this.#deps;
+    const { instance, tasks, scheduler, gates } = this.#deps;
     let work: Work | undefined = first;
     let successor: Work | undefined;
     try {
@@ -90,6 +90,8 @@ export class TaskRunner {
         if (forgotten !== undefined) await this.#end(forgotten);
         // A cancellation or the loss of the lease can overtake the response that grants the task.
         if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
+        if (gates.leavesToOthers(work))
+          return inBackground(instance.emitter, 'decline', decline(instance, work.task!.grant, work.delivery));
         const { answer, slotFree } = await this.#perform(work, slot);
         if (answer !== 'abandoned') {
           if (answer.next !== undefined) {

@@ -5,6 +5,7 @@ import { runId, taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
 import { isFinal, run, taskOutcome, taskState } from '../../features/tasks/contract.js';
 import { TaskNotFound } from '../../features/tasks/errors.js';
+import { isFailure, recordFailureReadOverHttp } from '../../features/tasks/replay/failed-waits.js';
 import { VALUE_ERRORS } from '../../features/values/errors.js';
 import { OF_TASK, ofRun } from '../../operations/scoping.js';
 import { longPoll, waitQuery } from '../long-poll.js';
@@ -36,9 +37,18 @@ export const taskResult = route({
   async handle(call) {
     const { client, params, query } = call;
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
-    return ended === undefined ? currentState(client, params.task_id) : ok(ended);
+    return ended === undefined ? currentState(client, params.task_id) : respond(client, params.task_id, ended);
   },
 });
+
+async function respond<Ended extends { readonly status: string }>(
+  client: Call['client'],
+  id: string,
+  ended: Ended,
+): Promise<RouteResponse> {
+  if (isFailure(ended.status)) await recordFailureReadOverHttp(client.instance.ports.tasks, id);
+  return ok(ended);
+}
 
 /** The response after a timeout: the task's state, or its outcome if it has just finished. */
 async function currentState(client: Call['client'], id: string): Promise<RouteResponse> {
@@ -46,7 +56,7 @@ async function currentState(client: Call['client'], id: string): Promise<RouteRe
   if (task === undefined) throw TaskNotFound(id);
   // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
   if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
-  if (isFinal(task.status)) return ok(await client.outcome(id));
+  if (isFinal(task.status)) return respond(client, id, await client.outcome(id));
   return { status: 202, body: { id, status: task.status } };
 }
 
@@ -69,11 +79,11 @@ export const runResult = route({
     const { client, params, query } = call;
     const { run_id: id } = params;
     const ended = await longPoll(call, query.wait, (signal) => client.runOutcome(id, signal));
-    if (ended !== undefined) return ok(ended);
+    if (ended !== undefined) return respond(client, id, ended);
     const found = await client.runState(id);
     if (found === undefined) throw TaskNotFound(id);
     const { status, done, total } = found;
-    if (status === 'completed' || status === 'failed') return ok({ run: id, status });
+    if (status === 'completed' || status === 'failed') return respond(client, id, { run: id, status });
     return { status: 202, body: { run: id, status, done, total } };
   },
 });

@@ -6,12 +6,10 @@
 // Nothing is marked. The result follows from histories and turns, so it covers tasks that die later and data of earlier
 // releases, and a task is wanted again if its workflow returns to that step.
 
-import { splitTaskId } from '../../../base/names.js';
 import type { Superseded, TreePosition } from '../../dead-letters/contract.js';
-import { isIdOfKey } from '../prepare.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
-import { failureSeenKey } from '../rules/reserved-keys.js';
 import type { Ancestry, Member } from './ancestry.js';
+import { findFailedWait } from './failed-waits.js';
 import { positionIn } from './position.js';
 
 /** Rejects with STORE_UNAVAILABLE. */
@@ -43,7 +41,7 @@ export async function findSupersededTask(ancestry: Ancestry, id: string): Promis
 
 const CAUSES = {
   continued: 'has continued without it',
-  resubmits: 'submits a new task in its place each time that it runs',
+  resubmits: 'may submit a new task in its place when it runs again',
   cancelled: 'was cancelled, and no longer waits for it',
   deleted: 'is no longer stored, and may have continued without it',
 } as const;
@@ -83,12 +81,11 @@ async function causeAt(
 /** A wait of `context.client` is not in the history. Another attempt gets the same child only by an idempotency key. */
 async function awaitedByClient({ stores }: Ancestry, { id, task }: Member, child: Child) {
   if (task === undefined || child.status === 'completed') return undefined;
-  const keys = [child.id, splitTaskId(child.id).run].map(failureSeenKey);
-  const seen = await stores.tasks.observe({ id, keys });
-  if (seen.outcome !== 'seen' || seen.values.every((value) => value === undefined)) return undefined;
+  const wait = await findFailedWait(stores.tasks, id, child.id);
+  if (wait === undefined) return undefined;
   const hasFailed = task.failed_attempts > 0 || (task.deaths ?? 0) > 0;
   if (!hasFailed || task.status === 'completed') return 'given up';
-  return isIdOfKey(child.id) ? 'pending' : 'resubmits';
+  return wait.isKeyed ? 'pending' : 'resubmits';
 }
 
 async function whyTurnIsClosed({ stores }: Ancestry, id: string, top: Child): Promise<string | undefined> {

@@ -27,6 +27,3 @@ export const WAIT_CYCLES = '#circles';
 
 /** Recorded by the attempt of a budgeted task that ends with this handoff. */
 export const handoffKeyOf = (token: number, number: number): string => `#handed:${token}:${number}`;
-
-/** Recorded when a wait of `context.client` for this task or run ends without its result. */
-export const failureSeenKey = (target: string): string => `${CALL}failure:${target}`;
