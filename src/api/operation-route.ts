@@ -3,7 +3,8 @@
 import type { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { scopedReader } from '../features/scoped-reader.js';
-import { storeReader } from '../features/stores.js';
+import { type StoreReader, storeReader } from '../features/stores.js';
+import { tenantReader } from '../features/tenant-reader.js';
 import { type Caller, type Operation, perform, type StoreQuery } from '../operations/operation.js';
 import { actorOf, originOf } from './actor.js';
 import { NOTICE_HEADER, noticeHeader } from './notice-header.js';
@@ -66,7 +67,7 @@ async function run(operation: Operation | StoreQuery, call: AnyCall): Promise<Ro
   const later = operation.later?.when(input) === true ? operation.later : undefined;
   const body =
     operation.needs === 'stores'
-      ? await operation.run(scopedReader(storeReader(client.instance), call.principal.scope), input)
+      ? await operation.run(readerOf(call), input)
       : await performOrDefer(operation, later, callerOf(operation, call), input);
   const location = (later ?? creates)?.location?.replace(/\{(\w+)\}/g, (_, name) => String((body as Fields)[name]));
   const notice = capabilities && (await noticeHeader(client.instance, capabilities(input)));
@@ -120,4 +121,10 @@ function idempotencyKeyOf(header: string | string[] | undefined): string | undef
   if (header === undefined) return undefined;
   if (typeof header === 'string' && header.length >= 1 && header.length <= 256) return header;
   throw InvalidInput('The idempotency-key header', 'send it once, with 1 to 256 characters');
+}
+
+/** A scope of tenants is stricter than the names of one. */
+function readerOf({ client, principal: { scope } }: Pick<Call, 'client' | 'principal'>): StoreReader {
+  const stores = scopedReader(storeReader(client.instance), scope);
+  return scope?.tenants === undefined ? tenantReader(stores, client.marks) : stores;
 }

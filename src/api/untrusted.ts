@@ -8,9 +8,10 @@ import { validate } from '../base/validation/validate.js';
 import type { Principal } from '../features/access/contract.js';
 import { isOnly, missingPermission } from '../features/access/rules.js';
 import { chainOf, readChain } from '../features/requests/chain.js';
-import type { Stores } from '../features/stores.js';
+import { type Stores, storeReader } from '../features/stores.js';
 import { markOfTasks } from '../features/tasks/untrusted/caller.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
+import { tenantReader } from '../features/tenant-reader.js';
 import { authorizeMarked, isOperatorAction, markOfRead, markShownIn } from '../operations/untrusted.js';
 import type { Call, Route, RouteResponse } from './route.js';
 
@@ -73,7 +74,10 @@ export class ResponseMark {
     const body = route.responses[response.status]?.content === undefined ? response.body : undefined;
     const isRead = route.method === 'GET' && response.status !== 202;
     const mark =
-      this.#read ?? (isRead ? await markOfRead(client.instance.ports, given, body) : markShownIn(body, given));
+      this.#read ??
+      (isRead
+        ? await markOfRead(tenantReader(storeReader(client.instance), client.marks), given, body)
+        : markShownIn(body, given));
     if (mark === undefined) return response;
     const ascii = JSON.stringify(mark).replace(/[^ -~]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
     return { ...response, headers: { ...response.headers, 'muster-untrusted': ascii } };

@@ -13,6 +13,7 @@ import type { Client } from '../client/client.js';
 import { LOCAL } from '../features/access/authenticator.js';
 import { chainOf } from '../features/requests/chain.js';
 import { storeReader } from '../features/stores.js';
+import { tenantReader } from '../features/tenant-reader.js';
 import { FEATURES, operationsOf } from '../operations/catalog.js';
 import { checked, type Operation, perform, type StoreQuery } from '../operations/operation.js';
 import { authorizeMarked, markOfRead, markShownIn } from '../operations/untrusted.js';
@@ -59,7 +60,8 @@ function marking(client: Client, declared: Pick<Route, 'id' | 'role'>, tool: Too
         if (error instanceof MusterError) await agent.client().marks.read(markShownIn(error.details));
         throw error;
       });
-      const mark = tool.readOnly ? await markOfRead(client.instance.ports, given, answer) : markShownIn(answer, given);
+      const stores = tenantReader(storeReader(client.instance), client.marks);
+      const mark = tool.readOnly ? await markOfRead(stores, given, answer) : markShownIn(answer, given);
       await agent.client().marks.read(mark);
       return answer;
     },
@@ -90,7 +92,7 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
       const caller = { client: agent.client(), actor: agent.id, signal, ...(origin.untrusted && { origin }) };
       const answer =
         operation.needs === 'stores'
-          ? await operation.run(storeReader(client.instance), own)
+          ? await operation.run(tenantReader(storeReader(client.instance), client.marks), own)
           : await perform(operation, caller, own);
       if (operation.output === undefined) return { done: true };
       return typeof answer === 'object' && answer !== null && !Array.isArray(answer) ? answer : { answer };
@@ -116,7 +118,11 @@ function toolOfRoute({ id, method, summary, params, query, body, handle }: Route
         params: given,
         query: given,
         body: body && validate(body, given, 'The input'),
-        headers: { 'muster-agent': agent.id, ...(mark && { 'muster-chain': chainOf({ 'x-muster-asked': 0 }, mark) }) },
+        headers: {
+          'muster-agent': agent.id,
+          'muster-tenant': agent.tenant,
+          ...(mark && { 'muster-chain': chainOf({ 'x-muster-asked': 0 }, mark) }),
+        },
         principal,
         traceparent: newTraceparent(client.instance.ports.random, true),
         client,

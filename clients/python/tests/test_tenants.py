@@ -57,6 +57,12 @@ async def call(way: str, context: Context) -> None:
         await (lead if way == "delegate" else plain).run("Help.")
 
 
+@agent.capability
+async def plan(context: Context) -> Any:
+    await context.client.schedules.set("daily", "hop", {"path": [context.tenant]}, every=86_400)
+    return (await outer.schedules.get("daily")).input["path"][0]
+
+
 @pytest.fixture
 def client(muster_world: World) -> Iterator[Client]:
     with agent, Client() as opened:
@@ -67,6 +73,7 @@ def test_the_tenant_follows_every_client(client: Client) -> None:
     for tenant in ("acme", "bits"):
         path = ["outer task", "own request", "outer request", "own task", "own task"]
         assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
+        assert client.result(client.submit("plan", tenant=tenant)) == tenant
 
 
 def test_every_model_call_is_charged(muster_world: World, client: Client) -> None:

@@ -5,7 +5,7 @@ import { isLoopback } from '../../base/net/loopback.js';
 import { sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
-import { isForeign, type Namer, OPERATOR, type Owned, ownedBy, requireOwn, storedName } from '../tasks/tenant-names.js';
+import { isForeign, type Namer, OPERATOR, ownedBy, requireOwn } from '../tasks/tenant-names.js';
 import { checkTrigger } from './check.js';
 import {
   type CheckedTrigger,
@@ -17,6 +17,7 @@ import {
   triggerName,
 } from './contract.js';
 import { TriggerNotFound } from './errors.js';
+import { ownerOf, storedTriggerName } from './owner.js';
 import { isEventTrigger, isWatched, toTrigger } from './rules.js';
 import { REMOVAL, type StoredTrigger } from './store.js';
 import { allTriggers, findTrigger, tryTrigger } from './views.js';
@@ -28,9 +29,6 @@ const POLL_MS = 100;
 
 const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
   spec !== undefined && 'topic' in spec.when ? spec.when.topic : undefined;
-
-/** A trigger that takes its tenant from each event is shared. */
-const ownerOf = ({ task: { tenant } }: { readonly task: Owned }): Owned => (tenant?.includes('${') ? {} : { tenant });
 
 /** Rules that start work, as `client.triggers`. See docs/guides/webhooks.md. */
 export class Triggers {
@@ -137,10 +135,7 @@ export class Triggers {
   }
 
   #storedName(name: string): Promise<string> {
-    return storedName('trigger', name, this.#caller, async (stored) => {
-      const found = await this.#instance.ports.triggers.find(stored);
-      return found && ownerOf(found.spec);
-    });
+    return storedTriggerName(this.#instance.ports.triggers, name, this.#caller);
   }
 
   async #change<To extends StoredTrigger | undefined>(name: string, to: (from: StoredTrigger) => To): Promise<To> {
