@@ -64,8 +64,8 @@ function workOf(principal: Principal, headers: Headers): Pick<Origin, 'tenant' |
   const isKnown = named !== undefined || scope?.tenants?.length === 1;
   return {
     tenant: isKnown ? tenantWithin(scope, named, 'The muster-tenant header') : undefined,
-    // A tenant could otherwise spend the budget of another's task.
-    payer: scope?.tenants === undefined ? read(taskId, 'muster-payer') : undefined,
+    // Scoped credentials could otherwise spend the budget of a task outside their scope.
+    payer: scope === undefined ? read(taskId, 'muster-payer') : undefined,
     defaults: read(defaultsLevel, 'muster-defaults'),
   };
 }

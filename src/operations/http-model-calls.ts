@@ -5,8 +5,9 @@ import { beginCall, callingAttempt, callingRequest, endCall } from '../ai/remote
 import { begin, begun, end, ended } from '../ai/remote-contract.js';
 import { agentName, limitKey, name, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
+import { isInScope } from '../features/tasks/scope.js';
 import { fence, report } from './http-agents.js';
-import { operation } from './operation.js';
+import { type Caller, operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
 const grant = gives('ModelCallGrant', begun);
@@ -22,9 +23,18 @@ const serving = z.strictObject({
   }),
 });
 
+type Serving = z.output<typeof serving>;
+
+/** Nothing proves that a task has sent the request, so scoped credentials can charge only the tasks of their scope. */
+async function callerOf({ client: { instance }, origin }: Caller, { instance: holder, request }: Serving) {
+  const { payer } = request;
+  const mayCharge = !payer || !origin?.scope || (await isInScope(instance.ports.tasks, origin.scope, payer));
+  return callingRequest(instance, holder, mayCharge ? request : { ...request, payer: undefined });
+}
+
 const OF_REQUEST = {
   role: 'agent',
-  scope: OF_AGENT,
+  scope: { ...OF_AGENT, calls: ({ request }: Serving) => [request.action] },
   params: z.strictObject({ agent_id: agentName }),
   ofAgent: ({ agent_id: id }: { readonly agent_id: string }): string => id,
 } as const;
@@ -60,8 +70,7 @@ export const operations = [
     output: grant,
     answer: 'Whether the call may be made.',
     errors: ['BUDGET_SPENT', 'PRICE_UNKNOWN'],
-    run: async ({ client: { instance }, signal }, call) =>
-      beginCall(instance, await callingRequest(instance, call.instance, call.request), call, signal),
+    run: async (caller, call) => beginCall(caller.client.instance, await callerOf(caller, call), call, caller.signal),
   }),
   operation({
     ...OF_REQUEST,
@@ -72,7 +81,6 @@ export const operations = [
     output: charge,
     answer: 'What was charged.',
     errors: [],
-    run: async ({ client: { instance } }, call) =>
-      endCall(instance, await callingRequest(instance, call.instance, call.request), call),
+    run: async (caller, call) => endCall(caller.client.instance, await callerOf(caller, call), call),
   }),
 ];

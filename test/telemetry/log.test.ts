@@ -257,6 +257,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'task.retrying',
       'task.unoffered',
       'tenant.budget_spent',
+      'tenant.unknown',
       'trigger.failed',
       'trigger.stopped',
       'workflow.mismatch',

@@ -42,7 +42,7 @@ def _metering() -> _Metering | None:
     if attempt is None or attempt.has_returned or attempt.is_checked:
         return None
     if enclosing is not None:
-        return _Metering(attempt, enclosing._prices)
+        return _Metering(attempt, enclosing._options.prices)
     return _Metering(attempt, None) if attempt.has_default("charges_all_models") else None
 
 
