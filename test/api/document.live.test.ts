@@ -164,6 +164,15 @@ describe('every operation', () => {
     await eventually(() => registry.get(path.agent_id), Boolean);
     const gathered = call('gatherReplies', { body: { targets: 'all', action: 'talk' } });
     const [{ reply_to }] = (await call('claimRequests', { path, body: {} })).body.requests;
+    const served = {
+      instance: 'http:ann',
+      request: { action: 'a', deadline: 0 },
+      key: 'a',
+      model: { provider: 'openai', name: 'gpt-4o' },
+      prompt: { sample: '', bytes: 0 },
+    };
+    expect((await call('beginModelCallOfRequest', { path, body: served })).body.granted).toBe(true);
+    expect((await call('endModelCallOfRequest', { path, body: served })).body.cost).toEqual({});
     await call('respondToRequest', { path, body: { reply_to, result: 1 } });
     expect((await gathered).body.replies).toEqual({ 'ops/talker': 1 });
 
