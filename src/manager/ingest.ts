@@ -9,8 +9,11 @@ import { priorityOfKey, taskQueue } from '../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../base/bus/port.js';
 import { ingestTopology, ingestTtlMs, taskKey } from '../base/bus/topology.js';
 import { TopologyMissing } from '../base/errors/errors.js';
+import { isEager } from '../base/instances.js';
 import { toClass } from '../base/priority.js';
+import type { Cancel } from '../base/time/clock.js';
 import type { Instance } from '../features/instance.js';
+import type { AgentRecord } from '../features/registry/contract.js';
 import { isWorthRetrying, storeTask, type TaskToClaim, toClaim } from '../features/tasks/attempts/claim.js';
 import type { TaskMessage } from '../features/tasks/contract.js';
 import { orderedBy } from '../features/tasks/dispatch/arrival-order.js';
@@ -30,6 +33,9 @@ class Ingest implements Service {
   readonly #turns = new Turns();
   readonly #opening: Loop;
   #subscription: Subscription | undefined;
+  /** The capabilities whose latest agent was eager. Its record is gone while it restarts. */
+  readonly #lastEager = new Set<string>();
+  #stopFollowing: Cancel | undefined;
   #stopped = false;
 
   constructor(instance: Instance) {
@@ -40,8 +46,18 @@ class Ingest implements Service {
   }
 
   async start(): Promise<void> {
+    const { registry, ports } = this.#instance;
+    for (const agent of registry.all()) this.#remember(agent);
+    this.#stopFollowing = await ports.agents.onChange((change) => 'agent' in change && this.#remember(change.agent));
     // A topology that an earlier version applied lacks the queue. The loop reports that, and the manager runs without it.
     await this.#open().catch(() => this.#opening.start());
+  }
+
+  #remember({ instance, asks_to_start: asks, capabilities }: AgentRecord): void {
+    for (const { name } of capabilities) {
+      if (isEager(instance, asks)) this.#lastEager.add(name);
+      else this.#lastEager.delete(name);
+    }
   }
 
   async #open(): Promise<void> {
@@ -57,6 +73,7 @@ class Ingest implements Service {
 
   async stop(): Promise<void> {
     this.#stopped = true;
+    this.#stopFollowing?.();
     await this.#opening.stop();
     await this.#subscription?.cancel();
   }
@@ -94,6 +111,7 @@ class Ingest implements Service {
     const { registry, ports, config } = this.#instance;
     const { kind } = takersOf(registry, { capability });
     if (kind !== 'unknown') return kind === 'eager';
+    if (this.#lastEager.has(capability)) return true;
     const queue = await ports.bus.inspect(taskQueue(config.MUSTER_PREFIX, capability, classOfKey(message)));
     return (queue?.consumers ?? 0) > 0;
   }

@@ -228,6 +228,18 @@ describe('an eager agent', () => {
     await fleet.close();
   });
 
+  it('runs tasks once that were published while it restarted', async () => {
+    const { fleet, ran, pass, publish, join, finish } = await open();
+    await fleet.until((await join('ann', { asks: false })).stop());
+    await publish('a', { assigned_to: 'ann' });
+    await publish('b', { priority: 'P0' });
+    await publish('c', { route: 'least-connections' });
+    await pass(20_000);
+    await join('ann', { asks: false });
+    await finish();
+    expect(ran()).toEqual(['a', 'b', 'c']);
+  });
+
   it('repeats only the interrupted attempt after it was down for longer than its lease', async () => {
     const { fleet, ran, pass, submit, join, finish } = await open();
     const first = await join('ann', { asks: false, ms: MINUTE });

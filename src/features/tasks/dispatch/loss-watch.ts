@@ -48,6 +48,8 @@ interface Sample {
   readonly consumers: number;
   /** Managers have yet to read reports or forward messages, or an agent that sends no heartbeats is still connected. */
   readonly isIncomplete: boolean;
+  /** Its takers have changed to agents that claim, for which a spare message is safe. */
+  readonly isClaimed: boolean;
   /** The tasks that its eager agents are running. */
   readonly running: readonly Task[];
 }
@@ -126,7 +128,7 @@ export class LossWatch {
       this.#suspects.delete(task.id);
       if (isMissing && suspect.evidence >= needed) {
         await this.#onLost(task.id);
-      } else if (sample.messages > 0 && suspect.evidence === 0) {
+      } else if (sample.messages > 0 && (suspect.evidence === 0 || sample.isClaimed)) {
         // An ordinary backlog, which may be too long to watch.
         this.#confirmations.add(messageOf(task, checks), nextInMs);
       } else {
@@ -139,7 +141,7 @@ export class LossWatch {
 
   async #sample(task: ReadyTask): Promise<Sample> {
     const { tasks, prefix, registry } = this.#deps;
-    const { eager } = takersOf(await registry(), task);
+    const { kind, eager } = takersOf(await registry(), task);
     const shared = task.assignedTo === undefined ? [taskQueue(prefix, task.capability, task.priority)] : [];
     const own = await this.#count([...shared, ...eager.map(({ agent_id: id }) => inboxQueue(prefix, id))]);
     const unread = await this.#count([resultQueue(prefix), rescueQueue(prefix), unroutedQueue(prefix)]);
@@ -147,6 +149,7 @@ export class LossWatch {
     const running = await Promise.all(held.flat().map((id) => tasks.find(id)));
     return {
       ...own,
+      isClaimed: kind === 'claiming',
       isIncomplete: unread.messages > 0 || (own.consumers > 0 && eager.some(({ status }) => status === 'offline')),
       running: running.filter((other) => other !== undefined),
     };
