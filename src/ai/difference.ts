@@ -1,7 +1,7 @@
 // Says how a request differs from a recorded one, for a held task and for a check. Pure functions.
 import { redactText } from '../base/telemetry/redact.js';
 import type { StepEntry } from '../features/workflows/history.js';
-import type { PromptDigests } from './identity.js';
+import { isSameRequest, type PromptDigests } from './identity.js';
 import { digestsIn, messagesIn } from './past.js';
 import type { Message } from './protocol.js';
 import { newMessages, type ShownMessage } from './transcript.js';
@@ -9,14 +9,15 @@ import { newMessages, type ShownMessage } from './transcript.js';
 /** How many characters are shown before and after the first difference. */
 const CONTEXT = { before: 30, after: 50 };
 
-/** undefined: the prompts are the same. */
-export function promptDifference(
+/** undefined: the requests are the same. */
+export function requestDifference(
   entry: StepEntry,
   prompt: readonly Message[],
   digests: PromptDigests,
 ): string | undefined {
   const recorded = digestsIn(entry);
-  if (recorded === undefined || recorded.all === digests.all) return undefined;
+  if (recorded === undefined || isSameRequest(recorded, digests)) return undefined;
+  if (recorded.all === digests.all) return 'the model, the tools or the settings differ';
   const isInstructions = recorded.messages === digests.messages;
   const join = (messages: readonly ShownMessage[]): string =>
     redactText(messages.flatMap(({ role, text }) => ((role === 'system') === isInstructions ? text : [])).join('\n'));

@@ -3,18 +3,19 @@
 // Invariant: a conversation is a step. Its identity is its key, or else its exact first request. A conversation without
 // a record is held while a recorded one has not been reached, since it could be that one after an edit.
 // clients/python/src/muster/pydantic_ai/_exact.py has the same rule.
+import { clip } from '../base/clip.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { digestOf } from '../base/json/digest.js';
 import { show } from '../base/names.js';
 import { PromptChanged } from '../features/models/errors.js';
-import { promptDifference } from './difference.js';
+import { requestDifference } from './difference.js';
 import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests } from './identity.js';
 import { digestsIn, type PastConversation } from './past.js';
 import type { ModelRequest } from './protocol.js';
 import { CLAIM_MS, type Identity, type Matcher, type Records } from './records.js';
 import type { Series } from './series.js';
 import type { Steps } from './steps.js';
-import { modelStep, type Turn } from './turn.js';
+import { modelStep, positionOf, type Turn } from './turn.js';
 
 /** The first call of a conversation. */
 interface Call {
@@ -27,12 +28,15 @@ interface Call {
   readonly reuses: boolean;
 }
 
+const MAX_LABEL = 80;
 const POLL_MS = 20;
 const REORDERED = "the order of the conversations has changed, so 'reuse' gave this record to another one";
 
 export class ExactMatcher implements Matcher {
   readonly #steps: Steps;
   readonly #records: Records;
+  /** By series and key: the conversation that has used it last. */
+  readonly #latest = new Map<string, string>();
   /** By series and recorded prompt: the conversations that another prompt has taken by their position. */
   readonly #reused = new Map<string, string>();
 
@@ -52,10 +56,15 @@ export class ExactMatcher implements Matcher {
       copies: count(digests.request),
       by: steps.capability,
       name,
-      ...(keyed !== undefined && { keyed, uses: count(keyed) }),
+      ...(keyed !== undefined && { keyed, label: clip(key!, MAX_LABEL), uses: count(keyed) }),
     };
-    // Only their order would tell such conversations apart. The same request may be repeated, as after an error.
-    if (keyed !== undefined && prompt.uses !== count(`${keyed} ${digests.all}`))
+    // Only their order would tell such conversations apart. The code may repeat a prompt, or try again after an error.
+    if (
+      keyed !== undefined &&
+      count(`${keyed} ${digests.all}`) === 0 &&
+      prompt.uses! > 0 &&
+      !this.#hasFailed(this.#latest.get(series.prefix + keyed))
+    )
       return steps.abort(
         InvalidInput(
           `The key ${show(key)}`,
@@ -64,7 +73,15 @@ export class ExactMatcher implements Matcher {
       );
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
     const call = { series, request, prompt, identity, reuses: changedPrompt === 'reuse' };
-    return { conversation: this.#resume(call) ?? (await this.#find(call)), round: 1, prompt, identity };
+    const conversation = this.#resume(call) ?? (await this.#find(call));
+    if (keyed !== undefined) this.#latest.set(series.prefix + keyed, conversation);
+    return { conversation, round: 1, prompt, identity };
+  }
+
+  #hasFailed(conversation: string | undefined, round = 1): boolean {
+    const entry =
+      conversation === undefined ? undefined : this.#steps.ended(modelStep(positionOf({ conversation, round })));
+    return entry !== undefined && (entry.error !== undefined || this.#hasFailed(conversation, round + 1));
   }
 
   /** The conversation that an earlier execution of the calling step began in this attempt. */
@@ -176,8 +193,9 @@ export class ExactMatcher implements Matcher {
     const entry = this.#steps.ended(step)!;
     const recorded = digestsIn(entry)!;
     if (recorded.name !== prompt.name) return 'the names of their models differ';
-    if (haveKeys(recorded, prompt)) return 'their keys differ';
-    return promptDifference(entry, request.prompt, prompt) ?? 'the model, the tools or the settings differ';
+    if (haveKeys(recorded, prompt))
+      return `its key is ${show(recorded.label)}, and the new conversation has ${show(prompt.label)}`;
+    return requestDifference(entry, request.prompt, prompt) ?? 'their order differs';
   }
 }
 

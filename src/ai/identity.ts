@@ -21,6 +21,8 @@ export interface PromptDigests {
   readonly copies?: number;
   /** The digest of the conversation's `key`. */
   readonly keyed?: string | undefined;
+  /** The beginning of that key, for messages. */
+  readonly label?: string;
   /** How many conversations began with that key before this one. */
   readonly uses?: number | undefined;
   /** The capability whose code began the conversation. */

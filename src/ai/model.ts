@@ -17,7 +17,7 @@ import { questioner, warnIfUncached } from './cache.js';
 import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
 import { AnswerChunks } from './chunks.js';
 import { isControlError, isMusterError } from './control.js';
-import { promptDifference } from './difference.js';
+import { requestDifference } from './difference.js';
 import { fromExact, toExact } from './exact.js';
 import { Feed } from './feed.js';
 import { digestsOf, keyDigest, type PromptDigests } from './identity.js';
@@ -158,7 +158,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       call: steps.trial && { request, models: all },
     };
     const entry = steps.trial && turn.round === 1 ? steps.ended(step) : undefined;
-    const difference = entry && promptDifference(entry, request.prompt, digests);
+    const difference = entry && requestDifference(entry, request.prompt, digests);
     if (difference !== undefined) steps.trial!.onReused?.(step, difference);
     const begin = (guard: Guard) => steps.effect(step, () => act(guard), role, retry);
     const record = fromExact(await underSignal(steps, step, request, needsAnswer, begin).catch(failed));

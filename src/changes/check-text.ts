@@ -18,14 +18,14 @@ const TITLES: Readonly<Record<FindingKind, string>> = {
   unreadable: 'The history cannot be read',
   stranded: 'The code does not offer this work',
   price: 'A model has no price',
-  reused: 'An answer is kept under a changed prompt',
+  reused: 'An answer is kept under a changed request',
   result: 'A recorded result may be outdated',
   nested: 'A step has steps inside it',
   unrecorded: 'There is no history to replay',
 };
 const LABELS = { workflow: 'Workflows', task: 'Tasks', schedule: 'Schedules' };
 const MAX_MESSAGE = 600;
-const NOT_COMPARED = 'Not compared: what the functions of steps and tools do, and the code after each open step.';
+const NOT_COMPARED = 'Not compared: what steps and tools do, the values passed to them, and the code after open steps.';
 const PARTIAL_SOURCE =
   'Not checked: the source does not list all other tasks, schedules and agents. Read the stores, or an export of all unfinished workflows that this release has written with credentials without a scope.';
 

@@ -16,10 +16,11 @@ export class RecordedTime {
   /** The digest that the request would have had at the time of `entry`. */
   digest(call: NonNullable<AiRole['call']>, entry: StepEntry | undefined): string {
     const request = call.request as ModelRequest;
-    const now = { at: [systemClock.now()], inAnyZone: true };
+    const times = { before: (entry?.at ?? 0) - (entry?.ms ?? 0), after: systemClock.now(), atAnyDistance: true };
     for (const { role, text } of newMessages(request.prompt, true))
       for (const earlier of messagesIn(entry).filter((message) => message.role === role))
-        for (const [before, after] of changedReadings(earlier.text, text, now) ?? []) this.#recorded.set(after, before);
+        for (const [before, after] of changedReadings(earlier.text, text, times) ?? [])
+          this.#recorded.set(after, before);
     const prompt = request.prompt.map((message) => this.#restore(message));
     return digestsOf({ ...request, prompt }, call.models as Model[]).request;
   }

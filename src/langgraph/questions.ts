@@ -5,7 +5,6 @@ import { decisionStep } from '../agent/durable/waits.js';
 import { markHandled } from '../base/async/mark-handled.js';
 import { NonRetryableError } from '../base/errors/retry-errors.js';
 import { digestOf } from '../base/json/digest.js';
-import { systemClock } from '../base/time/clock.js';
 import { changedReadings, replaceReadings } from '../base/time/readings.js';
 import { type Asked, questionOf, type StepEntry } from '../features/workflows/history.js';
 import { answerOf, dataSchemaOf, keyOf, textOf } from './answers.js';
@@ -140,8 +139,7 @@ export class Questions {
 /** Whether the question is exactly the decided one, once the time at which that was asked replaces the present time. */
 function isAskedLater(question: Question, { name, asked, at = 0, ms = 0 }: StepEntry, now: number): boolean {
   const shown = questionOf(decisionStep('', '', { question: textOf(question) }).asked) ?? '';
-  const present = systemClock.now();
-  const changed = changedReadings(questionOf(asked) ?? '', shown, { at: [now, present] }, { at: [at - ms, present] });
+  const changed = changedReadings(questionOf(asked) ?? '', shown, { before: at - ms, after: now, atAnyDistance: true });
   const earlier = new Map(changed?.map(([before, after]) => [after, before]));
   return ownNameOf({ ...question, value: replaceReadings(textOf(question), earlier) }) === name;
 }

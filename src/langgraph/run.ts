@@ -1,4 +1,5 @@
 // Runs a graph for one attempt at a task: resumes it from its checkpoint, and delivers answers until it has finished.
+
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
@@ -13,6 +14,7 @@ import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { GraphSteps } from './steps.js';
 import type { Takeover } from './takeovers.js';
+import { ToolQuestions } from './tool-questions.js';
 
 export class GraphRun {
   readonly #spec: GraphSpec;
@@ -139,7 +141,10 @@ export class GraphRun {
         control: this.#control,
         ...(this.#spec.stream && { writer: this.#context.emit }),
       };
-      return await invokeGraph(this.#spec, this.#saver, input, config, [this.#output]);
+      const tools = new ToolQuestions();
+      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, [this.#output, tools]);
+      if (this.#context.client.marks.defaults.exactQuestions) await tools.requireUnambiguous(invocation.questions);
+      return invocation;
     } catch (error) {
       // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.
       abort.abort(error);

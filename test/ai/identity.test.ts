@@ -123,6 +123,21 @@ it("repeats no tool if 'reuse' is applied to reordered conversations", async () 
   expect([(await settled(id)).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann', 'bob/bob']]);
 });
 
+it('lets the code try a key again after an error, with another prompt', async () => {
+  const failing = scripted(() =>
+    Promise.reject(Object.assign(new Error('No'), { statusCode: 400, isRetryable: false })),
+  );
+  const code = workflow('desk', (_, { context }) =>
+    generateText({ model: durable(context).model(failing, { key: 'k' }), prompt: now() }).then(String, () =>
+      serve(context, 'ann', { key: 'k', asks: true }),
+    ),
+  );
+  await deploy(code);
+  const id = await start('desk');
+  await world.until(world.client.approve(id));
+  expect([await result(id), paid]).toEqual(['ann', ['ann/ann']]);
+});
+
 it('refuses a key that two conversations share', async () => {
   await deploy(
     workflow('desk', async (_, { context }) => [
@@ -170,7 +185,7 @@ it('checks kept answers, and the prices of models under a budget', async () => {
     gaps: [{ kind: 'reused', message: expect.stringMatching(/instructions were .*400.* now .*200/) }],
   });
   expect(await check({ modelId: 'house' })).toMatchObject({
-    fits: 1,
+    unchecked: 1,
     findings: [{ kind: 'price', examples: [budgeted] }],
   });
 });

@@ -55,7 +55,7 @@ describe('a check', () => {
       '',
       '3 more findings did not fit into this report.',
       '',
-      'Not compared: what the functions of steps and tools do, and the code after each open step.',
+      'Not compared: what steps and tools do, the values passed to them, and the code after open steps.',
       'Not safe to deploy: 1,200 of 10,000 unfinished workflows have a finding.',
     ]);
   });

@@ -1,4 +1,5 @@
 // After a deployment, a decision applies only to the question that the person saw.
+import { tool } from '@langchain/core/tools';
 import { entrypoint, interrupt, task } from '@langchain/langgraph';
 import type { RunningAgent } from '../../src/agent/agent.js';
 import { graphCapability } from '../../src/langgraph/index.js';
@@ -89,4 +90,17 @@ it('asks again without a deployment under defaults 0.3, until the question has c
     await stage.answer(task, question, 'old');
   }
   expect(await stage.client.outcome(task.id)).toMatchObject({ error: { code: 'GRAPH_CHANGED' } });
+});
+
+it('refuses concurrent tools that could receive the answers of each other, under defaults 0.3', async () => {
+  await stage.close();
+  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  const pay = tool(async (who: string) => interrupt(`Pay ${who}?`), { name: 'pay' });
+  await stage.start(
+    graphCapability('desk', parallel({ tools: () => Promise.all(['ann', 'bob'].map((who) => pay.invoke(who))) })),
+  );
+  const { id } = await stage.client.submit('desk', {});
+  expect(await stage.client.outcome(id)).toMatchObject({
+    error: { message: expect.stringContaining('Concurrent tools') },
+  });
 });

@@ -2,7 +2,6 @@
 //
 // It guesses whether a call with the messages of a record is that call after an edit, and logs every guess. A guess can
 // be wrong: reworded instructions look like those for another customer. exact-matcher.ts replaces it.
-import { systemClock } from '../../base/time/clock.js';
 import { changedReadings } from '../../base/time/readings.js';
 import { type Digests, isSameRequest, type PromptDigests } from '../identity.js';
 import { digestsIn, type PastConversation } from '../past.js';
@@ -69,7 +68,8 @@ class GuessingMatcher implements Matcher {
     const loops = this.#records.earlierLoops(series).filter(({ turn }) => turn.prompt.keyed === undefined);
     const similar = loops.filter(({ turn }) => turn.prompt.messages === digests.messages);
     const same = similar.find(({ turn }) => turn.prompt.all === digests.all);
-    const loop = same ?? similar.find(({ instructions }) => this.#differsInTime(instructions, request));
+    const loop =
+      same ?? similar.find(({ turn, instructions }) => this.#differsInTime(turn.conversation, instructions, request));
     if (loop === undefined) {
       if (loops.length > 0) this.#warn(loops[0]!.turn.conversation, 'is not');
       return undefined;
@@ -79,9 +79,10 @@ class GuessingMatcher implements Matcher {
     return { ...loop.turn, prompt: { ...loop.turn.prompt, ...digests } };
   }
 
-  #differsInTime(recorded: string | undefined, { prompt }: ModelRequest): boolean {
-    const at = [this.#steps.context.client.instance.ports.clock.now(), systemClock.now()];
-    return Boolean(changedReadings(recorded ?? '', instructionsOf(prompt), { at, inAnyZone: true })?.length);
+  #differsInTime(conversation: string, recorded: string | undefined, { prompt }: ModelRequest): boolean {
+    const { at = 0, ms = 0 } = this.#steps.ended(modelStep(conversation)) ?? {};
+    const times = { before: at - ms, after: this.#steps.context.client.instance.ports.clock.now() };
+    return Boolean(changedReadings(recorded ?? '', instructionsOf(prompt), times)?.length);
   }
 
   /** See Twins.recognize. */
@@ -122,7 +123,7 @@ class GuessingMatcher implements Matcher {
       !past.followsUndone && (past.callsTools ? Boolean(request.tools?.length) : past.followedBy === 'action');
     const retimed = unedited
       ? undefined
-      : edits.find((past) => isInUse(past) && this.#differsInTime(past.instructions, request));
+      : edits.find((past) => isInUse(past) && this.#differsInTime(past.name, past.instructions, request));
     if (retimed !== undefined) {
       this.#warn(retimed.name, 'is');
       return series.claim(retimed);

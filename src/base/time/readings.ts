@@ -1,5 +1,6 @@
 // Finds readings of the clock in two versions of a string. Resembling a time is not enough: a part counts as a reading
-// only if it shows what the clock showed. Pure functions.
+// only if it shows what the clock showed.
+import { systemClock } from './clock.js';
 
 const DAY_MS = 86_400_000;
 /** Covers a format without seconds, clock skew, and the code that runs between a reading and its use. */
@@ -9,56 +10,70 @@ const CLOCK = /(\d{1,2}):(\d\d)(?::(\d\d)(?:\.\d+)?)?(?:\s?([ap])m)?/i;
 const DATE = String.raw`\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}|\b[a-z]{3},? (?:[a-z]{3} \d\d|\d\d [a-z]{3}) \d{4}`;
 const CANDIDATE = new RegExp(String.raw`(\d{10,}(?:\.\d+)?|${DATE}|${CLOCK.source.replace(/\((?!\?)/g, '(?:')})`, 'i');
 
-/** The offsets of time zones from UTC, in minutes. */
-const ALL_ZONES = Array.from({ length: 53 }, (_, i) => (i - 24) * 30);
+/** The offsets of time zones from UTC, in ms. */
+const ZONES = Array.from({ length: 53 }, (_, i) => (i - 24) * 1_800_000);
 
-export interface Moment {
-  /** Unix ms. There are several if Muster's clock may not be the one that the code reads, as in a test. */
-  readonly at: readonly number[];
-  /** Default: only UTC and the time zone of this process. */
-  readonly inAnyZone?: boolean;
+/** When the two strings were written, in Unix ms. */
+export interface Times {
+  readonly before: number;
+  readonly after: number;
+  /** Also accepts a time with seconds at any fixed distance from the clock, such as a deadline. */
+  readonly atAnyDistance?: boolean;
 }
 
-/**
- * The parts in which `after` differs from `before`, if each is a reading of `now`, and replaces a reading of `then`.
- * undefined: the strings differ in something else. Without `then`, the earlier parts are not verified.
- */
+/** The parts in which two strings differ, if each shows the time of its string. undefined: something else differs. */
 export function changedReadings(
   before: string,
   after: string,
-  now: Moment,
-  then?: Moment,
+  times: Times,
 ): (readonly [before: string, after: string])[] | undefined {
   const earlier = before.split(CANDIDATE);
   const later = after.split(CANDIDATE);
-  if (earlier.length !== later.length) return undefined;
-  const changed: [string, string][] = [];
-  for (const [i, part] of later.entries()) {
-    const old = earlier[i]!;
-    if (part === old) continue;
-    if (i % 2 === 0 || !isReading(part, now) || (then !== undefined && !isReading(old, then))) return undefined;
-    changed.push([old, part]);
-  }
-  return changed;
+  if (earlier.length !== later.length || later.some((part, i) => i % 2 === 0 && part !== earlier[i])) return undefined;
+  const changed = later.flatMap((part, i) => (part === earlier[i] ? [] : [[earlier[i]!, part] as const]));
+  // Under the clock of a test, the code still reads that of the system.
+  const now = systemClock.now();
+  return [times, { ...times, before: now, after: now }].some((each) => areReadings(changed, each))
+    ? changed
+    : undefined;
+}
+
+function areReadings(
+  changed: readonly (readonly [string, string])[],
+  { before, after, atAnyDistance }: Times,
+): boolean {
+  const showAt = ([old, part]: readonly [string, string], offset: number): boolean =>
+    shows(old, before, offset) && shows(part, after, offset);
+  const showLocally = ([old, part]: readonly [string, string]): boolean =>
+    shows(old, before, localOffset(before)) && shows(part, after, localOffset(after));
+  // It is always another day somewhere, so a date is in another zone only together with a time.
+  const offsets = changed.flatMap((pair) => {
+    const clock = CLOCK.exec(pair[1]);
+    if (clock === null) return [];
+    const distance = timeOfDay(pair[1]) - (after % DAY_MS);
+    const candidates = atAnyDistance && clock[3] ? [distance - DAY_MS, distance, distance + DAY_MS] : ZONES;
+    return candidates.filter((offset) => showAt(pair, offset));
+  });
+  return changed.every((pair) => showLocally(pair) || [0, ...offsets].some((offset) => showAt(pair, offset)));
 }
 
 /** `replacements`: by part, as changedReadings() returns them. */
 export const replaceReadings = (text: string, replacements: ReadonlyMap<string, string>): string =>
   text.replace(new RegExp(CANDIDATE, 'gi'), (part) => replacements.get(part) ?? part);
 
-function isReading(part: string, { at, inAnyZone }: Moment): boolean {
-  return at.some((time) => {
-    if (/^\d{10}/.test(part)) return [1, 1000].some((unit) => Math.abs(Number(part) * unit - time) <= TOLERANCE_MS);
-    const zones = [...(inAnyZone ? ALL_ZONES : [0]), -new Date(time).getTimezoneOffset()];
-    return zones.some((minutes) => (CLOCK.test(part) ? showsTime : showsDate)(part, time + minutes * 60_000));
-  });
+const localOffset = (time: number): number => -new Date(time).getTimezoneOffset() * 60_000;
+
+function shows(part: string, time: number, offset: number): boolean {
+  if (/^\d{10}/.test(part)) return [1, 1000].some((unit) => Math.abs(Number(part) * unit - time) <= TOLERANCE_MS);
+  if (!CLOCK.test(part)) return showsDate(part, time + offset);
+  const distance = Math.abs(timeOfDay(part) - ((time + offset) % DAY_MS)) % DAY_MS;
+  return Math.min(distance, DAY_MS - distance) <= TOLERANCE_MS;
 }
 
-function showsTime(part: string, time: number): boolean {
+function timeOfDay(part: string): number {
   const [, hour, minute, second = 0, half] = CLOCK.exec(part)!;
   const hours = half === undefined ? Number(hour) : (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0);
-  const distance = Math.abs(((hours * 60 + Number(minute)) * 60 + Number(second)) * 1000 - (time % DAY_MS));
-  return Math.abs(Math.min(distance, DAY_MS - distance)) <= TOLERANCE_MS;
+  return ((hours * 60 + Number(minute)) * 60 + Number(second)) * 1000;
 }
 
 function showsDate(part: string, time: number): boolean {

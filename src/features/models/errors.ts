@@ -30,7 +30,7 @@ export const PromptChanged = defineError(
   (step: string, followsUndone?: boolean, difference?: string) =>
     followsUndone
       ? `Step '${step}' has run tools with a prompt that has changed since compensation, and asking again could repeat them. Cancel the task and submit another, or pass { changedPrompt: 'reuse' } to ai.model() to keep the recorded answers.`
-      : `The code no longer fits what step '${step}' recorded, and has been stopped${difference ? `: ${difference}` : ''}. Restoring the earlier code continues the task. If this is the same conversation in the same position, for example with new wording or the current time, keep its name and any key, and pass { key, changedPrompt: 'reuse' } to ai.model(): the key protects new tasks, and 'reuse' gives this task the record at the same position. If calls were added, removed or reordered, do that only where flow.patched() is true.`,
+      : `The code no longer fits what step '${step}' recorded, and has been stopped${difference ? `: ${difference}` : ''}. Restoring the earlier code continues the task. If this is the same conversation in the same position, for example with new wording or the current time, keep its name and any key, and pass { key, changedPrompt: 'reuse' } to ai.model(): the key protects new tasks, and 'reuse' gives this task the record at the same position. If calls were added, removed or reordered, do that only where flow.patched() is true. If a retry skips finished conversations, let it make them again: they replay without effects.`,
 );
 
 export const PriceUnknown = defineError(

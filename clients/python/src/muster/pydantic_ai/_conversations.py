@@ -49,6 +49,10 @@ class Conversations:
     def end(self, start: Start) -> None:
         self._unresolved.pop(start, None)
 
+    def release_key(self, start: Start) -> None:
+        """The run has failed, and the code may try again with another prompt."""
+        self._prompts.pop((start.series, start.keyed or ""), None)
+
     async def load(self) -> None:
         self._loading = self._loading or self.steps.spawn(self._load())
         await asyncio.shield(self._loading)
@@ -109,7 +113,7 @@ class Conversations:
         return start.keyed is not None or self.steps.attempt.has_default("exact_conversations")
 
     def _require_unique_key(self, start: Start, instructions: str) -> None:
-        """Only their order would tell runs with one key apart. The same run may be repeated, as after an error."""
+        """Only their order would tell runs with one key apart. The same run may be repeated."""
         prompt = (start.messages, instructions, start.deps)
         if start.keyed and self._prompts.setdefault((start.series, start.keyed), prompt) != prompt:
             self._records.stop(

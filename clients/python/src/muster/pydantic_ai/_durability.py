@@ -243,6 +243,9 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             await conversations.load()
             with replay_scope():
                 return await super().wrap_run(ctx, handler=handler)
+        except Exception:
+            conversations.release_key(start)
+            raise
         finally:
             del state.runs[ctx.run_id]
             conversations.end(start)

@@ -77,7 +77,7 @@ def _mismatch(past: Past, series: str, identity: Identity) -> str:
         return "the names of their MusterDurability differ"
     if _have_keys(past.identity, identity):
         return "their keys or the names of their agents differ"
-    return difference(past.identity, identity) or "the model, the tools or the settings differ"
+    return difference(past.identity, identity) or "their order differs"
 
 
 def difference(recorded: Identity, identity: Identity) -> str | None:
@@ -92,7 +92,7 @@ def difference(recorded: Identity, identity: Identity) -> str | None:
             return f"the {part} differ"
         at = next(i for i in range(len(before) + 1) if before[i : i + 1] != after[i : i + 1])
         return f"the {part} were {_excerpt(before, at)} and are now {_excerpt(after, at)}"
-    return None
+    return None if recorded["all"] == identity["all"] else "the model, the tools or the settings differ"
 
 
 def _excerpt(words: list[str], at: int) -> str:

@@ -29,7 +29,7 @@ def prompt_changed(step: str, difference: str | None = None, *, retryable: bool 
         "is the same conversation, for example with new wording or the current time, keep its name and any key, and "
         "use MusterDurability(key=..., changed_prompt='reuse'): the key protects new tasks, and 'reuse' gives this "
         "task the record at the same position. If runs were added, removed or reordered, do that only where "
-        "flow.patched() is true.",
+        "flow.patched() is true. If a retry skips finished runs, let it make them again: they replay without effects.",
         code="PROMPT_CHANGED",
         retryable=retryable,
     )
