@@ -33,7 +33,8 @@ export function problemOf(error: MusterError, request: string, traceId: string):
     detail: message,
     instance: `urn:muster:request:${request}`,
     code,
-    retryable,
+    // The login is the server's, so an agent must wait for it instead of failing its task.
+    retryable: retryable || code === 'STORE_REFUSED',
     trace_id: traceId,
     ...(Object.keys(details).length === 0 ? {} : { details }),
   };

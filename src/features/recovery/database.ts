@@ -59,7 +59,8 @@ export class InstallationDatabase implements Database {
       else if ((await this.#readExpected()) !== '') return WrongDatabase('this process has no MUSTER_POSTGRES_URL');
       return undefined;
     } catch (error) {
-      return error as Error;
+      // Without PostgreSQL, this is an outage of Redis, which the caller's next step waits for.
+      return this.postgres === undefined ? undefined : (error as Error);
     }
   }
 

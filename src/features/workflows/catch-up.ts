@@ -3,7 +3,7 @@
 import type { Instance } from '../instance.js';
 import type { Conclusion } from '../recovery/store.js';
 import { isFinalState } from '../tasks/rules/states.js';
-import { conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
+import { conclude, conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
 import { adopt } from './ownership.js';
 import { completeRecovery, submissionOf } from './recovery.js';
 import { isCancelledByCaller } from './rules.js';
@@ -28,7 +28,7 @@ export async function catchUp(instance: Instance, history: StoredWorkflow, intac
   // Otherwise the task was replayed after that end.
   const isEndLost = ended?.as === 'completed' || isCancelledByCaller(history) || (ended?.death ?? 0) > facts.deaths;
   const conclusion = isEndLost ? await conclusionOf(instance, history) : undefined;
-  if (conclusion !== undefined) await store.conclude(id, conclusion);
+  if (conclusion !== undefined) await conclude(instance, history, conclusion);
   else if (facts.state === 'blocked' && (history.isApproved === true || hasRunSince)) await ports.tasks.approve(id);
   else if (facts.state === 'suspended' && (hasRunSince || arrivedFor(task, history, progress) !== undefined))
     taskCommands.release(await ports.tasks.wake(id));

@@ -26,6 +26,17 @@ export async function conclusionOf({ ports }: Instance, history: StoredWorkflow)
   return { status, reason, error, death, ...(untrusted && { untrusted }) };
 }
 
+/** Ends the task of a workflow as its history has ended. */
+export async function conclude(
+  instance: Instance,
+  { id, ended }: StoredWorkflow,
+  conclusion: Conclusion,
+): Promise<void> {
+  // The mark also stops the descendants that return from their messages later.
+  if (ended?.withTree) await instance.ports.tasks.markCancelled({ id, isRun: false, by: '' });
+  await recoveryStoreOf(instance, id).conclude(id, conclusion);
+}
+
 /** `tasks`: by id, including those of steps that were undone or repeated since. */
 export async function readStepTasks(
   { ports }: Instance,

@@ -138,7 +138,10 @@ export async function recordEndOf(instance: Instance, history: StoredWorkflow, t
   if (history.ended?.as === phase) return;
   const at = task.finished_at === undefined ? ports.clock.now() : Date.parse(task.finished_at);
   const error = task.error && { code: task.error.code, message: task.error.message.slice(0, MAX_ERROR_CHARS) };
+  const mayBeCovered = phase === 'cancelled' && instance.backup !== undefined;
+  const isCovered = mayBeCovered && (await ports.tasks.covered(task.root ?? task.run, [id])).length > 0;
   const why = {
+    ...(isCovered && { withTree: true as const }),
     ...(error && { reason: task.reason as TaskReason, error }),
     ...(phase === 'failed' && { death: task.deaths }),
   };

@@ -13,7 +13,7 @@ import { NO_LIMITS, prepareForeign, prepareTask } from '../tasks/prepare.js';
 import type { SubmittedWith } from '../tasks/recovery/backup.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import type { NewTask, ReadyTask, SubmitContext } from '../tasks/store-types.js';
-import { conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
+import { conclude, conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
 import { WorkflowNotRecovered } from './errors.js';
 import { adopt } from './ownership.js';
 import { readProgress } from './read-progress.js';
@@ -102,6 +102,7 @@ export async function recover(
 export async function recoverStep(instance: Instance, task: NewTask, context: SubmitContext): Promise<void> {
   const { tasks, workflows } = instance.ports;
   const history = await workflows.find(task.lineage!.parent!);
+  if (history?.ended?.withTree) await recover(instance, history.id);
   const conclusion = history && (await readStepTasks(instance, history)).tasks.get(task.id);
   if (conclusion?.status !== 'completed') return;
   await tasks.submit({ ...withoutConditions(task), notBefore: NEVER }, context, 'adopted');
@@ -133,7 +134,7 @@ export async function completeRecovery(instance: Instance, history: StoredWorkfl
     return;
   }
   const conclusion = await conclusionOf(instance, history);
-  if (conclusion !== undefined) await recoveryStoreOf(instance, id).conclude(id, conclusion);
+  if (conclusion !== undefined) await conclude(instance, history, conclusion);
 }
 
 /** For a task that has ended. It keeps its tenant and its place in its tree, by which it is found and authorized. */

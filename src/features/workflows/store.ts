@@ -29,6 +29,8 @@ export interface Details {
     readonly reason?: TaskReason;
     /** Which death of its task this is, from 1. */
     readonly death?: number;
+    /** Its descendants were cancelled too. Recorded only with PostgreSQL. */
+    readonly withTree?: true;
     readonly error?: { readonly code: string; readonly message: string };
   };
   /** What the steps in `doing` wait for. */

@@ -153,6 +153,25 @@ describeWithPostgres('the recovery', () => {
     expect(effects.one).toEqual(['book', 'charge', 'refund', 'unbook']);
   });
 
+  it('does not run the queued task of a workflow that was cancelled with its tree', async () => {
+    await open();
+    await w.join('ann', offers[0]!);
+    await (await w.join('bob', offers[2]!)).stop();
+    const { id } = await submit('one');
+    const { waiting_for: charge } = await w.until('task.suspended', { task: id });
+    await w.client.cancel(id, { tree: true });
+    await w.client.result(`${id}.undo-1`);
+    await replaceRedis();
+    await w.join('bob', offers[2]!);
+    expect(
+      await eventually(
+        () => w.client.task(charge),
+        (task) => task?.finished_at !== undefined,
+      ),
+    ).toMatchObject({ status: 'cancelled' });
+    expect(effects.one).toEqual(['book', 'unbook']);
+  });
+
   it('leaves workflows queued on an agent with no database, or another one', async () => {
     await open();
     const { postgres } = w.client.instance.ports;
