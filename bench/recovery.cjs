@@ -80,7 +80,7 @@ async function main() {
     AMQP_URL: servers.amqpUrl,
     REDIS_URL: servers.redisUrl,
     MUSTER_POSTGRES_URL: servers.postgresUrl,
-    MUSTER_LOG_LEVEL: 'warn',
+    MUSTER_LOG_LEVEL: 'error',
   };
   const sql = new Client(servers.postgresUrl);
   const redis = new Redis(servers.redisUrl);

@@ -1,6 +1,6 @@
 // The commands of "Back up" and "Restore" in docs/operations/deployment.md, as printed there, on an installation that
 // loses all three servers.
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -197,6 +197,9 @@ describeWithPostgres('backup and restore', () => {
     cleanups.push(restored.destroy);
     await destroyed;
     isRestored = true;
+    // A later version has added a table that the backup lacks.
+    const { MUSTER_POSTGRES_URL, MUSTER_PREFIX = 'muster' }: Record<string, unknown> = restored.settings;
+    execFileSync('psql', ['-c', `CREATE SCHEMA "${MUSTER_PREFIX}" CREATE TABLE added ()`, String(MUSTER_POSTGRES_URL)]);
     await restored.run('restore');
     client = await connect({ settings: restored.settings });
     const completed = await Promise.all(load.runs.map((run) => client.tasks({ run, states: ['completed'] })));
@@ -229,8 +232,7 @@ describeWithPostgres('backup and restore', () => {
       [unpaid.id]: 'book;',
       [late]: 'book;',
       [cancelled.id]: 'book;undo;',
-      // It runs again like a replayed workflow, which repeats the steps that were undone.
-      [failed.id]: expect.stringMatching(/^(book;undo;){1,2}$/),
+      [failed.id]: 'book;undo;',
     });
   }, 480_000);
 });

@@ -252,6 +252,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'schedule.skipped',
       'server.degraded',
       'store.reconciled',
+      'store.recovered',
       'task.dead',
       'task.rescued',
       'task.retrying',

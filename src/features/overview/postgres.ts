@@ -1,9 +1,10 @@
 // Checks that PostgreSQL responds, is the installation's database, and lets this user do its work.
 
+import { StoreUnreachable } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Postgres } from '../../base/postgres/client.js';
 import { systemClock } from '../../base/time/clock.js';
-import type { Database } from '../recovery/contract.js';
+import type { Database } from '../recovery/store.js';
 import { list } from '../tasks/rules/why-snapshot.js';
 import type { ServerProblem } from './server-rules.js';
 
@@ -47,7 +48,12 @@ export async function postgresProblems(postgres: Postgres | undefined, database?
 function readRights(postgres: Postgres): Promise<Rights> {
   return new Promise((resolve, reject) => {
     const late = () =>
-      reject(new Error(`PostgreSQL at ${postgres.where} has not responded for ${TIMEOUT_MS / 1000} s.`));
+      reject(
+        StoreUnreachable(
+          `PostgreSQL at ${postgres.where} has not responded for ${TIMEOUT_MS / 1000} s`,
+          'check its load and the network',
+        ),
+      );
     postgres
       .query<Rights>(RIGHTS, [postgres.schema])
       .finally(systemClock.after(TIMEOUT_MS, late))

@@ -7,9 +7,9 @@ import { type Cancel, systemClock as clock, sleep } from '../../base/time/clock.
 import type { Instance } from '../instance.js';
 import type { Stores } from '../stores.js';
 import { recover } from '../workflows/recovery.js';
-import { pausesWork, type Recovery, type RecoveryState } from './contract.js';
+import { pausesWork, type RecoveryState } from './contract.js';
 import { Recovering } from './errors.js';
-import type { RecoveryStore } from './store.js';
+import type { Recovery, RecoveryStore } from './store.js';
 
 /** How long a call waits for a pass. */
 const WAIT_MS = 10_000;

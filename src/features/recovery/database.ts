@@ -7,8 +7,8 @@ import type { Version } from '../../base/postgres/tables.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemNames } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
-import type { Database } from './contract.js';
 import { WrongDatabase } from './errors.js';
+import type { Database } from './store.js';
 
 const VERSIONS: readonly Version[] = [
   (schema) => `CREATE TABLE ${schema}.installation (part smallint PRIMARY KEY, id text NOT NULL)`,

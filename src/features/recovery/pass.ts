@@ -53,6 +53,6 @@ async function runStages(deps: PassDeps, save: (progress: PassProgress) => Promi
     state = await store.check();
     if (state.pass !== pass) return;
     if (loss !== undefined && pausesWork(stage) && !pausesWork(next))
-      instance.emitter.emit('store.recovered', { partition, paused_ms: state.now - loss.at });
+      instance.emitter.emit('store.recovered', { partition, duration_ms: state.now - loss.at });
   }
 }

@@ -1,5 +1,9 @@
-// The interface of the store that a recovery works on: one partition of Redis.
+// The interfaces of the recovery, of the partition of Redis that it works on, and of the installation's database.
+
 import type { ErrorRecord } from '../../base/errors/record.js';
+import type { Postgres } from '../../base/postgres/client.js';
+import type { Cancel } from '../../base/time/clock.js';
+import type { Instance } from '../instance.js';
 import type { TaskOutcome, TaskState } from '../tasks/contract.js';
 import type { ValueRef } from '../values/contract.js';
 import type { RecoveryState } from './contract.js';
@@ -50,4 +54,28 @@ export interface RecoveryStore {
   facts(id: string): Promise<TaskFacts | undefined>;
   /** Ends a task in any unfinished state. */
   conclude(id: string, conclusion: Conclusion): Promise<void>;
+}
+
+/** Relates one partition of Redis to the installation's database. It exists in processes without PostgreSQL too. */
+export interface Database {
+  readonly postgres: Postgres | undefined;
+  /** The error of this process's latest use of PostgreSQL, if that failed. */
+  readonly failure: Error | undefined;
+  /** Why this process cannot use the installation's database. Connects only if that is in doubt. */
+  problem(): Promise<Error | undefined>;
+  /** The same, from a new query. */
+  probe(): Promise<Error | undefined>;
+}
+
+export interface Recovery {
+  /** Lets passes use the services of an instance. */
+  attach(instance: Instance): Cancel;
+  /** For managers: checks for a loss, and continues its recovery in the background until `signal` aborts. */
+  lead(manager: Instance, signal: AbortSignal): Promise<void>;
+  /** Resolves once Redis has what PostgreSQL knows about these ids. Rejects with STORE_UNAVAILABLE. */
+  recall(ids: readonly string[]): Promise<void>;
+  /** Whether all stages have ended, so that what Redis lacks does not exist. Ask after reading Redis. */
+  isComplete(): Promise<boolean>;
+  /** Waits for all stages after a loss. Rejects with STORE_UNAVAILABLE if they take long. */
+  completed(): Promise<void>;
 }

@@ -136,6 +136,16 @@ describeWithPostgres('the recovery', () => {
     expect(effects.log).toEqual(numbers);
   });
 
+  it('ends if all work was archived', async () => {
+    await open();
+    await w.join('ann', offers);
+    await w.client.result(await w.client.submit('append', { n: 1 }));
+    await archiveAll(w);
+    await replaceRedis();
+    await recovered();
+    expect(await w.client.tasks({ limit: 9 })).toMatchObject([{ status: 'completed' }]);
+  });
+
   it('continues a compensation after its last finished step', async () => {
     await open({ MUSTER_DRAIN_MS: 0 });
     const agent = await w.join('ann', offers);

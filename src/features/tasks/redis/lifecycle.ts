@@ -356,6 +356,7 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
     },
 
     async missing(ids: readonly string[]): Promise<readonly string[]> {
+      if (ids.length === 0) return [];
       const there = await withStoreErrors(() => redis.exists(ids.map((id) => keys.task(id))), 'missing');
       if (there === ids.length) return [];
       const each = await withStoreErrors(() => Promise.all(ids.map((id) => redis.exists(keys.task(id)))), 'missing');
