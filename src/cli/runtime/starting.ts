@@ -15,12 +15,16 @@ export function withStartingClient<T>(
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const tenant = readTenant(text(options, 'tenant'));
-  warnOfUnits(output, options);
   return withClient(async (client) => {
+    await warnIfUncapped(output, options, client);
     if (tenant === undefined) return work(client);
-    const { ports } = client.instance;
-    const unknown = await unknownTenant(ports, tenant);
-    if (unknown !== undefined) output.note(`Warning: ${unknownTenantText(unknown)}`);
-    return work(client.onBehalfOf({ traceparent: newTraceparent(ports.random, true), tenant }));
+    return work(client.onBehalfOf({ traceparent: newTraceparent(client.instance.ports.random, true), tenant }));
   });
+}
+
+export async function warnIfUncapped(output: Output, options: Options, client: Client): Promise<void> {
+  warnOfUnits(output, options);
+  const tenant = text(options, 'tenant');
+  const unknown = tenant?.includes('${') === false ? await unknownTenant(client.instance.ports, tenant) : undefined;
+  if (unknown !== undefined) output.note(`Warning: ${unknownTenantText(unknown)}`);
 }

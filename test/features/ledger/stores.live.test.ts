@@ -4,7 +4,7 @@ import { Postgres } from '../../../src/base/postgres/client.js';
 import { RedisBudgetStore } from '../../../src/features/budgets/redis-store.js';
 import { restoreBudget } from '../../../src/features/budgets/restore.js';
 import { readCosts } from '../../../src/features/costs/read.js';
-import { DAY_MS } from '../../../src/features/costs/rules.js';
+import { asEstimated, DAY_MS } from '../../../src/features/costs/rules.js';
 import type { PendingDecision } from '../../../src/features/journal/decisions.js';
 import { PostgresJournal } from '../../../src/features/journal/postgres-store.js';
 import { RedisJournal } from '../../../src/features/journal/redis-store.js';
@@ -181,6 +181,16 @@ describeWithPostgres('with PostgreSQL', () => {
       }
     });
     await fc.assert(property, { numRuns: 6 });
+  });
+
+  it('reports estimated usage apart, from Redis and from PostgreSQL', async () => {
+    const stores = storesOf();
+    for (const [i, budgets] of [stores.budgets, new RedisBudgetStore(live.redis, live.keys)].entries()) {
+      await budgets.spend(aCharge({ id: `reported ${i}`, used: { usd: 1 } }));
+      await budgets.spend(asEstimated(aCharge({ id: `estimated ${i}`, used: { usd: 2 } })));
+    }
+    const report = await readCosts(stores, { by: 'model', limit: 9 }, {}, aCharge().at);
+    expect(report).toMatchObject({ total: { usd: 6 }, estimated: { usd: 4 }, items: [{ estimated: { usd: 4 } }] });
   });
 
   it('a restored budget has its raises, refusal and usage, including that from before PostgreSQL and after the loss', async () => {

@@ -8,6 +8,7 @@ import { ScheduleNotFound } from '../../../features/schedules/errors.js';
 import { schedulesOf, toSchedule } from '../../../features/schedules/prepare.js';
 import { labelsText } from '../../../features/tasks/labels.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
+import { ownedBy } from '../../../features/tasks/tenant-names.js';
 import { perform } from '../../../operations/operation.js';
 import {
   addSchedule,
@@ -33,7 +34,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
-import { withStartingClient } from '../../runtime/starting.js';
+import { warnIfUncapped } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
@@ -41,7 +42,8 @@ const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
 export async function scheduleAdd(output: Output, words: Args, options: Options): Promise<number> {
   // Validate before connecting, so that invalid options fail immediately.
   const spec = readSchedule(nameOf(words), options);
-  return withStartingClient(output, options, async (client) => {
+  return withClient(async (client) => {
+    await warnIfUncapped(output, options, client);
     const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
     await warnIfNoAgent(output, client, [added.task.capability]);
     output.redactedResult(
@@ -77,6 +79,7 @@ function readSchedule(name: string, options: Options): ScheduleSpec {
       ...(attempts === undefined ? {} : { retry: { max_attempts: readCount(attempts, '--max-attempts', 100) } }),
       ...(agent === undefined ? {} : { assigned_to: readName(agent, '--agent') }),
       order_key: text(options, 'orderKey'),
+      ...ownedBy(readTenant(text(options, 'tenant'))),
       ...readRootOptions(options),
     },
     ...(overlap === undefined ? {} : { overlap: overlap as NonNullable<ScheduleSpec['overlap']> }),

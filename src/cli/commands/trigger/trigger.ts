@@ -8,7 +8,6 @@ import { TriggerNotFound } from '../../../features/triggers/errors.js';
 import { allTriggers, findTrigger, tryTrigger } from '../../../features/triggers/views.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { setTrigger, testTrigger } from '../../../operations/triggers.js';
-import { warnOfUnits } from '../../input/budget-options.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { readUnique } from '../../input/unique-options.js';
@@ -19,6 +18,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { warnIfUncapped } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -61,8 +61,8 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   });
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(setTrigger, spec, 'The trigger');
-  warnOfUnits(output, options);
   return withClient(async (client) => {
+    await warnIfUncapped(output, options, client);
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await warnIfNoAgent(output, client, [trigger.task.capability]);
     if (trigger.problem !== undefined) output.note(`It receives no events until a manager runs: ${trigger.problem}.`);
