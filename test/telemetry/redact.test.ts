@@ -92,6 +92,7 @@ it.each([
 it.each([
   'TokenExpiredError: jwt expired',
   'max_tokens: 4096 is above the limit',
+  'muster budget raise run-1 tokens=AMOUNT --replay',
   'at verify (/app/src/tokens.js:12:5)',
   'tokenizer: unknown model',
   'invalid signature: wrong length',

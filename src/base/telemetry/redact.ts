@@ -100,9 +100,9 @@ export function redactText(text: string): string {
   return out.replace(BEARER, (whole, scheme, value) => (PLAIN_WORD.test(value) ? whole : `${scheme} ${REDACTED}`));
 }
 
-/** `name` begins at the secret word. Keeps counts such as 'max_tokens: 500'. */
+/** `name` begins at the secret word. Keeps counts such as 'max_tokens: 500', and their placeholder in a hint. */
 function redactAssignment(_: string, name: string, separator: string, value: string): string {
-  const isCount = /^token./i.test(name) && /^\d{1,9}\.?$/.test(value);
+  const isCount = /^token./i.test(name) && /^(\d{1,9}|AMOUNT)\.?$/.test(value);
   // Such as the usage of a model, `tokens: { spent: 5 }`.
   const hasOnlyCounts = /^tokens/i.test(name) && value.startsWith('{') && !/:\s*[^\s\d{]/.test(value);
   return name + separator + (isCount || hasOnlyCounts ? value : REDACTED);
