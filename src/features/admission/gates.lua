@@ -116,6 +116,8 @@ local function started(id, task)
 end
 
 local function give_up_holdings(id, task, earlier)
+  -- Only a task with limits records its age.
+  if not task.limit and has_outdated_limits(task) then limits().apply_declared(id, task) end
   if task.limit then limits().give_up(id, task, earlier) end
   if task.locks then task_locks().end_attempt(id, task) end
   if task.reserved_agent then

@@ -65,8 +65,10 @@ export function queueAtLimits(model: TaskModel, record: TaskRecord, isNew = fals
  * how many tasks the gate has withheld in this ms.
  */
 export function giveUp(model: TaskModel, record: TaskRecord, from: StoredState | 'new', earlier: number): void {
+  const hasNewLimits = record.task.limit === undefined && hasOutdatedLimits(model, record);
+  if (hasNewLimits) applyDeclared(model, record);
   if (record.task.limit === undefined) return;
-  if (prepare(model, record, from)) setAge(model, record, model.now + (earlier + 1) * TIE);
+  if (prepare(model, record, from, hasNewLimits)) setAge(model, record, model.now + (earlier + 1) * TIE);
   const before = model.freed.length;
   giveBack(model, record);
   for (const key of model.freed.slice(before)) checkSoon(model, key);

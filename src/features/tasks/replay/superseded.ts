@@ -7,6 +7,7 @@
 // releases, and a task is wanted again if its workflow returns to that step.
 
 import type { Superseded, TreePosition } from '../../dead-letters/contract.js';
+import { isIdOfKey } from '../prepare.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
 import type { Ancestry, Member } from './ancestry.js';
 import { findFailedWait } from './failed-waits.js';
@@ -72,7 +73,8 @@ async function causeAt(
   if (child.isRetired || awaited === 'given up') return 'continued';
   if (awaited === 'resubmits') return awaited;
   if (isDetached || child.status === 'completed') return undefined;
-  if (parent.status === 'deleted') return child.isStep ? 'deleted' : undefined;
+  // A task from `client.submit()` may have the name of a step too, but the engine always derives the id from a key.
+  if (parent.status === 'deleted') return child.isStep && isIdOfKey(child.id) ? 'deleted' : undefined;
   if (awaited !== 'pending') return undefined;
   if (parent.status === 'cancelled') return 'cancelled';
   return parent.status === 'completed' ? 'continued' : undefined;
