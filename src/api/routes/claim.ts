@@ -54,13 +54,10 @@ const claimed = gives(
         token,
         parameters: json,
         timeout_seconds: z.number().optional().meta({ description: 'The timeout of this attempt.' }),
-        grace_seconds: z
-          .number()
-          .optional()
-          .meta({
-            description:
-              'Set if the task excludes others. At its timeout, extend the attempt by this much, and report when the handler has stopped.',
-          }),
+        grace_seconds: z.number().optional().meta({
+          description:
+            'Set if the task excludes others. At its timeout, extend the attempt by this much, and report when the handler has stopped.',
+        }),
         deadline_at: z.string().optional(),
         ...task.pick({
           root: true,
