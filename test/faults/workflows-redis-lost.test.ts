@@ -216,8 +216,8 @@ describeWithPostgres('after Redis has lost everything', () => {
     // It has never seen an agent offer the workflow.
     const client = await w.connect('new');
     const { workflows } = client;
-    for (const { workflow_id, status, doing } of before.map((state) => state!))
-      expect(await workflows.getState(workflow_id)).toMatchObject({ status, doing });
+    for (const { workflow_id, status, phase, doing } of before.map((state) => state!))
+      expect(await workflows.getState(workflow_id)).toMatchObject({ status, phase, doing });
     expect(await workflows.getState(failed)).toMatchObject({ phase: 'failed', error: { message: 'No seats' } });
     expect(await workflows.send(sent, 'paid', 'card')).toBe(true);
     await expect(workflows.send(completed, 'paid')).rejects.toMatchObject({ code: 'WORKFLOW_ENDED' });

@@ -41,7 +41,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     ...(pattern && { pattern }),
     ...(task?.tenant !== undefined && { tenant: task.tenant }),
     status,
-    phase: phaseOf(stored, task, doing),
+    phase: phaseOf(stored, unlessRecovered(stored, task), doing),
     paused: stored.isPaused,
     ...(codeVersion !== undefined && { code_version: codeVersion }),
     ...(fork && { forked_from: { workflow_id: fork.of, number: fork.to, ...(fork.name && { step: fork.name }) } }),
@@ -95,7 +95,15 @@ function patternOf(task: Task | undefined): string | undefined {
   return typeof pattern?.pattern === 'string' ? pattern.pattern.slice(0, 63) : undefined;
 }
 
-export function statusOf({ hasTask, status, isPaused, waits = {} }: StoredWorkflow, task: Task | undefined): Status {
+/** A task that was recovered knows nothing of the workflow's waits until an agent has run it. */
+const unlessRecovered = ({ firstOwner, status }: StoredWorkflow, task: Task | undefined): Task | undefined =>
+  firstOwner !== undefined && !isOver(status) && task?.attempt === 0 && task.finished_at === undefined
+    ? undefined
+    : task;
+
+export function statusOf(stored: StoredWorkflow, found: Task | undefined): Status {
+  const { hasTask, status, isPaused, waits = {} } = stored;
+  const task = unlessRecovered(stored, found);
   // Earlier versions stored 'paused' here too, and it stayed after the pause.
   if (!hasTask) return isOver(status) ? status : isPaused ? 'paused' : 'running';
   switch (task?.status) {

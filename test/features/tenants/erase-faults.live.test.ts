@@ -255,7 +255,7 @@ describeWithPostgres('after Redis has lost its data', () => {
     await deleteKeys(w.redis, `${w.keyPrefix}:`);
     const [, ofB] = await placesWith(w, markerOf(A), markerOf(B));
 
-    expect(await erase(A)).toMatchObject({ problems: [], counts: { histories: 1, decisions: 1 } });
+    expect(await erase(A)).toMatchObject({ problems: [], counts: { tasks: 1, decisions: 1 } });
     // The other tenant's workflow may have been recovered into Redis by now.
     expect(await placesWith(w, markerOf(A), markerOf(B))).toEqual([[], expect.arrayContaining(ofB!)]);
     await decide(A, A);
