@@ -243,6 +243,18 @@ describe('within its permissions', () => {
     },
   );
 
+  it('a manager responds through direct reply-to', async () => {
+    const replyTo = 'amq.rabbitmq.reply-to';
+    const replies: unknown[] = [];
+    await tried('agent.bus', async (channel) => {
+      await channel.consume(replyTo, (reply) => replies.push(JSON.parse(String(reply?.content))), { noAck: true });
+      const body = Buffer.from(JSON.stringify({ type: 'agent.leave', agent_id: 'bus' }));
+      channel.publish(exchange('result'), 'agent.leave', body, { replyTo, userId: `${p()}.agent.bus` });
+      await eventually(() => replies.length, Boolean);
+    });
+    expect(replies).toEqual([{ status: 'accepted' }]);
+  });
+
   it('tasks wait for their limit, and then run', async () => {
     await locked.w.client.limits.set('desk', { concurrency: 1 });
     const options = { limits: ['desk'], retry: { base_ms: 100, cap_ms: 200 } };
