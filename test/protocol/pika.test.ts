@@ -113,7 +113,7 @@ describeIf('an agent in Python', () => {
   let foreign: Foreign;
   beforeAll(async () => {
     // Some of these tests fail many attempts, which must not open a breaker for the next test.
-    foreign = await Foreign.open({ MUSTER_BREAKER_VOLUME: '1000000', MUSTER_HEARTBEAT_MS: '6000' });
+    foreign = await Foreign.open({ MUSTER_BREAKER_VOLUME: '1000000', MUSTER_HEARTBEAT_MS: '9000' });
     await foreign.startAgent('agent.py', 'pika', 'shout', 'ready');
   });
   afterAll(() => foreign.close());

@@ -61,7 +61,7 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
       waiting.set(correlationId, (answer) => options.losesResponse?.(type) || resolve(answer));
       const repeat = (): void => {
         if (state !== 'stopped') cancel = clock.after(REPEAT_MS, repeat);
-        send(type, fields, correlationId).catch(reject);
+        send(type, fields, correlationId).catch((error) => error.retryable || reject(error));
       };
       repeat();
     });

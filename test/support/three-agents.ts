@@ -116,6 +116,12 @@ export class Fleet {
     this.#meanwhile.set(method, act);
   }
 
+  /** Keeps all processes from publishing, as a memory alarm of RabbitMQ does. */
+  setBrokerBlocked(isBlocked: boolean): void {
+    if (isBlocked) this.#world.broker.block();
+    else this.#world.broker.unblock();
+  }
+
   seen<N extends EventName>(name: N): EventRecord<N>[] {
     return this.events.filter(({ event }) => event === name) as unknown as EventRecord<N>[];
   }
@@ -263,7 +269,7 @@ export class Fleet {
     const beat = (): void => {
       const body = Buffer.from(JSON.stringify({ type: 'agent.heartbeat', agent_id: AGENT, holding: [...holding] }));
       void bus.publish({ exchange: exchangeName(prefix, 'result'), routingKey: 'agent.heartbeat', body });
-      this.clock.after(15_000, beat);
+      this.clock.after(10_000, beat);
     };
     const holding = new Set<string>();
     if (asks) beat();

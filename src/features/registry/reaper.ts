@@ -2,6 +2,7 @@
 // each step must be idempotent.
 
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
+import { BUS_ONLY } from '../../base/instances.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
 import type { Instance } from '../instance.js';
@@ -16,6 +17,8 @@ export interface ReaperDeps {
   readonly emitter: Pick<Emitter, 'emit'>;
   /** Renews this manager's lease. While that fails, agents cannot renew theirs either. */
   readonly beat: () => Promise<unknown>;
+  /** False while the heartbeats of bus-only agents may be missing because of RabbitMQ. Called in every iteration. */
+  readonly hearsBusAgents?: () => boolean;
   /** See AgentStore.silent(). */
   readonly afterLossMs?: number;
   /** Rescues every task of the instance. Idempotent. */
@@ -44,7 +47,12 @@ export function reaper({ ports, emitter, registry, id, config }: Instance, rescu
   // An agent renews its lease three times per period.
   const afterLossMs = Math.ceil(config.MUSTER_LEASE_MS / 3) + INTERVAL_MS;
   const known = (agent: string) => registry.get(agent);
-  return new Reaper({ store, clock, emitter, rescue, beat, known, afterLossMs }).service();
+  let deafUntil = Number.NEGATIVE_INFINITY;
+  const hearsBusAgents = (): boolean => {
+    if (ports.bus.state !== 'ready') deafUntil = clock.monotonic() + config.MUSTER_HEARTBEAT_MS;
+    return clock.monotonic() >= deafUntil;
+  };
+  return new Reaper({ store, clock, emitter, rescue, beat, known, afterLossMs, hearsBusAgents }).service();
 }
 
 export class Reaper {
@@ -104,7 +112,11 @@ export class Reaper {
 
   /** Handles every lost instance. Rejects only if the store cannot list them. */
   async #reap(): Promise<void> {
-    const waiting = [...(await this.#deps.store.silent(this.#deps.afterLossMs))];
+    const { store, afterLossMs, hearsBusAgents } = this.#deps;
+    const sparesBusAgents = hearsBusAgents?.() === false;
+    const waiting = (await store.silent(afterLossMs)).filter(
+      ({ instance }) => !(sparesBusAgents && instance.startsWith(BUS_ONLY)),
+    );
     const reapNext = async (): Promise<void> => {
       for (let silent = waiting.shift(); silent !== undefined; silent = waiting.shift()) {
         // After a failure the instance stays marked as dead, so the next iteration or another manager retries.

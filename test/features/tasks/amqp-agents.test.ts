@@ -125,6 +125,18 @@ describe('an agent that asks', () => {
     expect(ran()).toEqual([id, id]);
   });
 
+  it('keeps its task while RabbitMQ carries no heartbeats', async () => {
+    const { fleet, ran, pass, submit, join, finish } = await open();
+    await join('ann', { asks: true, ms: 4 * MINUTE });
+    const id = await submit();
+    await pass(20_000);
+    fleet.setBrokerBlocked(true);
+    await pass(2 * MINUTE);
+    fleet.setBrokerBlocked(false);
+    await finish();
+    expect(ran()).toEqual([id]);
+  });
+
   it('leaves its tasks to others while it drains', async () => {
     const { agents, runs, pass, publish, join, finish } = await open();
     await join('ann', { asks: true });

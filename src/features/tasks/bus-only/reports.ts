@@ -163,7 +163,7 @@ export class Reports {
 
   /** An agent that asks acknowledges its messages early, so only its lease reveals a crash. That lease is shorter. */
   #leaseMs({ asks_to_start: asks }: AgentCard): number {
-    return Math.ceil((this.#deps.heartbeatMs * MISSED) / (asks === true ? 2 : 1));
+    return this.#deps.heartbeatMs * (asks === true ? 1 : MISSED);
   }
 
   /**
