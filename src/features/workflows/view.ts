@@ -96,10 +96,8 @@ function patternOf(task: Task | undefined): string | undefined {
 }
 
 /** A task that was recovered knows nothing of the workflow's waits until an agent has run it. */
-const unlessRecovered = ({ firstOwner, status }: StoredWorkflow, task: Task | undefined): Task | undefined =>
-  firstOwner !== undefined && !isOver(status) && task?.attempt === 0 && task.finished_at === undefined
-    ? undefined
-    : task;
+const unlessRecovered = ({ token, status }: StoredWorkflow, task: Task | undefined): Task | undefined =>
+  token > 0 && !isOver(status) && task?.attempt === 0 && task.finished_at === undefined ? undefined : task;
 
 export function statusOf(stored: StoredWorkflow, found: Task | undefined): Status {
   const { hasTask, status, isPaused, waits = {} } = stored;
