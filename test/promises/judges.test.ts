@@ -80,6 +80,7 @@ const BROKEN: Record<Symptom, Evidence[]> = {
     [...tracking(1500, 3), ...served],
   ],
   'usage not recorded': [[call('a'), ...served, charge(999)]],
+  'completed work undone': [[...served, { kind: 'compensation', customer }]],
   'answer differs from the bank': [
     [approval, refund, report('completed')],
     [refusal, done],

@@ -77,7 +77,7 @@ export class Timeline implements Interference {
 
   async after({ customer, name }: Call): Promise<'drop' | undefined> {
     if (customer !== TARGET) return undefined;
-    if (name !== 'look_up') await this.reach(name === 'cheque' ? 'refund' : name);
+    if (name !== 'look_up' && name !== 'reopen') await this.reach(name === 'cheque' ? 'refund' : name);
     return (await Promise.all(this.delays.map((delay) => delay(name)))).find(Boolean);
   }
 }

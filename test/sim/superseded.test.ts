@@ -53,9 +53,9 @@ async function openShop() {
   const worker = await agent('shop', [
     capability('card').handle((input) => {
       if (isDown) throw new Error('the bank is down');
-      paid.push(`card ${(input as Order).usd}`);
+      paid.push(`card ${(input as { usd: number }).usd}`);
     }),
-    capability('debit').handle((input) => void paid.push(`debit ${(input as Order).usd}`)),
+    capability('debit').handle((input) => void paid.push(`debit ${(input as { usd: number }).usd}`)),
     workflow('flow', (input, flow) => follow(input, flow.context, (name, next) => flow.task('pay', name, next, ONCE))),
     capability('subtask').handle((input, context) =>
       follow(input, context, (name, next) => context.subtask('pay', name, next, ONCE)),

@@ -43,7 +43,7 @@ it('gives a root without a budget none from an expired root with its id', async 
 it('finds the keys of a tenant, including those that an earlier release has not indexed', async () => {
   const { tenants } = w.client;
   const { accessKeys } = keysFor(w.prefix);
-  const [{ id }] = (await tenants.create({ name: 'acme', budget: { usd: 1 } })).keys;
+  const { id } = (await tenants.create({ name: 'acme', budget: { usd: 1 } })).keys[0]!;
   await tenants.create({ name: 'bits' });
   const record = JSON.parse((await w.redis.hget(accessKeys, id))!);
   await w.redis.hset(accessKeys, 'older', JSON.stringify({ ...record, id: 'older' }));

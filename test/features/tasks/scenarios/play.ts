@@ -90,7 +90,7 @@ export class Play {
     const answer = this.#do({ do: 'claim', id: idOf(key), holder, redelivered });
     if (answer.outcome === 'held') return `held by ${answer.by}`;
     if (answer.outcome === 'obsolete') return `ignored: ${answer.state}`;
-    if (answer.outcome === 'unknown') return 'unknown';
+    if (answer.outcome === 'unknown' || answer.outcome === 'draining') return answer.outcome;
     if (!this.#oldTokens.has(answer.id)) this.#oldTokens.set(answer.id, answer.token);
     return `attempt ${answer.attempt}`;
   }
