@@ -126,9 +126,9 @@ export const showDeadLetter = operation({
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
     const judged = await deadLetters.judge([found]);
-    const [named = found] = await withPaths(caller.client.instance.ports.tasks, judged, ({ task }) => task);
+    const [named] = await withPaths(caller.client.instance.ports.tasks, judged, ({ task }) => task);
     const logs = await logsOfFailure(caller.client.instance.ports, found.task);
-    return { ...named, edits, ...logs, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
+    return { ...named!, edits, ...logs, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
   },
 });
 
