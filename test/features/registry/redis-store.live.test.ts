@@ -156,6 +156,7 @@ describe('the agent store on a real Redis', () => {
     it('a claim turns the reserved slot into a held slot, whichever agent claims', async () => {
       await world.store.setDraining('bob', true);
       expect(await world.store.reserve('code-review', 't1')).toEqual({ agent: 'ann' });
+      await world.store.setDraining('bob', false);
       expect(await tasks.claim({ id: 't1', holder: 'bob-aaaaaa', redelivered: false })).toMatchObject({
         outcome: 'granted',
       });
