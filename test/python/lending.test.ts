@@ -123,3 +123,14 @@ test('a subtask whose failure the handler has read is superseded', async () => {
   const { body } = await http.ask(`GET /api/v1/dead-letters/${subtask.id}`);
   expect(body.superseded).toMatchObject({ by: id, cause: 'resubmits' });
 });
+
+test('a subtask whose failure only another caller has read is not superseded', async () => {
+  const id = await submit('delegates');
+  const unawaited = await manual.one({ capabilities: ['manual'] });
+  await manual.say('fail', unawaited, { error: { code: 'DOWN', message: 'down' }, retryable: false });
+  await http.ask(`GET /api/v1/tasks/${unawaited.id}/result`);
+  await manual.say('complete', await manual.one());
+  await fleet.client.result(id);
+  const { body } = await http.ask(`GET /api/v1/dead-letters/${unawaited.id}`);
+  expect([body.task, body.superseded]).toEqual([unawaited.id, undefined]);
+});

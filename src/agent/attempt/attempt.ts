@@ -182,7 +182,7 @@ export class Attempt implements Context, Host {
       clock,
       emitter,
       isOver: () => this.#lifetime.isAborted,
-      suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : undefined),
+      suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : this.#lifetime.overrun),
       reachedStep: () => this.#resources.steps?.workflow?.execution.reachedStep,
       storeOutput: () => {
         this.#resources.log?.send();
@@ -396,6 +396,7 @@ export class Attempt implements Context, Host {
       emitter,
       isOver: () => this.#lifetime.isAborted,
       signal: () => this.signal,
+      overrun: () => this.#lifetime.overrun,
       onLost: (why) => this.abandon(why),
     });
     return this.#effects;

@@ -32,6 +32,8 @@ export interface EffectsDeps {
   /** Whether the attempt has ended, after which its results are ignored. */
   readonly isOver: () => boolean;
   readonly signal: () => AbortSignal;
+  /** See Lifetime.overrun. Effects in progress are still recorded. */
+  readonly overrun?: () => Error | undefined;
   /** Called when another attempt took over. */
   readonly onLost: (why: Error) => void;
 }
@@ -94,6 +96,8 @@ export class Effects {
         `Task '${id}' has reached its limit of recorded effects, so '${key}' was not run`,
         TOO_MANY_EFFECTS_HINT,
       );
+    const overrun = this.#deps.overrun?.();
+    if (overrun !== undefined) throw overrun;
     const idempotencyKey = `${id}/${key}`;
     const run = () => enclosing.run([...(enclosing.getStore() ?? []), idempotencyKey], act, idempotencyKey);
     const value = await (workspace === undefined ? run() : workspace.run(idempotencyKey, run));

@@ -77,6 +77,11 @@ export class Lifetime {
     return this.#end !== undefined;
   }
 
+  /** The TIMED_OUT error during the grace period. The store still accepts the token, so it would stop no new effect. */
+  get overrun(): Error | undefined {
+    return this.#timeout !== undefined && this.isOpen ? this.abortReason : undefined;
+  }
+
   get isSuspended(): boolean {
     return this.#suspension !== undefined;
   }

@@ -32,7 +32,7 @@ export interface RecordedCallsDeps {
   readonly emitter: Emitter;
   /** Whether the attempt was aborted. */
   readonly isOver: () => boolean;
-  /** The SUSPENDED error, once the task is being suspended. */
+  /** The SUSPENDED error, once the task is being suspended, or TIMED_OUT during the grace period. */
   readonly suspension: () => unknown;
   readonly storeOutput: () => Promise<unknown> | undefined;
   /** For a workflow: the step whose end its code has received last. A fork decides by it which calls it inherits. */

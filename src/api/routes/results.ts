@@ -37,26 +37,31 @@ export const taskResult = route({
   async handle(call) {
     const { client, params, query } = call;
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
-    return ended === undefined ? currentState(client, params.task_id) : respond(client, params.task_id, ended);
+    return ended === undefined ? currentState(call, params.task_id) : respond(call, params.task_id, ended);
   },
 });
 
+type Reader = Pick<Call, 'client' | 'headers'>;
+
 async function respond<Ended extends { readonly status: string }>(
-  client: Call['client'],
+  { client, headers }: Reader,
   id: string,
   ended: Ended,
 ): Promise<RouteResponse> {
-  if (isFailure(ended.status)) await recordFailureReadOverHttp(client.instance.ports.tasks, id);
+  const agent = headers['muster-agent'];
+  if (isFailure(ended.status) && typeof agent === 'string')
+    await recordFailureReadOverHttp(client.instance.ports.tasks, id, agent);
   return ok(ended);
 }
 
 /** The response after a timeout: the task's state, or its outcome if it has just finished. */
-async function currentState(client: Call['client'], id: string): Promise<RouteResponse> {
+async function currentState(call: Reader, id: string): Promise<RouteResponse> {
+  const { client } = call;
   const task = await client.instance.ports.tasks.find(id);
   if (task === undefined) throw TaskNotFound(id);
   // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
   if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
-  if (isFinal(task.status)) return respond(client, id, await client.outcome(id));
+  if (isFinal(task.status)) return respond(call, id, await client.outcome(id));
   return { status: 202, body: { id, status: task.status } };
 }
 
@@ -79,11 +84,11 @@ export const runResult = route({
     const { client, params, query } = call;
     const { run_id: id } = params;
     const ended = await longPoll(call, query.wait, (signal) => client.runOutcome(id, signal));
-    if (ended !== undefined) return respond(client, id, ended);
+    if (ended !== undefined) return respond(call, id, ended);
     const found = await client.runState(id);
     if (found === undefined) throw TaskNotFound(id);
     const { status, done, total } = found;
-    if (status === 'completed' || status === 'failed') return respond(client, id, { run: id, status });
+    if (status === 'completed' || status === 'failed') return respond(call, id, { run: id, status });
     return { status: 202, body: { run: id, status, done, total } };
   },
 });

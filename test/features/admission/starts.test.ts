@@ -319,6 +319,16 @@ it('`task why` names the agents that a task in a side line waits for, while othe
 });
 
 describe('a handler that ignores its timeout', () => {
+  it('finishes the effect in progress, and begins no other', async () => {
+    const handler: Handler = async (_, context) => {
+      await context.once('slow', () => work('slow', 5000));
+      await context.once('charge', () => work(`charge in attempt ${context.attempt}`, 1));
+    };
+    await join({ work: handler }, {});
+    await finish(await submit(1, 'task', { timeoutMs: 1000 }));
+    expect(names()).toEqual(['slow', 'charge in attempt 2']);
+  });
+
   it.each<[SubmitOptions, number, number]>([
     [{}, 12_000, 12_000],
     [{ limits: ['none'], locks: ['db:a'] }, 12_000, 12_000],

@@ -1,6 +1,6 @@
 // Records that a handler has learned of a failure outside its steps, through a client. It may then do the work in another
 // way, and its history would not show that.
-import { OVER_HTTP } from '../../../base/instances.js';
+import { agentOf, OVER_HTTP } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
 import { CALL } from '../rules/reserved-keys.js';
 import type { TaskStore } from '../store.js';
@@ -27,14 +27,15 @@ export async function recordFailedWait(
 }
 
 /**
- * A request for an outcome does not name its task, so it is attributed to the parent if an HTTP agent is running that.
+ * A request for an outcome does not name its task, so it is attributed to the parent if the reading `agent` runs that.
  * HTTP clients send a random idempotency key by default.
  */
-export async function recordFailureReadOverHttp(tasks: TaskStore, target: string): Promise<void> {
+export async function recordFailureReadOverHttp(tasks: TaskStore, target: string, agent: string): Promise<void> {
   const [task] = await tasks.findTreeTasks([target]);
   const parent = (task ?? (await tasks.outlines({ run: target, limit: 1 }))[0])?.parent;
   const attempt = parent === undefined ? undefined : await tasks.runningAttempt(parent);
-  if (attempt?.holder.startsWith(OVER_HTTP)) await recordFailedWait(tasks, attempt, target, { isKeyed: false });
+  if (attempt?.holder.startsWith(OVER_HTTP) && agentOf(attempt.holder) === agent)
+    await recordFailedWait(tasks, attempt, target, { isKeyed: false });
 }
 
 /** The failed wait of `parent` for a task, or for its run. */
