@@ -210,7 +210,9 @@ export function redisStores(connections: StoreConnections): Stores {
   const { withArchive } = require('./archive/read-through.js') as typeof import('./archive/read-through.js');
   const { RedisRecoveryStore } = require('./recovery/redis-store.js') as typeof import('./recovery/redis-store.js');
   const recovery = new RedisRecoveryStore(redis, keys, database, following(stores.retention, {}));
-  return withArchive({ ...stores, recoveries: [recovery] }, { redis, keys, postgres, partition, recovery });
+  const { unlessPaused } = require('./recovery/barrier.js') as typeof import('./recovery/barrier.js');
+  const tasks = unlessPaused(stores.tasks, recovery);
+  return withArchive({ ...stores, tasks, recoveries: [recovery] }, { redis, keys, postgres, partition, recovery });
 }
 
 function storesOn(connections: StoreConnections): Stores {

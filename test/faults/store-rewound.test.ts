@@ -1,6 +1,5 @@
 // Redis restarts with an older state, as after a host crash or failover. Managers detect this, and the lost tasks still
 // run.
-import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -125,7 +124,7 @@ it('a restart without data loss loses no task, and one manager reports it', asyn
   expect(w.seen('store.rewound').map(({ cause }) => cause)).toEqual(['restarted']);
 }, 240_000);
 
-it('an agent that takes a task just after Redis was emptied does not lose it again and again', async () => {
+it('an agent that takes a task just after Redis was emptied keeps it', async () => {
   await w.close();
   w = await world({ redisUrl: services.redisUrl, settings: { MUSTER_LEASE_MS: 24_000 } });
   const manager = await w.manager();
@@ -133,18 +132,15 @@ it('an agent that takes a task just after Redis was emptied does not lose it aga
     () => w.redis.get(keysFor(w.prefix).pulse(manager.instance.id)),
     (count) => Number(count) > 1,
   );
-  let hasRejoined = false;
-  const slow = capability('work').handle((_, { signal }) =>
-    hasRejoined ? null : once(signal, 'abort').then(() => null),
+  const slow = capability('work').handle(() =>
+    eventually(
+      () => w.seen('agent.joined', { agent: 'ann' }).length,
+      (joins) => joins > 1,
+    ),
   );
   await w.join('ann', slow, { concurrency: 10 });
   await w.redis.flushall();
   await w.until('store.rewound', { cause: 'emptied' });
   const task = await w.client.submit('work');
-  const ended = w.client.outcome(task);
-  await Promise.race([ended, w.until('agent.left', { agent: 'ann' })]);
-  hasRejoined = true;
-  expect((await ended).status).toBe('completed');
-  // A manager rescues a vanished agent's tasks once, and the agent gives them up when it rejoins.
-  expect((await w.client.task(task))?.lost_attempts).toBeLessThanOrEqual(2);
+  expect(await w.client.outcome(task)).toMatchObject({ status: 'completed', attempt: 1 });
 }, 60_000);

@@ -31,7 +31,7 @@ function archiver({ ports, config, emitter }: Instance, archive: Archive): Servi
     // Earlier versions do not report the end of a run, so the runs are found again once they have left.
     const isOn = afterMs < tasksMs && behind.length === 0;
     const isBehind = await archive.watchEnds(isOn ? WATCH_MS : 0, afterMs);
-    if (!isOn || !(await ports.recovery!.isComplete())) return INTERVAL_MS;
+    if (!isOn || !(await ports.recovery!.isComplete({ exceptLetters: true }))) return INTERVAL_MS;
     // A claim delays its trees by `afterMs`, so none is made until PostgreSQL responds again.
     if (hasFailed && (await ports.database!.probe()) !== undefined) return INTERVAL_MS;
     hasFailed = true;
@@ -51,7 +51,7 @@ function archiver({ ports, config, emitter }: Instance, archive: Archive): Servi
 function expirer({ ports, emitter }: Instance, archive: Archive): Service {
   const { clock } = ports;
   const iterate = async (signal: AbortSignal): Promise<number> => {
-    if (!(await ports.recovery!.isComplete())) return INTERVAL_MS;
+    if (!(await ports.recovery!.isComplete({ exceptLetters: true }))) return INTERVAL_MS;
     const [{ tasksMs, streamsMs }, now] = await Promise.all([ports.retention.policy(), ports.schedules.now()]);
     await archive.expireChunks(now - streamsMs);
     for await (const _ of archive.expire({ before: now - tasksMs, dryRun: false })) if (signal.aborted) break;

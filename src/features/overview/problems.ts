@@ -39,8 +39,7 @@ async function lossProblems({ recoveries = [], overviews, schedules }: Stores): 
     schedules.now(),
   ]);
   const recovering = states.filter(({ loss, stage }) => loss !== undefined && stage !== 'done').slice(0, 1);
-  // A restart alone is no loss.
-  const lostAt = Math.max(noticedAt, ...states.map(({ loss }) => (loss && loss.cause !== 'restarted' ? loss.at : 0)));
+  const lostAt = Math.max(noticedAt, ...states.map(({ surelyLostAt }) => surelyLostAt));
   const problems = recovering.map(recoveryProblem);
   if (lostAt > 0 && now < lostAt + RECENT_MS)
     problems.push({

@@ -2,12 +2,16 @@
 //
 // A call that may start or repeat work checks Redis first. Other frequent calls check only after a broken connection,
 // which every restart, restore and failover causes, and when they find nothing.
+
 import { overlay } from '../../base/overlay.js';
 import type { Stores } from '../stores.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { NewTask } from '../tasks/store-types.js';
 import { recoverStep } from '../workflows/recovery.js';
+import { pausesWork } from './contract.js';
 import { Coordinator } from './coordinator.js';
+import { Recovering } from './errors.js';
+import type { RecoveryStore } from './store.js';
 
 export function withRecovery(stores: Stores): Stores {
   const recovery = new Coordinator(stores);
@@ -28,6 +32,25 @@ export function withRecovery(stores: Stores): Stores {
         return states.some(({ loss, now }) => loss && now < loss.at + afterLossMs) ? [] : agents.silent(afterLossMs);
       },
     }),
+  };
+}
+
+/** For the store of one partition. While it is paused, the calls that span all partitions find it unavailable. */
+export function unlessPaused(tasks: TaskStore, store: RecoveryStore): TaskStore {
+  const requireOpen = async (): Promise<void> => {
+    const { loss, stage } = store.known ?? (await store.check());
+    if (loss !== undefined && pausesWork(stage)) throw Recovering(`it is at the stage '${stage}'`);
+  };
+  return overlay(tasks, maintenance(tasks, requireOpen));
+}
+
+function maintenance(tasks: TaskStore, before: () => Promise<unknown>): Partial<TaskStore> {
+  return {
+    due: (...args) => before().then(() => tasks.due(...args)),
+    release: (...args) => before().then(() => tasks.release(...args)),
+    overdue: (...args) => before().then(() => tasks.overdue(...args)),
+    rescue: (...args) => before().then(() => tasks.rescue(...args)),
+    expire: (...args) => before().then(() => tasks.expire(...args)),
   };
 }
 
@@ -61,19 +84,17 @@ function changes(tasks: TaskStore, recovery: Coordinator): Partial<TaskStore> {
     markCancelled: (request) => recovery.open(request.id).then(() => tasks.markCancelled(request)),
     approve: (id, answer) => recovery.open(id).then(() => tasks.approve(id, answer)),
     redrive: (redrive) => recovery.recallWorkflow(redrive.id).then(() => tasks.redrive(redrive)),
-    due: (...args) => recovery.openAll().then(() => tasks.due(...args)),
-    release: (...args) => recovery.openAll().then(() => tasks.release(...args)),
-    overdue: (...args) => recovery.openAll().then(() => tasks.overdue(...args)),
-    rescue: (...args) => recovery.openAll().then(() => tasks.rescue(...args)),
-    expire: (...args) => recovery.openAll().then(() => tasks.expire(...args)),
+    ...maintenance(tasks, () => recovery.openAll()),
   };
 }
 
 function reads(tasks: TaskStore, recovery: Coordinator): Partial<TaskStore> {
   const read = async <T>(id: string, missing: NoInfer<T>, call: () => Promise<T>): Promise<T> => {
-    if (!recovery.wasOpen(id)) await recovery.open(id);
     const found = await call();
-    return (found === missing || !recovery.wasOpen(id)) && (await recovery.recallWorkflow(id)) ? call() : found;
+    if (found === missing) return (await recovery.recallWorkflow(id)) ? call() : found;
+    if (recovery.wasOpen(id)) return found;
+    await recovery.openForReading(id);
+    return call();
   };
   return {
     find: (id) => read(id, undefined, () => tasks.find(id)),

@@ -5,7 +5,7 @@
 --   seen: the highest `beat` that the caller has read while work was not paused | 0
 --   database: the id of the installation's database, if the caller knows it | ''
 --   found: the id of the caller's database, which may be the wrong one | ''
--- Reply: JSON of the hash, with `now`
+-- Reply: JSON of the hash, with `now` and `is_read_only`
 local PREFIX, process, seen, database, found = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4], ARGV[5]
 local KEY, BEAT_MS = PREFIX .. ':waiters:#recovery', 100
 local seconds, micros = unpack(redis.call('TIME'))
@@ -43,6 +43,7 @@ if cause or is_named or state.process ~= process then
   set({ stage = 'configuration', cursor = '', checked = 0, open = 0, held_until = 0 })
   if is_named then set({ database = database }) end
   if cause then set({ cause = cause, lost_at = now }) end
+  if cause and cause ~= 'restarted' then set({ surely_lost_at = now }) end
   if cause and MAY_WRITE then redis.pcall('HDEL', PREFIX .. ':once:#archived', '#checked') end
 elseif state.stage == 'done' and state.noticed_at ~= noticed_at then
   -- The marks count as complete only for the loss that the epoch names (archive/lua/common.lua).
@@ -52,4 +53,5 @@ elseif MAY_WRITE and math.abs(now - state.beat_at) >= BEAT_MS then
 end
 if state.open ~= '1' and state.noticed_at ~= noticed_at then set({ noticed_at = noticed_at }) end
 state.now = string.format('%.0f', now)
+state.is_read_only = not MAY_WRITE
 return cjson.encode(state)

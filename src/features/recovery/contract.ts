@@ -14,6 +14,8 @@ export const pausesWork = (stage: Stage | 'done'): boolean => PAUSING_STAGES.som
 /** The state of one partition. Times are Unix ms on the Redis clock. */
 export interface RecoveryState {
   readonly now: number;
+  /** Redis rejects writes, so no pass can proceed. */
+  readonly isReadOnly: boolean;
   /** Identifies the pass. Each loss begins another. */
   readonly pass: string;
   readonly stage: Stage | 'done';
@@ -23,6 +25,8 @@ export interface RecoveryState {
   readonly checked: number;
   /** Redis has everything from before this time. */
   readonly intactUntil: number;
+  /** The latest loss that was more than a restart. 0: none. */
+  readonly surelyLostAt: number;
   /** The latest loss. Unset while nothing shows one, as in a new installation. A restart may have lost nothing. */
   readonly loss: { readonly at: number; readonly cause: 'emptied' | 'rewound' | 'restarted' } | undefined;
 }

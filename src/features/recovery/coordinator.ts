@@ -1,5 +1,7 @@
 // Decides which process runs a pass, and how long the callers of this process wait for it.
+
 import { reportFailure } from '../../base/async/service.js';
+import { waitForAll } from '../../base/async/wait-for-all.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { overlay } from '../../base/overlay.js';
 import { partitionOf } from '../../base/partitions.js';
@@ -59,10 +61,12 @@ export class Coordinator implements Recovery {
 
   async lead(instance: Instance, signal: AbortSignal): Promise<void> {
     this.#manager = { instance, signal };
-    for (const partition of this.#reachable) {
-      const { stage } = await partition.store.check();
-      if (stage !== 'done' || !partition.store.namesDatabase) this.#run(partition);
-    }
+    await waitForAll(
+      this.#reachable.map(async (partition) => {
+        const { stage } = await partition.store.check();
+        if (stage !== 'done' || !partition.store.namesDatabase) this.#run(partition);
+      }),
+    );
   }
 
   /** Whether the latest check let work on this id continue, and no connection has broken since. */
@@ -76,9 +80,16 @@ export class Coordinator implements Recovery {
     return this.#wait(this.#of(id), pausesWork);
   }
 
-  /** The same for work on all partitions. */
-  openAll(): Promise<RecoveryState[]> {
-    return Promise.all(this.#reachable.map((partition) => this.#wait(partition, pausesWork)));
+  /** The same for a read. A Redis that rejects writes cannot be recovered, but stays readable. */
+  async openForReading(id: string): Promise<void> {
+    if (!(await this.#of(id).store.check()).isReadOnly) await this.open(id);
+  }
+
+  /** The same for work on all partitions. Of several, none delays the others: see unlessPaused() in barrier.ts. */
+  async openAll(): Promise<RecoveryState[]> {
+    if (this.#partitions.length === 1) return [await this.#wait(this.#partitions[0]!, pausesWork)];
+    const checks = await Promise.allSettled(this.#reachable.map(({ store }) => store.check()));
+    return checks.flatMap((check) => (check.status === 'fulfilled' ? check.value : []));
   }
 
   /** Recreates the workflow with this id if the pass may not have reached it. Resolves to whether Redis may have changed. */
@@ -99,9 +110,9 @@ export class Coordinator implements Recovery {
     await Promise.all([...new Set(ids)].map(recallOne));
   }
 
-  async isComplete(): Promise<boolean> {
+  async isComplete({ exceptLetters = false } = {}): Promise<boolean> {
     const states = await Promise.all(this.#partitions.map(({ store }) => store.check()));
-    return states.every(({ stage }) => stage === 'done');
+    return states.every(({ stage }) => stage === 'done' || (exceptLetters && stage === 'dead letters'));
   }
 
   async completed(): Promise<void> {

@@ -71,11 +71,13 @@ export class RedisRecoveryStore implements RecoveryStore {
     this.namesDatabase = stored.database !== undefined;
     this.known = {
       now: Number(stored.now),
+      isReadOnly: stored.is_read_only,
       pass: stored.pass,
       stage: stored.stage,
       cursor: stored.cursor,
       checked: Number(stored.checked),
       intactUntil: Number(stored.intact_until),
+      surelyLostAt: Number(stored.surely_lost_at ?? 0),
       loss: stored.cause && { at: Number(stored.lost_at), cause: stored.cause },
     };
     return this.known;

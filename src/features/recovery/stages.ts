@@ -1,10 +1,12 @@
 // What each stage of a recovery does. A stage yields after each step, and may be stopped there.
+import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { deadLetterQueue } from '../../base/bus/names.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { splitTaskId } from '../../base/names.js';
 import { partitionOf } from '../../base/partitions.js';
+import { sleep } from '../../base/time/clock.js';
 import { indexSyncOf } from '../dead-letters/dead-letters.js';
 import { scanQueue } from '../dead-letters/scan-queue.js';
 import type { Instance } from '../instance.js';
@@ -29,6 +31,7 @@ type Steps = AsyncGenerator<{ readonly count: number; readonly cursor?: string }
 
 const CONCURRENT = 50;
 const PAGE = 1000;
+const RESCAN_MS = 5000;
 /** Covers the difference between the clocks of Redis and PostgreSQL. */
 const SKEW_MS = 300_000;
 
@@ -159,11 +162,20 @@ async function* deadLetters({ instance, partition, state, signal }: StageDeps): 
     ...(await ports.workflows.submissions!.failedTypes()),
   ];
   const known = state.loss === undefined ? [] : await indexSyncOf(instance).queues();
-  for (const queue of new Set([...known, ...capabilities.map((name) => deadLetterQueue(config.MUSTER_PREFIX, name))])) {
-    if (!(await ports.bus.inspect(queue))?.messages) continue;
-    const { seen, isWhole } = await scanQueue({ ...ports, emitter }, queue, { signal });
-    if (!isWhole) throw Recovering(`another program holds messages of queue '${queue}'`);
-    yield { count: seen };
+  const left = new Set([...known, ...capabilities.map((name) => deadLetterQueue(config.MUSTER_PREFIX, name))]);
+  while (left.size > 0) {
+    for (const queue of left) {
+      const hasMessages = Boolean((await ports.bus.inspect(queue))?.messages);
+      const scan = hasMessages ? await scanQueue({ ...ports, emitter }, queue, { signal }) : undefined;
+      if (scan?.isWhole !== false) left.delete(queue);
+      else reportFailure(emitter, 'recovery', Recovering(`another program holds messages of queue '${queue}'`));
+      yield { count: scan?.seen ?? 0 };
+    }
+    // In short steps, so that the pass notices another loss.
+    for (let waitedMs = 0; left.size > 0 && waitedMs < RESCAN_MS; waitedMs += RETRY_DELAY_MS) {
+      await sleep(ports.clock, RETRY_DELAY_MS);
+      yield { count: 0 };
+    }
   }
 }
 

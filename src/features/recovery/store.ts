@@ -75,7 +75,7 @@ export interface Recovery {
   /** Resolves once Redis has what PostgreSQL knows about these ids. Rejects with STORE_UNAVAILABLE. */
   recall(ids: readonly string[]): Promise<void>;
   /** Whether all stages have ended, so that what Redis lacks does not exist. Ask after reading Redis. */
-  isComplete(): Promise<boolean>;
+  isComplete(options?: { readonly exceptLetters?: boolean }): Promise<boolean>;
   /** Waits for all stages after a loss. Rejects with STORE_UNAVAILABLE if they take long. */
   completed(): Promise<void>;
 }

@@ -17,7 +17,9 @@ export async function catchUp(instance: Instance, history: StoredWorkflow, intac
   const store = recoveryStoreOf(instance, id);
   const facts = hasTask && updatedAt >= intactUntil ? await store.facts(id) : undefined;
   if (facts === undefined || facts.state === 'completed') return;
-  const hasRunSince = token > facts.token;
+  // A token is the time of its attempt in µs. A task that an earlier recovery stored has none, but reflects those before it.
+  const hasRunSince = token > (facts.token || facts.submittedAt * 1000);
+  if (facts.state === 'dead' && ended?.as === 'failed' && (ended.death ?? 1) <= facts.deaths) return;
   if (isFinalState(facts.state) && !hasRunSince) return;
   const task = await ports.tasks.find(id);
   if (task === undefined || !(await adopt(instance, history, task))) return;
@@ -27,9 +29,11 @@ export async function catchUp(instance: Instance, history: StoredWorkflow, intac
   if (facts.state === 'dead') await revive(instance, id);
   // Otherwise the task was replayed after that end.
   const isEndLost = ended?.as === 'completed' || isCancelledByCaller(history) || (ended?.death ?? 0) > facts.deaths;
+  // A task that an earlier recovery stored may wait for another approval than the recorded one.
+  const isApprovalLost = history.isApproved === true && (hasRunSince || history.firstOwner === undefined);
   const conclusion = isEndLost ? await conclusionOf(instance, history) : undefined;
   if (conclusion !== undefined) await conclude(instance, history, conclusion);
-  else if (facts.state === 'blocked' && (history.isApproved === true || hasRunSince)) await ports.tasks.approve(id);
+  else if (facts.state === 'blocked' && isApprovalLost) await ports.tasks.approve(id);
   else if (facts.state === 'suspended' && (hasRunSince || arrivedFor(task, history, progress) !== undefined))
     taskCommands.release(await ports.tasks.wake(id));
   if (history.isSaved === true) await completeRecovery(instance, history, (await ports.tasks.find(id)) ?? task);

@@ -92,8 +92,8 @@ describeWithPostgres('the recovery', () => {
 
     const half = snapshots.length / 2;
     const losses = [[], chance.one(snapshots.slice(0, half)), chance.one(snapshots.slice(half))];
-    for (const data of [...losses, chance.one(losses)]) {
-      await replaceRedis(data);
+    for (const data of losses.flatMap((loss) => [loss, 'restart' as const])) {
+      await replaceRedis(data === 'restart' ? await snapshot() : data);
       for (const { id, name, fate } of orders) {
         await submit(name);
         const end = fate === 'completed' ? { status: fate, result: `shipped ${name}` } : { status: fate };
