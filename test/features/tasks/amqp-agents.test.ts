@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { sleep } from '../../../src/base/time/clock.js';
 import { isFinal } from '../../../src/features/tasks/contract.js';
+import { NO_LIMITS, prepareTask } from '../../../src/features/tasks/prepare.js';
 import { type AmqpAgentOptions, startAmqpAgent } from '../../support/amqp-agent.js';
 import { caseCount } from '../../support/seeds.js';
 import { Fleet } from '../../support/three-agents.js';
@@ -251,6 +252,24 @@ describe('an eager agent', () => {
     await finish();
     expect(ran()).toEqual(['a', 'b', 'c']);
   });
+
+  it.each(['queue', 'least-connections'] as const)(
+    'gets a task whose submitter died before publishing it, while another agent is busy: %s',
+    async (route) => {
+      const { fleet, client, agents, ran, pass, submit, join } = await open();
+      await join('ann', { asks: false, ms: 60 * MINUTE });
+      await submit();
+      await pass(10_000);
+      await join('bob', { asks: false });
+      const traceparent = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`;
+      const task = prepareTask('a', { capability: 'work', route }, traceparent, NO_LIMITS);
+      await client.instance.ports.tasks.submit(task, { owner: '', traceparent, root: 'a', hops: 0 }, '');
+      if (route !== 'queue') await agents.reserve('work', 'a');
+      await pass(MINUTE);
+      expect(ran().filter((id) => id === 'a')).toEqual(['a']);
+      await fleet.close();
+    },
+  );
 
   it('repeats only the interrupted attempt after it was down for longer than its lease', async () => {
     const { fleet, ran, pass, submit, join, finish } = await open();

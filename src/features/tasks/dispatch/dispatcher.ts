@@ -220,8 +220,9 @@ export class Dispatcher {
       if ('agent' in choice) {
         exchange = exchangeName(prefix, 'agent');
         routingKey = choice.agent;
-      } else if (choice.none === 'reserved') return this.queued(task);
-      else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
+      } else if (choice.none === 'reserved') {
+        return this.#lossWatch.isConfirmOverdue(task) ? this.#publish({ ...task, isLost: true }, tries) : undefined;
+      } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
     }
     // Only a task's first message is packed. A task that has failed before is sent individually.
     const isFirst = tries === 0 && task.attempt === 1 && task.deaths === undefined && task.elsewhere !== true;
@@ -241,7 +242,11 @@ export class Dispatcher {
       if (code === 'BROKER_REFUSED' || code === 'PAYLOAD_TOO_LARGE') throw error;
       // UNROUTABLE means that the inbox does not exist: the agent never joined or has left. Retry later, possibly with
       // another agent.
-      return code === 'UNROUTABLE' ? this.#later({ ...task, isLost: true }, tries) : this.#later(task, tries, error);
+      return this.#later(
+        { ...task, isLost: code !== 'CONFIRM_TIMEOUT' },
+        tries,
+        code === 'UNROUTABLE' ? undefined : error,
+      );
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
     this.#confirmations.add(messageOf(task, task.checks));
@@ -315,8 +320,9 @@ export class Dispatcher {
       routes.set(routeOf(task), route);
       const action = await relayAction(one, route.takers, () => route.queue.get());
       const { checks, copy, nextInMs } = recheck(one.checks);
+      if (action === 'await confirm' && !this.#lossWatch.isConfirmOverdue(task)) continue;
       if (action === 'watch') watch.push(one);
-      else if (action === 'send') send.push(task);
+      else if (action !== 'recheck') send.push(task);
       else if (copy) send.push({ ...task, checks });
       else this.#confirmations.add(messageOf(task, checks), nextInMs);
     }
@@ -344,11 +350,12 @@ async function relayAction(
   { task, confirmed }: DueTask,
   { kind }: Takers,
   readQueue: () => Promise<QueueState | undefined>,
-): Promise<'send' | 'recheck' | 'watch'> {
+): Promise<'send' | 'await confirm' | 'recheck' | 'watch'> {
   const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
   // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
   const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
-  if (kind === 'eager') return needsAgent && !isSent ? 'send' : 'watch';
+  if (kind === 'eager' && isSent) return 'watch';
+  if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
   if (!isSent || needsAgent || task.assignedTo !== undefined) return 'send';
   const queue = await readQueue();
   if (queue === undefined) return 'recheck';

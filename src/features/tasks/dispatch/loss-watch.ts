@@ -17,10 +17,14 @@ import { routeOf, takersOf } from './takers.js';
 
 /** The counts of a quorum queue are up to this old. */
 const SAMPLE_MS = 5000;
-/** The samples that must indicate a loss, if the queue has no consumer or the message was never confirmed. */
+/** The samples that must indicate a loss, if the queue has no consumer or the store has no confirm. */
 const FEW_SAMPLES = 4;
 /** Otherwise eight minutes of them: an agent that seems idle may still be running a task that was cancelled. */
 const MANY_SAMPLES = 96;
+/** A sender that is only slow stores its confirm within this time. */
+const CONFIRM_MS = 20_000;
+/** Twice RabbitMQ's default consumer_timeout, after which it takes back a prefetched message. */
+const MAX_PREFETCHED_MS = 3_600_000;
 /** Tasks that became ready within this time of each other may be queued in either order. */
 const REORDER_MS = 60_000;
 
@@ -40,6 +44,8 @@ interface Suspect extends DueTask {
   readonly sentBy: number;
   /** The number of samples that indicated a loss. */
   evidence: number;
+  /** For how long its queues have had no ready message, while agents ran only newer tasks. */
+  bypassedMs: number;
 }
 
 /** The state of one route. */
@@ -59,6 +65,8 @@ export class LossWatch {
   readonly #confirmations: Confirmations;
   readonly #onLost: (id: string) => Promise<void>;
   readonly #suspects = new Map<string, Suspect>();
+  /** By attempt, oldest first: when its message was first found unconfirmed. */
+  readonly #unconfirmed = new Map<string, number>();
   #timer: Cancel | undefined;
   #unsubscribe: Cancel | undefined;
   #isStopped = false;
@@ -77,8 +85,23 @@ export class LossWatch {
       (record) => record.event === 'task.stale' && this.#resetEvidence(record.capability),
       (event) => event === 'task.stale',
     );
-    await this.#judge(due.map((one) => ({ ...one, sentBy: clock.now() - minAgeMs(one.checks), evidence: 0 })));
+    await this.#judge(
+      due.map((one) => ({ ...one, sentBy: clock.now() - minAgeMs(one.checks), evidence: 0, bypassedMs: 0 })),
+    );
     this.#schedule();
+  }
+
+  /** Whether the sender of an unconfirmed task has failed. Call it each time that the task is due. */
+  isConfirmOverdue({ id, attempt }: ReadyTask): boolean {
+    const now = this.#deps.clock.monotonic();
+    for (const [key, since] of this.#unconfirmed) {
+      if (now - since < 30 * CONFIRM_MS) break;
+      this.#unconfirmed.delete(key);
+    }
+    const key = `${id} ${attempt}`;
+    const since = this.#unconfirmed.get(key) ?? now;
+    this.#unconfirmed.set(key, since);
+    return now - since >= CONFIRM_MS && this.#unconfirmed.delete(key);
   }
 
   stop(): void {
@@ -121,12 +144,13 @@ export class LossWatch {
       const { task, confirmed } = suspect;
       const sample = samples.get(routeOf(task)) ?? (await this.#sample(task));
       samples.set(routeOf(task), sample);
+      suspect.bypassedMs += isBypassed(sample, suspect) ? SAMPLE_MS : 0;
       const isMissing = indicatesLoss(sample, suspect);
       if (isMissing) suspect.evidence += 1;
       const needed = confirmed && sample.messages + sample.consumers > 0 ? MANY_SAMPLES : FEW_SAMPLES;
       const { checks, nextInMs } = recheck(suspect.checks);
       this.#suspects.delete(task.id);
-      if (isMissing && suspect.evidence >= needed) {
+      if ((isMissing && suspect.evidence >= needed) || suspect.bypassedMs > MAX_PREFETCHED_MS) {
         await this.#onLost(task.id);
       } else if (sample.messages > 0 && (suspect.evidence === 0 || sample.isClaimed)) {
         // An ordinary backlog, which may be too long to watch.
@@ -171,6 +195,12 @@ function indicatesLoss({ messages, consumers, isIncomplete, running }: Sample, s
   if (messages === 0 && (consumers === 0 || running.length === 0)) return true;
   return running.length > 0 && running.every((other) => wasQueuedBehind(other, suspect));
 }
+
+const isBypassed = ({ messages, isIncomplete, running }: Sample, { sentBy }: Suspect): boolean =>
+  messages === 0 &&
+  !isIncomplete &&
+  running.length > 0 &&
+  running.every(({ submitted_at }) => Date.parse(submitted_at) > sentBy);
 
 function wasQueuedBehind(other: Task, { task, sentBy }: Suspect): boolean {
   const readyAt = Date.parse(other.ready_at ?? '');

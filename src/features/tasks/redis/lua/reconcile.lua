@@ -15,7 +15,14 @@ for class = 0, 3 do
   local index = ready_key(class)
   -- The range includes unconfirmed tasks, which are due within two seconds anyway.
   local ids = redis.call('ZRANGEBYSCORE', index, '(' .. first_check, '(' .. last_check, 'LIMIT', 0, max - count)
-  for _, id in ipairs(ids) do redis.call('ZADD', index, now, id) end
+  for _, id in ipairs(ids) do
+    local task = HMGET(key_of('task', id), TASK.capability, TASK.attempt)
+    -- An eager agent would run both messages.
+    if task.capability and limits().has_bus_only_agent(task.capability) and redis.call('ZSCORE', index, id) % 1 > 0 then
+      redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
+    end
+    redis.call('ZADD', index, now, id)
+  end
   count = count + #ids
   if count >= max then break end
 end
