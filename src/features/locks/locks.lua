@@ -272,7 +272,8 @@ local function count_overtaking(lock, position)
     local from = now_us + (class - 2.5) * CLASS_US
     local first = position < from and redis.call('ZRANGEBYSCORE', queue, whole(from), whole(from + CLASS_US), 'LIMIT', 0, 1)[1]
     if first and redis.call('HINCRBY', ticket_key(first), TICKET.overtaken, 1) >= class * MAX_OVERTAKEN then
-      local front = redis.call('ZINCRBY', queue, whole(-(class + 1) * CLASS_US), first)
+      local front = whole(tonumber(redis.call('ZSCORE', queue, first)) - (class + 1) * CLASS_US)
+      redis.call('ZADD', queue, front, first)
       redis.call('HSET', ticket_key(first), TICKET.position, front)
     end
   end

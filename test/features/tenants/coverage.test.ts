@@ -36,7 +36,7 @@ const REDIS = {
     'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
-    'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers',
+    'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery',
   ),
   /** docs/guides/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),
@@ -45,11 +45,11 @@ const REDIS = {
 const POSTGRES = {
   erased: words(
     'journal charges budgets configuration graph_threads graph_checkpoints graph_values graph_writes',
-    'workflows workflow_log workflow_submissions workflow_keys',
+    'workflows workflow_log workflow_submissions workflow_keys workflow_results',
     'conversations conversation_turns',
     'archived_trees archived_chunks archived_runs archived_terms',
   ),
-  ofTheInstallation: words('journal_head versions'),
+  ofTheInstallation: words('journal_head versions installation'),
 };
 
 it('accounts for every Redis key', () => {
