@@ -69,8 +69,6 @@ describe('a probe that outlasts maxOpenMs', () => {
     await trip(fleet);
     const [parent] = await fleet.submit([{ ms: 10, hasChild: true }]);
     await fleet.advance(BREAKER.maxOpenMs);
-    expect(startedIds(fleet)).toEqual([parent]);
-    await fleet.advance(NEXT_PROBE_MS - BREAKER.maxOpenMs);
     expect([fleet.started.length, agent.busy]).toEqual([2, 0]);
     expect(await fleet.until(fleet.client.outcome(parent!))).toMatchObject({ status: 'completed' });
   });

@@ -185,9 +185,10 @@ describe('fallback', () => {
       return (await generateText({ model, ...request })).text;
     });
     expect(output).toBe('The other');
+    // The try that timed out costs more, because it counts with its whole output limit.
     expect((await fleet.client.costs({ by: 'model', root: id })).items.map(({ key }) => key)).toEqual([
-      'large',
       'small',
+      'large',
     ]);
   });
 

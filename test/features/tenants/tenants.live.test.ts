@@ -48,7 +48,9 @@ describe('on one Redis', () => {
     expect([listed.limit.concurrency, listed.limit.rate]).toEqual([undefined, '5/s']);
 
     expect(await removeTenant(w.client.instance, tenant)).toBe(true);
-    expect(await w.redis.keys(`${w.keyPrefix}:budget:*tenant[:s]*`)).toEqual([]);
+    // API keys are kept, and so is their index.
+    const left = await w.redis.keys(`${w.keyPrefix}:budget:*tenant[:s]*`);
+    expect(left.filter((key) => !key.endsWith(':tenants:keys'))).toEqual([]);
     expect((await w.client.limits.get('tenant:acme'))?.rate).toBeUndefined();
   });
 
