@@ -64,6 +64,10 @@ async function payerOfRequest({ client, signal, served, id }: RequestContext): P
   return { client, signal, spender, openBudget: () => budget };
 }
 
+/** At level 0.2, the sender of a request reports its usage. */
+export const isMetered = ({ kind, client }: Context): boolean =>
+  kind !== 'request' || client.marks.defaults.chargesAllModels;
+
 export class Account {
   readonly #payer: Payer;
 

@@ -13,7 +13,7 @@ import { addAmounts } from '../features/costs/rules.js';
 import type { Instance } from '../features/instance.js';
 import type { CallOutcome, ChoiceReason } from '../features/models/contract.js';
 import { ModelCallFailed } from '../features/models/errors.js';
-import { Account } from './account.js';
+import { Account, isMetered } from './account.js';
 import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
 import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
 import { type Choice, choose, type Miss } from './choice.js';
@@ -114,7 +114,7 @@ class Call {
     this.#call = call;
     this.#instance = context.client.instance;
     this.#account = account;
-    this.#reserves = call.receipts !== undefined || context.kind === 'request';
+    this.#reserves = call.receipts !== undefined || (context.kind === 'request' && isMetered(context));
     const ask = questioner(request);
     this.#candidates = candidatesOf(models, options, this.#account.tenant).map((one) => ({
       ...one,
@@ -257,7 +257,8 @@ class Call {
   }
 
   async #charge(receipt: Receipt, reservation: CallReservation | undefined): Promise<void> {
-    const { receipts } = this.#call;
+    const { context, receipts } = this.#call;
+    if (!isMetered(context)) return;
     if (receipts !== undefined) await receipts.add(receipt, reservation!);
     else if (this.#reserves || receipt.answer === undefined) await this.#account.settle(receipt, reservation);
   }

@@ -7,7 +7,7 @@ import { type AIMessageChunk, type BaseMessage, HumanMessage } from '@langchain/
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
 import type { CallReservation } from '../agent/attempt/budget.js';
 import type { Context } from '../agent/attempt/context.js';
-import { Account, type Bill } from '../ai/account.js';
+import { Account, type Bill, isMetered } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
@@ -51,7 +51,7 @@ export class GraphMeter extends BaseCallbackHandler {
     super();
     this.#context = context;
     this.#prices = prices;
-    this.#deferred = context.kind === 'task' && !context.client.marks.defaults.chargesAllModels ? [] : undefined;
+    this.#deferred = context.client.marks.defaults.chargesAllModels ? undefined : [];
   }
 
   override handleLLMStart(model: unknown, prompts: string[], ...start: Start): Promise<void> {
@@ -63,6 +63,7 @@ export class GraphMeter extends BaseCallbackHandler {
     [messages = []]: BaseMessage[][],
     ...[id, parent, extra, , metadata = {}]: Start
   ): Promise<void> {
+    if (!isMetered(this.#context)) return;
     const account = await Account.of(this.#context);
     const described = describeCall(serialized, messages, Object(extra?.invocation_params), metadata);
     const meter = meterOf(this.#context.client.instance, account.root, { ...described, prices: this.#prices });

@@ -87,6 +87,14 @@ const WAYS = [
   ),
 ];
 const AT_BASE_LEVEL = [
+  capability('old-sdk', once).handle(askSdk),
+  ...['old-sdk', 'old-graph'].map((action) =>
+    capability(`request-${action}`, once).handle(async (_, context) => {
+      const { settle } = await context.reserve({ tokens: BUDGET });
+      await context.client.request(action, action);
+      await settle({ tokens: 7 });
+    }),
+  ),
   graphCapability('old-graph', parallel({ ask: () => askChain() }), once),
   graphCapability(
     'reporting',
@@ -143,3 +151,10 @@ it.each([...WAYS.map(({ name }) => name), 'old-graph'])('%s', async (way) => {
 it('does not charge a graph of level 0.2 twice if it reports its own usage', async () => {
   expect(await run('reporting', ['answered'])).toEqual({ total: 7, estimated: 0 });
 });
+
+it.each(['request-old-sdk', 'request-old-graph'])(
+  '%s reserves and reports for a responder of level 0.2',
+  async (way) => {
+    expect(await run(way, ['answered'])).toEqual({ total: 7, estimated: 0 });
+  },
+);

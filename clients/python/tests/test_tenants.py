@@ -90,3 +90,21 @@ def test_every_model_call_is_charged(muster_world: World, client: Client) -> Non
         assert sorted(item["key"] for item in costs.json()["items"]) == models
         with pytest.raises(TaskFailed, match="budget"):
             client.result(client.submit("call", {"way": way}, budget={"tokens": 1}))
+
+
+def test_level_0_2_charges_only_the_durable_runs_of_tasks(muster_world: World) -> None:
+    old = Agent("old", defaults="0.2")
+
+    @old.capability
+    async def assist(way: str, context: Context) -> None:
+        if way == "sender":
+            await context.client.request("assist", "assist", {"way": "runner"})
+        else:
+            await lead.run("Help.")
+
+    with old, Client() as client:
+        for way, models in {"runner": ["lead"], "sender": []}.items():
+            client.result(client.submit("assist", {"way": way}, tenant=way))
+            query = {"by": "model", "tenant": way}
+            costs = httpx.get(f"{muster_world.url}/api/v1/costs", params=query, trust_env=False)
+            assert [item["key"] for item in costs.json()["items"]] == models

@@ -92,7 +92,7 @@ class Charge:
 
 
 class ModelCall:
-    """Costs are recorded under `step`. The calls of a request are charged to the task and tenant that sent it.
+    """Costs are recorded under `step`. From level 0.3, a request's calls are charged to its sender.
 
     With `is_in_graph`, a refusal by the budget fails the attempt: middleware would turn the exception into an answer,
     and the graph would store it. `prices_syntax` shows the user how to state a price.
@@ -133,6 +133,8 @@ class ModelCall:
 
         Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
         """
+        if self._attempt.requester is not None and not self._attempt.has_default("charges_all_models"):
+            return None
         with self._enforced():
             return await self._reserve()
 

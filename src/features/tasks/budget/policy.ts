@@ -7,6 +7,7 @@ import { findBudgets, type RoomWait, reserveInAll, waitForRoom } from '../../bud
 import { firstSpent, isExceeded, isSpent, spentError, suspends, tightest, withinBudget } from '../../budgets/rules.js';
 import type { StoredBudget, StoredReservation } from '../../budgets/store.js';
 import { budgetsOf } from '../../budgets/tenant.js';
+import { addAmounts } from '../../costs/rules.js';
 import type { Instance } from '../../instance.js';
 import type { Lineage } from '../lineage.js';
 import { announceStop, isCompensating, recordStop, resumedAfterRefusal } from './gate.js';
@@ -48,6 +49,8 @@ export type ReservationAnswer =
   | { readonly granted: Amounts }
   | { readonly stop: BudgetStop }
   | { readonly blockedBy: string };
+
+const MAX_RESERVATIONS_READ = 1000;
 
 /** Includes a budget whose question was refused. */
 const maySuspend = ({ onSpent }: StoredBudget): boolean => onSpent !== 'fail';
@@ -113,7 +116,9 @@ export class BudgetPolicy {
       const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, forced));
       if (refusal === undefined) return { granted: amounts };
       const fitting =
-        upTo === undefined ? amounts : withinBudget(tightest(await this.#find()), upTo.held(), needed, upTo.most);
+        upTo === undefined
+          ? amounts
+          : withinBudget(tightest(await this.#find()), await this.#held(upTo.held()), needed, upTo.most);
       if (!isDeepStrictEqual(fitting, amounts)) amounts = fitting;
       else if (await this.#isCompensating(refusal.by !== attempt.root)) forced.add(refusal.by);
       else if (refusal.fit === 'spent') {
@@ -121,6 +126,16 @@ export class BudgetPolicy {
         if (stop !== undefined) return { stop };
       } else if (!(await waitForRoom(instance, refusal.by, { ...wait, amounts }))) return { blockedBy: refusal.by };
     }
+  }
+
+  /** The sender of a request keeps its fixed reservations until it has the response. Those of calls end by themselves. */
+  async #held(own: Amounts): Promise<Amounts> {
+    const { instance, attempt, until } = this.#deps;
+    if (until === undefined) return own;
+    const open = await this.#call(() => instance.ports.budgets.reservations(attempt.root, MAX_RESERVATIONS_READ));
+    return open
+      .filter((each) => each.task === attempt.id && (each.estimate === undefined || each.ifInterrupted !== undefined))
+      .reduce((sum, { amounts }) => addAmounts(sum, amounts), own);
   }
 
   /** undefined: the budget was raised in the meantime. `applies` selects among the budgets of the attempt. */

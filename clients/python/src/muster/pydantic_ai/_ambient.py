@@ -37,13 +37,11 @@ class _Metering(AbstractCapability[Any]):
 
 
 def _metering() -> _Metering | None:
-    """At level 0.2, a handler reports the calls outside a durable run itself."""
+    """At level 0.2, a handler reports these calls itself."""
     attempt, enclosing = current_attempt.get(), _enclosing.get()
-    if attempt is None or attempt.has_returned or attempt.is_checked:
+    if attempt is None or attempt.has_returned or attempt.is_checked or not attempt.has_default("charges_all_models"):
         return None
-    if enclosing is not None:
-        return _Metering(attempt, enclosing._options.prices)
-    return _Metering(attempt, None) if attempt.has_default("charges_all_models") else None
+    return _Metering(attempt, None if enclosing is None else enclosing._options.prices)
 
 
 @functools.wraps(_iter)
