@@ -229,6 +229,10 @@ class RequestWork implements Work {
     return this.#context.untrusted;
   }
 
+  get hasReturned(): boolean {
+    return this.isOver && !this.#context.aborted;
+  }
+
   get tenant(): string | undefined {
     return this.#context.tenant;
   }

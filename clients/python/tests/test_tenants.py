@@ -1,18 +1,20 @@
 """The tenant and the bill follow a handler's work."""
 
+import asyncio
 from collections.abc import Iterator
 from typing import Any
 
 import httpx
 import pytest
 from langchain_core.embeddings import Embeddings
+from langgraph.checkpoint.base import empty_checkpoint
 from pydantic_ai import Agent as Assistant
 from pydantic_ai import Embedder
 from pydantic_ai.embeddings import TestEmbeddingModel as ScriptedEmbedder
 from pydantic_ai.models.test import TestModel as Scripted
 
 from muster import Agent, AsyncClient, Client, Context, TaskFailed
-from muster.langgraph import MeteredEmbeddings
+from muster.langgraph import MeteredEmbeddings, MusterSaver
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
 
@@ -108,3 +110,29 @@ def test_level_0_2_charges_only_the_durable_runs_of_tasks(muster_world: World) -
             query = {"by": "model", "tenant": way}
             costs = httpx.get(f"{muster_world.url}/api/v1/costs", params=query, trust_env=False)
             assert [item["key"] for item in costs.json()["items"]] == models
+
+
+def test_a_request_at_level_0_2_keeps_shared_threads_and_leaves_no_tenant_behind(client: Client) -> None:
+    earlier, saver, resumed = Agent("earlier", defaults="0.2"), MusterSaver(), asyncio.Event()
+    config: Any = {"configurable": {"thread_id": "seeded", "checkpoint_ns": ""}}
+    left: list[asyncio.Task[Any]] = []
+
+    async def later() -> Any:
+        await resumed.wait()
+        async with AsyncClient() as shared:
+            return await shared.result(await shared.submit("hop", {"path": []}))
+
+    @earlier.capability
+    async def find() -> bool:
+        left.append(asyncio.create_task(later()))
+        return await saver.aget_tuple(config) is not None
+
+    @earlier.capability
+    async def ask(context: Context) -> Any:
+        is_found = await context.client.request("find", "find", {})
+        resumed.set()
+        return [is_found, await left[0]]
+
+    saver.put(config, empty_checkpoint(), {}, {})
+    with earlier:
+        assert client.result(client.submit("ask", tenant="acme")) == [True, None]

@@ -89,6 +89,10 @@ export class AttemptWork implements Work {
     return this.#host.defaults;
   }
 
+  get hasReturned(): boolean {
+    return this.isOver && !this.#lifetime.isAborted;
+  }
+
   get isOver(): boolean {
     return !this.#lifetime.isOpen;
   }

@@ -106,9 +106,11 @@ export function workOf({ task: given, pattern, send }: EventTrigger, arrival: Ar
     return { action: 'send', send: validate(recipient, to, 'The recipient') };
   }
   const input = fill(task.parameters === undefined ? WHOLE_EVENT : task.parameters, scope);
+  // A constant unique key asks for one task for all events, which therefore belongs to none of their tenants.
+  const isSingleton = given.unique !== undefined && !given.unique.key.includes('${');
   const filled = {
     ...task,
-    ...ownedBy(task.tenant ?? inheritedFrom(arrival)),
+    ...ownedBy(task.tenant ?? (isSingleton ? undefined : inheritedFrom(arrival))),
     parameters: pattern === undefined ? input : { pattern, input },
     ...(task.labels && { labels: texts(task.labels) }),
     ...(task.order_key && { order_key: text(task.order_key) }),

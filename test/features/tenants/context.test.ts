@@ -20,6 +20,8 @@ let world: ManualWorld;
 let client: Client;
 let stop: () => Promise<unknown>;
 let arrive: (tenant: string | undefined) => void;
+let resume: () => void;
+let leftBehind: Promise<{ id: string }>;
 
 beforeAll(async () => {
   world = await ManualWorld.open();
@@ -31,6 +33,11 @@ beforeAll(async () => {
   });
   const offers = [
     hop,
+    capability('leave').handle(() => {
+      leftBehind = new Promise<void>((resolve) => {
+        resume = resolve;
+      }).then(() => client.submit('late', {}));
+    }),
     capability('tell').handle((topic, { tenant }) => client.publish(String(topic), tenant)),
     workflow('await', (_, flow) => flow.event('paid')),
   ];
@@ -83,4 +90,20 @@ it("a tenant's event starts and resumes no work of another tenant", async () => 
   await world.advance(5000);
   expect(await client.tasks({ capability: 'crm' })).toMatchObject([{ tenant: 'acme', parameters: 'acme' }]);
   expect((await client.task(waiting.get('bits')!))?.result).toBeUndefined();
+});
+
+it('does not stay with a shared client after the handler has returned', async () => {
+  const { id } = await world.until(client.submit('leave', {}, { tenant: 'acme' }));
+  await world.until(client.result(id));
+  resume();
+  const late = await world.until(leftBehind);
+  expect((await client.task(late.id))!.tenant).toBeUndefined();
+});
+
+it('a trigger with a constant unique key starts one task for all tenants', async () => {
+  const task = { capability: 'rebuild', unique: { key: 'rebuild' } };
+  await world.until(client.triggers.set({ name: 'rebuild', when: { topic: 'changed' }, task }));
+  for (const tenant of ['acme', 'bits']) await world.until(client.submit('tell', 'changed', { tenant }));
+  await world.advance(5000);
+  expect((await client.tasks({ capability: 'rebuild' })).map(({ tenant }) => tenant)).toEqual([undefined]);
 });

@@ -146,6 +146,11 @@ class Attempt:
             await transport.close()
 
     @property
+    def lends_tenant(self) -> bool:
+        # An asyncio task that outlives the handler that created it may serve every tenant.
+        return not self.has_returned or self.has_default("tenant_outlives_handler")
+
+    @property
     def headers(self) -> Mapping[str, str]:
         return tenant_headers(self.task.get("tenant"), self.task.get("defaults"))
 

@@ -17,6 +17,7 @@ _SINCE = {
     "charges_lost_reservations": "0.3",
     "exact_conversations": "0.3",
     "strict_workflows": "0.3",
+    "tenant_outlives_handler": "0.3",
 }
 """The level from which each behaviour is the default."""
 

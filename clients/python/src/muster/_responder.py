@@ -139,6 +139,8 @@ class Responder:
             if not attempt.stopped.is_set():
                 log.warning("Request '%s' failed.", action, exc_info=error)
             return _failed(error)
+        finally:
+            attempt.has_returned = not attempt.aborted.done()
 
     async def _serve(self, claimed: Mapping[str, Any], attempt: Attempt, handler: "asyncio.Task[_Outcome]") -> None:
         timeout = claimed["request"]["timeout_seconds"]

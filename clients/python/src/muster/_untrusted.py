@@ -30,6 +30,10 @@ class Work(Protocol):
         """The mark that its calls carry now."""
 
     @property
+    def lends_tenant(self) -> bool:
+        """Whether `headers` also apply to clients other than its own."""
+
+    @property
     def headers(self) -> Mapping[str, str]:
         """Say for which tenant its calls are made."""
 
@@ -41,8 +45,15 @@ current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
 """Every client consults it, so neither the mark nor the tenant depends on which client a handler uses."""
 
 
+def ambient_headers() -> Mapping[str, str]:
+    work = current_work.get()
+    return work.headers if work is not None and work.lends_tenant else {}
+
+
 class Delivery:
     """One call of a listener, with the mark and tenant of its event, message or vote."""
+
+    lends_tenant = True
 
     def __init__(self, record: Mapping[str, Any], defaults: str | None) -> None:
         self.headers = tenant_headers(record.get("tenant"), defaults)
@@ -96,7 +107,7 @@ class MarkedTransport:
             mark = next(filter(None, (work.outgoing_mark for work in callers)), None)
             options["headers"] = {
                 **(options.get("headers") or {}),
-                **callers[0].headers,
+                **(ambient_headers() if self._own is None else self._own.headers),
                 "muster-chain": _chain_of(mark),
             }
         try:

@@ -28,6 +28,12 @@ export async function markOfTasks(store: TaskStore, ids: Iterable<string>): Prom
   return tasks.map((task) => task && markOfResult(task)).find(Boolean);
 }
 
+/** A timer or socket that outlives the handler that created it may serve every tenant. */
+function ambientTenant(): string | undefined {
+  const work = currentWork();
+  return work?.hasReturned && !defaultsAt(work.defaults ?? BASE_LEVEL).tenantOutlivesHandler ? undefined : work?.tenant;
+}
+
 /** The caller of a client: the origin that the client was made for, and the work that is running. */
 export class CallerMark {
   readonly #store: TaskStore;
@@ -48,7 +54,7 @@ export class CallerMark {
 
   /** The tenant of the work that calls. The client of a task has that task's, wherever it is used. */
   get tenant(): string | undefined {
-    return this.#origin?.tenant ?? (this.#origin?.parent === undefined ? currentWork()?.tenant : undefined);
+    return this.#origin?.tenant ?? (this.#origin?.parent === undefined ? ambientTenant() : undefined);
   }
 
   /** The defaults of the task or request whose handler calls. Elsewhere, those of the connection. */

@@ -18,6 +18,8 @@ export interface Work {
   readonly defaults?: DefaultsLevel | undefined;
   /** Its handler has returned. Code that the handler has left behind still carries its mark. */
   readonly isOver: boolean;
+  /** Its task or request ended without an abort, so only code that the handler has left behind can be running. */
+  readonly hasReturned?: boolean;
   /** The tasks that it has submitted without a parent. */
   started?: Set<string>;
   /** Called before it gets untrusted data. The read rejects if this does. */

@@ -26,7 +26,7 @@ from .._json import present
 from .._settings import find_endpoint
 from .._step_code import not_supported
 from .._time import Duration, seconds
-from .._untrusted import MarkedTransport
+from .._untrusted import MarkedTransport, ambient_headers
 from ..errors import MusterError
 from ._link import start, transport_to
 from ._values import Layout, Values, join, split
@@ -236,7 +236,10 @@ class MusterSaver(Saver):
         self._tenant = tenant
         self._retry_for = seconds(retry_for)
 
-    def _owner(self) -> str | None:
+    def _owner(self) -> object:
+        return self._calling_task(), ambient_headers().get("muster-tenant")
+
+    def _calling_task(self) -> str | None:
         attempt = current_attempt.get()
         return None if attempt is None or attempt.requester is not None else attempt.id
 
@@ -244,7 +247,7 @@ class MusterSaver(Saver):
         attempt = current_attempt.get()
         is_ambient = attempt is not None and self._given == (None, None)
         endpoint = attempt.session.transport.endpoint if attempt and is_ambient else find_endpoint(*self._given)
-        named = {**body, **present(thread=thread, tenant=self._tenant, task=self._owner())}
+        named = {**body, **present(thread=thread, tenant=self._tenant, task=self._calling_task())}
         transport = MarkedTransport(transport_to(endpoint, self._retry_for))
         return await supported(transport.call("POST", f"/api/v1/checkpoints/{verb}", named))
 
