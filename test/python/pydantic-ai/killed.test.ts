@@ -27,5 +27,8 @@ it('repeats only the call in flight, and pays for each answer once', async () =>
   const [search, , transfer] = s.effects();
   expect(s.effects()).toEqual([search, search, transfer, transfer]);
   expect([search!.tool, transfer!.tool]).toEqual(['search', 'transfer']);
-  expect((await s.client.task(id))?.cost).toEqual({ tokens: 45, usd: 0.000225 });
+  // The killed calls are estimated.
+  const { total, estimated } = await s.client.costs({ root: id });
+  expect(total.tokens! - estimated!.tokens!).toBe(45);
+  expect(total.usd! - estimated!.usd!).toBeCloseTo(0.000225, 8);
 });
