@@ -70,7 +70,10 @@ it.each(CALLS)('an agent that is killed during %s repeats only that call', async
   expect(await stage.text(task)).toBe('begin0 end0 begin1 end1 begin2 end2 begin3 end3 ');
   // Each answer costs $0.0025 for its input and $0.001 for its output.
   const { body } = await stage.http.ask(`GET /api/v1/budgets/${task.id}`);
-  expect(body.spent).toMatchObject({ tokens: 4400, usd: 0.014 });
+  const { estimated } = await stage.client.costs({ root: task.id });
+  expect((estimated?.tokens ?? 0) > 0).toBe(point.startsWith('model'));
+  expect(body.spent.tokens - (estimated?.tokens ?? 0)).toBe(4400);
+  expect(body.spent.usd - (estimated?.usd ?? 0)).toBeCloseTo(0.014, 8);
 });
 
 it.each([
