@@ -46,7 +46,9 @@ it('repeats no model call, approval or task across a failure and a new plan', as
       await eventually(() => w.client.approve(task, { key }), Boolean, { withinMs: 100_000 });
     expect(await w.client.result(task)).toMatchObject({ status: 'completed', summary: 'The summary.' });
     expect([ran, server.calls.length]).toEqual([['eu', 'broken', 'us'], 3]);
-    expect((await w.client.costs({ root: task })).total).toMatchObject({ tokens: 45 });
+    // A request that a dying agent has passed to fetch() is estimated, although the server never gets it.
+    const { total, estimated } = await w.client.costs({ root: task });
+    expect(total.tokens! - (estimated?.tokens ?? 0)).toBe(45);
     expect(kills).toBeGreaterThan(5);
   } finally {
     if (child?.off('exit', restart).kill('SIGKILL')) await once(child, 'exit');
