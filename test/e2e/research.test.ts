@@ -108,7 +108,11 @@ describeInBrowser('the research example', () => {
     // Only the interrupted call is made again, also after the replay that follows the review.
     expect(models.calls.map(({ toolResults }) => toolResults.length)).toEqual([0, 1, 1]);
     expect(models.calls[2]!.toolResults[0]).toContain('budgets.md');
-    expect(await page.textContent('#cost')).toBe(`${usd} of $0.25 · 22000 tokens`);
+    // The interrupted call is estimated.
+    const { total, estimated } = await foreign.client.costs({ root: taskOf(page) });
+    expect(total.tokens! - estimated!.tokens!).toBe(22000);
+    expect(`$${(total.usd! - estimated!.usd!).toFixed(4)}`).toBe(usd);
+    expect(await page.textContent('#cost')).toBe(`$${total.usd!.toFixed(4)} of $0.25 · ${total.tokens} tokens`);
     expect(faults).toEqual([]);
   });
 
