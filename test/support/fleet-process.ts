@@ -258,7 +258,6 @@ async function main(): Promise<void> {
 }
 
 main().catch((error: Error) => {
-  // The parent retries or fails itself. A stack trace per attempt would flood the output.
-  process.stderr.write(`A process of the fleet could not start: ${error.message}\n`);
-  process.exit(1);
+  // The parent retries, or fails with this cause.
+  process.send?.({ failure: error.stack }, () => process.exit(1));
 });

@@ -353,13 +353,16 @@ export class World {
     );
     this.#children.add(child);
     return new Promise((resolve, reject) => {
-      child.once('exit', (code) =>
-        reject(new Error(`${member.role} '${member.id}' ended with ${code} while starting`)),
+      let failure = 'see its output';
+      // Unlike 'exit', 'close' follows the last message.
+      child.once('close', (code) =>
+        reject(new Error(`${member.role} '${member.id}' ended with ${code} while starting: ${failure}`)),
       );
       child.on('message', (message) => {
         if (message !== 'ready') {
           if (typeof message !== 'object') return;
           if ('event' in message) this.#hear(message as unknown as EventRecord);
+          if ('failure' in message) failure = String(message.failure);
           if ('url' in message) this.#urls.set(child.pid!, String(message.url));
           return;
         }
