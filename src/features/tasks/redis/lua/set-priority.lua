@@ -22,7 +22,8 @@ local function store_class()
   task.priority = class
   redis.call('HSET', key, TASK.priority, class)
   if task.locks then task_locks().change_class(id, task) end
-  redis.call('HSETNX', key, TASK.submitted_priority, previous)
+  task.submitted_priority = task.submitted_priority or previous
+  redis.call('HSET', key, TASK.submitted_priority, task.submitted_priority)
   -- Earlier versions then do not compare the task with the message in which another program published it.
   redis.call('HSETNX', key, TASK.merged, 0)
   local body = redis.call('GET', key_of('body', id))
