@@ -41,7 +41,8 @@ const routes = {
   'POST /kill': () => agent.kill('SIGKILL'),
   async 'GET /status'({ id }) {
     const task = id ? await client.task(id) : undefined;
-    return { model: model.modelId, agent: agent.signalCode ? null : agent.pid, budget, task };
+    const costs = task && (await client.costs({ root: task }));
+    return { model: model.modelId, agent: agent.signalCode ? null : agent.pid, budget, task, costs };
   },
 };
 

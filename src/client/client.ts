@@ -138,7 +138,7 @@ export class Client {
     this.#origin = origin;
   }
 
-  /** @internal The untrusted mark and the tenant of whoever is calling this client. */
+  /** @internal The untrusted mark and the tenant of this client's caller. */
   get marks(): CallerMark {
     this.#marks ??= new CallerMark(this.#instance.ports.tasks, this.#origin, this.#instance.config.MUSTER_DEFAULTS);
     return this.#marks;

@@ -36,6 +36,14 @@ const shown = (page: Page, text: string | RegExp) => page.getByText(text).first(
 const paragraphs = (page: Page) => page.locator('#output p').allTextContents();
 const taskOf = (page: Page) => new URL(page.url()).searchParams.get('id')!;
 
+/** The page shows an estimate only if a kill has interrupted a call. */
+async function expectEstimate(page: Page): Promise<number | undefined> {
+  const usd = (await foreign.client.costs({ root: taskOf(page) })).estimated?.usd;
+  const amounts = (await page.textContent('#estimate'))!.match(/estimated \$\d\.\d+/g);
+  expect(amounts).toEqual(usd === undefined ? null : [`estimated $${usd.toFixed(4)}`]);
+  return usd;
+}
+
 describeInBrowser('the research example', () => {
   beforeAll(async () => {
     [browser, foreign, models] = await Promise.all([openBrowser(), Foreign.open(), modelServer()]);
@@ -73,6 +81,7 @@ describeInBrowser('the research example', () => {
     const question = await page.getByLabel('Question').inputValue();
     expect(await paragraphs(page)).toEqual(['I will search the manual.', `Search: ${question}`, report]);
     expect(await page.textContent('#cost')).toMatch(/^\$0\.00\d\d of \$0\.25 \(invented prices\) · [1-9]\d+ tokens$/);
+    await expectEstimate(page);
     expect([faults, models.calls]).toEqual([[], []]);
 
     const foreignSite = { method: 'POST', body: '{"question":"a"}', headers: { origin: 'http://127.0.0.1:1' } };
@@ -108,11 +117,8 @@ describeInBrowser('the research example', () => {
     // Only the interrupted call is made again, also after the replay that follows the review.
     expect(models.calls.map(({ toolResults }) => toolResults.length)).toEqual([0, 1, 1]);
     expect(models.calls[2]!.toolResults[0]).toContain('budgets.md');
-    // The interrupted call is estimated.
-    const { total, estimated } = await foreign.client.costs({ root: taskOf(page) });
-    expect(total.tokens! - estimated!.tokens!).toBe(22000);
-    expect(`$${(total.usd! - estimated!.usd!).toFixed(4)}`).toBe(usd);
-    expect(await page.textContent('#cost')).toBe(`$${total.usd!.toFixed(4)} of $0.25 · ${total.tokens} tokens`);
+    expect(await page.textContent('#cost')).toBe(`${usd} of $0.25 · 22000 tokens`);
+    expect(await expectEstimate(page)).toBeGreaterThan(0);
     expect(faults).toEqual([]);
   });
 

@@ -23,7 +23,7 @@ export async function admitUnderBudget(
   const { id, token, root } = attempt;
   for (;;) {
     const budget = await budgets.find(budgetId);
-    // The asker resumes after every answer, whoever gave it and how.
+    // The asker resumes after every answer: an approval, a refusal or a raise by an operator.
     if (budget?.asked === id)
       await showInStream(instance.ports, id, budget.round - 1, {
         state: budget.refused === undefined ? 'raised' : 'refused',

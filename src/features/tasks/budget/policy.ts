@@ -128,7 +128,7 @@ export class BudgetPolicy {
     }
   }
 
-  /** The sender of a request keeps its fixed reservations until it has the response. Those of calls end by themselves. */
+  /** The sender of a request keeps its fixed reservations until it has the response. Those of model calls end with their calls. */
   async #held(own: Amounts): Promise<Amounts> {
     const { instance, attempt, until } = this.#deps;
     if (until === undefined) return own;
