@@ -36,10 +36,10 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
   'sibling-of-failed-tool': {
     description:
       'When a tool fails, the attempt ends without recording a tool that runs beside it, which then repeats.',
-    ways: ['handler', 'langgraph-js', 'python-langgraph'],
+    ways: ['handler', 'langgraph-js'],
     under: ['failing-tool'],
     symptoms: ['finished effect repeated'],
-    witness: 'python-langgraph failing-tool@credit',
+    witness: 'handler failing-tool@credit',
   },
 };
 

@@ -20,6 +20,7 @@ from .._step_code import not_supported
 from .._time import Duration
 from .._waits import optional_seconds
 from ..errors import InvalidInput
+from ._hooks import install
 from ._run import GraphRun, Spec
 from ._values import Values
 
@@ -44,8 +45,8 @@ def graph_capability(
 ) -> None:
     """Offers a graph, compiled or not, or an entrypoint. Each task has its own thread, and resumes after a crash.
 
-    The task's input, as the type `input`, is the graph's. The result is the final state as JSON, or the part of it that
-    the type `output` names. interrupt() waits for a person without holding a slot, for at most `approval_timeout`.
+    The task's input, as the type `input`, is the graph's. The result is what invoke() returns, as JSON, or the fields
+    that the type `output` names. interrupt() waits for a person without holding a slot, for at most `approval_timeout`.
     With `stream`, the text of models goes to the task's stream. `config` and `context` apply to every run. Change
     `version` if the graph cannot resume from older checkpoints. `thread` takes the input, and names a conversation that
     the task continues. Other options are those of Agent.capability().
@@ -66,7 +67,11 @@ def graph_capability(
     if thread and any(isinstance(channel, DeltaChannel) for channel in compiled.channels.values()):
         raise not_supported(f"Graph '{name}' has a DeltaChannel, which `thread` cannot continue", "use a reducer")
     values = Values([input, output, *_roots_of(compiled)])
-    spec = Spec(name, version, compiled, values, context, stream, prices, optional_seconds(approval_timeout), thread)
+    timeout = optional_seconds(approval_timeout)
+    spec = Spec(
+        name, version, compiled, values, _output_keys(compiled, output), context, stream, prices, timeout, thread
+    )
+    install()
 
     async def handle(given: Any, /, context: Context) -> Any:
         return _result_of(spec, await GraphRun.run(spec, context, given), output)
@@ -75,11 +80,26 @@ def graph_capability(
     agent.capability(name, description=description, tags=[*tags, "langgraph"], **options)(handle)
 
 
+def _fields_of(output: Any) -> set[str]:
+    return {*schema_of(output).json.get("properties", ()), *((isinstance(output, type) and fields_of(output)) or ())}
+
+
+def _output_keys(graph: Pregel[Any, Any, Any, Any], output: Any) -> str | Sequence[str]:
+    """Those of invoke(), unless `output` names other fields of the state."""
+    keys, state = graph.output_channels, graph.stream_channels_asis
+    if isinstance(keys, str) or isinstance(state, str):
+        return keys
+    return [*keys, *(key for key in state if key in _fields_of(output) and key not in keys)]
+
+
 def _result_of(spec: Spec, state: Any, output: Any) -> Any:
     """Fields that are not part of the result need not be JSON."""
     schema, what = schema_of(output), f"The result of '{spec.name}'"
+    named = _fields_of(output)
+    # invoke() returns None if no node has written a field of the output.
+    if state is None and output is not Any and not isinstance(spec.output_keys, str):
+        state = {}
     if isinstance(state, dict):
-        named = {*schema.json.get("properties", ()), *((isinstance(output, type) and fields_of(output)) or ())}
         tracked = (key for key in state if not isinstance(spec.graph.channels.get(key), UntrackedValue))
         kept = named or set(tracked)
         state = {key: value for key, value in state.items() if key in kept}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -22,14 +23,20 @@ from ..errors import NonRetryable
 from ._asks import Asks
 from ._conversation import Conversation
 from ._delivery import Delivery
+from ._limits import Limits
 from ._link import widen_executor
 from ._meter import Meter, current_meter
 from ._observer import Observer
 from ._output import GraphOutput
 from ._questions import Questions
 from ._runs import Runs
+from ._siblings import Siblings
 from ._task_saver import TaskSaver
+from ._tool_calls import ToolCalls
 from ._values import Values
+
+_EXHAUSTED = "exhausted"
+"""A note: how often the step limit has stopped the graph here."""
 
 current_graph: ContextVar[GraphRun | None] = ContextVar("muster.graph", default=None)
 
@@ -40,6 +47,7 @@ class Spec:
     version: str
     graph: Pregel[Any, Any, Any, Any]
     values: Values
+    output_keys: str | Sequence[str]
     context: Any
     stream: bool
     prices: Prices | None
@@ -70,6 +78,9 @@ class GraphRun:
         self.runs = Runs(saver.namespaces if saver else {""})
         self.output = GraphOutput(self.attempt, emitted)
         self.asks = Asks(context._steps, saver)
+        self.siblings = Siblings()
+        self.tool_calls = ToolCalls(spec.values)
+        self.limits = Limits()
 
     @classmethod
     async def run(cls, spec: Spec, context: Context, input: Any) -> Any:
@@ -98,13 +109,17 @@ class GraphRun:
         def is_working() -> bool:
             """A suspension cancels the running nodes, so all of them must be waiting."""
             waits = [step.variables for step in steps.open_steps]
-            return saver.is_busy or not (questions.is_waiting or self.runs.are_all_in(waits))
+            if saver.is_busy or not (questions.is_waiting or self.runs.are_all_in(waits)):
+                return True
+            return self.siblings.stop_waiting()
 
         steps.skip_replay(is_working)
         self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
         while True:
             answers = await questions.answers()
             saver.delivery = delivery = Delivery(self.spec.graph, saver, self.runs, questions.seen)
+            exhausted = saver.notes.get(_EXHAUSTED, 0)
+            self.limits = Limits(f"{sorted(answers)} {exhausted}" if answers or exhausted else "")
             try:
                 state, asked = await self._invoke(Command(resume=answers) if answers else input, delivery)
             except GraphDrained:
@@ -115,6 +130,8 @@ class GraphRun:
                     await questions.reject(error)
                     continue
                 if not self.attempt.aborted.done():
+                    if isinstance(error.__cause__, GraphRecursionError):
+                        await asyncio.wrap_future(saver.note(_EXHAUSTED, exhausted + 1))
                     await self.asks.on_attempt_failed()
                 raise
             finally:
@@ -139,10 +156,10 @@ class GraphRun:
         try:
             # The mode 'messages' makes models stream. The observer receives their tokens.
             modes: Any = ["values", "messages"] if spec.stream else ["values"]
-            async for mode, chunk in graph.astream(input, stream_mode=modes, context=spec.context, control=control):
+            options: Any = {"output_keys": spec.output_keys, "context": spec.context, "control": control}
+            async for mode, chunk in graph.astream(input, stream_mode=modes, **options):
                 state = chunk if mode == "values" else state
         except GraphRecursionError as error:
-            # Another attempt would take as many steps again.
             raise NonRetryable(str(error), code=type(error).__name__) from error
         except Exception:
             # Retrying the error of a parallel node would resume the graph past the breakpoint.

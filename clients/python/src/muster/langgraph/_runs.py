@@ -15,6 +15,9 @@ from langchain_core.runnables.config import var_child_runnable_config
 
 from .._output import Run as OutputRun
 
+TOOL_CALL = "#call-"
+"""Follows the name of a ToolNode in the name of the task that makes one of its calls."""
+
 
 @dataclass
 class Node:
@@ -73,7 +76,7 @@ class Runs:
         is_task = outer is not None and graph == outer.namespace and metadata.get("langgraph_path", [0])[-1] is True
         # The nodes of a subgraph without checkpoints run again with the node that contains them.
         if is_task or graph in self._checkpointed:
-            return Node(namespace, str(metadata.get("langgraph_node")))
+            return Node(namespace, str(metadata.get("langgraph_node")).partition(TOOL_CALL)[0])
         return outer
 
     def get(self, id: UUID) -> Run | None:

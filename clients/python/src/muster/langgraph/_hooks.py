@@ -1,0 +1,67 @@
+"""The one place that wraps methods of LangGraph, which has no callbacks for them.
+
+A wrapper acts only within a graph that graph_capability() runs, and there it reaches every subgraph, however that is
+invoked. Elsewhere, LangGraph's own method runs.
+"""
+
+import functools
+from collections.abc import Callable
+from typing import Any
+
+from langgraph.prebuilt import ToolNode
+from langgraph.pregel._loop import PregelLoop
+from langgraph.pregel._runner import PregelRunner
+
+from .._step_code import not_supported
+from . import _tool_calls
+from ._run import GraphRun, current_graph
+from ._threaded import threaded
+
+
+def _enter(run: GraphRun, first: Any, loop: Any, **options: Any) -> Any:
+    """A graph has loaded its checkpoint, and is about to apply its input or to resume."""
+    loop.nodes = {name: threaded(node) for name, node in loop.nodes.items()}
+    if run.saver is None or loop.checkpointer is not run.saver:
+        return first(loop, **options)
+    run.tool_calls.enter(loop)
+    updated = first(loop, **options)
+    run.limits.restore(loop)
+    return updated
+
+
+def _checkpoint(run: GraphRun, put: Any, loop: Any, metadata: Any) -> Any:
+    if run.saver is not None and loop.checkpointer is run.saver:
+        run.limits.store(loop, metadata)
+    return put(loop, metadata)
+
+
+def _create_runner(run: GraphRun, create: Any, runner: Any, **options: Any) -> None:
+    create(runner, **options)
+    if run.saver is not None:
+        run.siblings.attach(runner)
+
+
+_WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
+    (PregelLoop, "_first", _enter),
+    (PregelLoop, "_put_checkpoint", _checkpoint),
+    (PregelRunner, "__init__", _create_runner),
+    (ToolNode, "invoke", _tool_calls.invoke),
+    (ToolNode, "ainvoke", _tool_calls.ainvoke),
+]
+
+
+@functools.cache
+def install() -> None:
+    if not all(hasattr(owner, name) for owner, name, _ in _WRAPPERS):
+        raise not_supported("Muster cannot run the graphs of this version of LangGraph", "upgrade Muster")
+    for owner, name, wrapper in _WRAPPERS:
+        setattr(owner, name, _within_graphs(getattr(owner, name), wrapper))
+
+
+def _within_graphs(original: Callable[..., Any], wrapper: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(original)
+    def call(*args: Any, **options: Any) -> Any:
+        run = current_graph.get()
+        return original(*args, **options) if run is None else wrapper(run, original, *args, **options)
+
+    return call
