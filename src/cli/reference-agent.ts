@@ -14,6 +14,7 @@ if (agent === undefined) {
 } else {
   void runProcess(async () => {
     const running = await startReferenceAgent(agent, copy, { signals: false }, writeLine);
+    await agent.resume({ client: running }, writeLine);
     return {
       async stop() {
         await running.stop();

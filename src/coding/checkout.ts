@@ -17,6 +17,7 @@ import { Directory } from '../agent/workspace/directory.js';
 import { propertyOf } from '../base/errors/record.js';
 import { WorkspaceLost } from '../features/workflows/errors.js';
 import { authoredBy } from '../repositories/branches.js';
+import { pruneBeside } from '../repositories/prune.js';
 import { git, runGit, type SourceRepository } from '../repositories/repository.js';
 
 const REF = 'refs/heads/change';
@@ -63,6 +64,7 @@ export class Checkout {
     position: Position,
     use: (checkout: Checkout) => Promise<T>,
   ): Promise<T> {
+    await pruneBeside(context);
     // Programs find their sessions by the path of the checkout, and every attempt has the same path as its workspace.
     const name = `${basename(context.workspace)}@turn`;
     const directory = new Directory(dirname(context.workspace), name);

@@ -1,10 +1,9 @@
 // The repository of a coding agent's task, and the branch on which its commits appear.
 import { join } from 'node:path';
-import type { Attempt } from '../agent/attempt/attempt.js';
 import { keepCommit, type Publication } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { keptDirectory } from '../repositories/kept.js';
-import { mirrorOf, remoteCommit } from '../repositories/remote.js';
+import { type MirrorContext, mirrorOf, remoteCommit } from '../repositories/remote.js';
 import { openRepository, resolveCommit, runGit, type SourceRepository } from '../repositories/repository.js';
 import type { CodingRequest } from './contract.js';
 
@@ -15,9 +14,9 @@ export interface Source extends SourceRepository {
 
 /** Each step calls this, since the agent that runs it may have no mirror yet. */
 export async function locate(
-  { repo, repo_url }: CodingRequest,
+  { repo, repo_url }: Pick<CodingRequest, 'repo' | 'repo_url'>,
   ref: string,
-  context: Attempt,
+  context: MirrorContext,
 ): Promise<{ readonly source: Source; readonly commit: string }> {
   if (repo_url !== undefined) {
     const source = await mirrorOf(repo_url, context);
@@ -31,7 +30,7 @@ export async function locate(
 export async function publish(
   publication: Publication & { readonly source: Source },
   isPushed: boolean,
-  context: Attempt,
+  context: MirrorContext,
 ): Promise<string> {
   const { source, directory } = publication;
   if (!isPushed && source.url === undefined)

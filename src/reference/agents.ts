@@ -30,9 +30,9 @@ import { writeDocs } from './documentation.js';
 import { applyChange } from './feature-dev.js';
 import { greet } from './greeter.js';
 import { writeDeploymentGuide, writeUserGuide } from './guides.js';
-import { deploySite } from './infrastructure.js';
+import { deploySiteTask } from './infrastructure.js';
 import { languageModel } from './language-model.js';
-import { breakDemoSite, checkSite, repairSite, stopDeployments } from './sites.js';
+import { breakDemoSite, checkSite, repairSite, resumeDeployments, stopDeployments } from './sites.js';
 import { parallelDocumentation } from './workflows/parallel-documentation.js';
 import { prDeployment } from './workflows/pr-deployment.js';
 import { requestToDeployment } from './workflows/request-to-deployment.js';
@@ -48,6 +48,8 @@ export interface ReferenceAgent {
    * omit.
    */
   as(id: string, config?: Settings, without?: readonly string[]): AgentDefinition;
+  /** Restarts what an earlier process has left, such as served sites. Call it after the agent has started. */
+  resume: typeof resumeDeployments;
   /** Stops anything that outlives the agent's tasks, such as served sites. Call it after the agent has stopped. */
   cleanUp(): Promise<void>;
 }
@@ -71,7 +73,7 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
     'infrastructure',
     'Infrastructure',
     [
-      deploySiteContract.handle(deploySite),
+      deploySiteContract.handle(deploySiteTask),
       checkSiteContract.handle(checkSite),
       repairSiteContract.handle(repairSite),
       breakDemoSiteContract.handle(breakDemoSite),
@@ -80,7 +82,7 @@ export const referenceAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
       healthCheck,
       ...repairActions,
     ],
-    { cleanUp: stopDeployments },
+    { resume: resumeDeployments, cleanUp: stopDeployments },
   ),
   one('cicd', 'Continuous integration', [
     runTestsContract.handle(runTests),
@@ -119,6 +121,7 @@ export const deployableAgents: ReadonlyMap<string, ReferenceAgent> = new Map([
 ]);
 
 interface Options {
+  readonly resume?: ReferenceAgent['resume'];
   readonly cleanUp?: () => Promise<void>;
   readonly concurrency?: number;
   readonly configured?: (config: Settings) => readonly Offer[];
@@ -128,12 +131,12 @@ function one(
   id: string,
   name: string,
   offers: Offer | readonly Offer[],
-  { cleanUp = none, configured, ...options }: Options = {},
+  { resume = none, cleanUp = none, configured, ...options }: Options = {},
 ): [string, ReferenceAgent] {
   const as: ReferenceAgent['as'] = (other, config, without = []) => {
     const more = configured?.(config ?? {}) ?? [];
     const offered = [offers, more].flat().filter((offer) => !without.includes(offer.name));
     return agent(other, offered, { name, tags: ['reference'], ...options });
   };
-  return [id, { definition: as(id), as, cleanUp }];
+  return [id, { definition: as(id), as, resume, cleanUp }];
 }

@@ -1,6 +1,6 @@
 // The run-tests capability: checks out a commit into the task's workspace and runs its tests. This executes the
 // repository's code with the agent's permissions, so use it only for trusted repositories.
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { checkout } from '../repositories/repository.js';
@@ -15,9 +15,12 @@ import {
 } from './context.js';
 import { type Dependencies, installFor } from './dependencies.js';
 import type { Command } from './project/defaults.js';
+import { deploymentOf } from './project/deployment.js';
 import { baseBranchField, type Project, projectOf } from './project/project.js';
-import { environmentField } from './project/settings.js';
+import { directoryField, environmentField } from './project/settings.js';
 import { runIn, type Shell, shellIn } from './project/shell.js';
+import { removeNewFiles, stampsOf } from './site-directory.js';
+import { siteFailures } from './site-trial.js';
 import { testCounts, testCountsSchema } from './test-counts.js';
 
 export const runTestsInput = z.object({
@@ -35,6 +38,11 @@ export const runTestsInput = z.object({
     .optional()
     .describe('The command to run instead of the project\'s tests; the first item must be "node" or "npm"'),
   build: z.boolean().optional().describe("Whether the project's build must succeed too"),
+  site: z
+    .boolean()
+    .optional()
+    .describe('With `build`: whether the site must pass its health checks too, unless a `deploy` command deploys it'),
+  directory: directoryField.optional().describe('The directory of the site; default: as for deploy-site'),
   environment: environmentField.optional().describe('Passed to the build'),
   timeoutMs: z.int().min(1_000).max(3_600_000).optional().describe("Default: the project's limit, or 10 minutes"),
   outputDirectory: outputDirectoryField,
@@ -45,7 +53,7 @@ export const runTestsOutput = z.object({
   status: z
     .enum(['passed', 'failed', 'timed_out', 'checked', 'not_run'])
     .describe(
-      'failed: the tests or the installation failed; not_run: there are no tests, or their packages are missing; checked: only from earlier versions',
+      'failed: the installation, the tests, the build or the site failed; not_run: there are no tests, or their packages are missing; checked: only from earlier versions',
     ),
   reason: z.string().describe('One sentence that explains the status'),
   command: z.array(z.string()).describe('The command that was run'),
@@ -71,7 +79,13 @@ export async function runTests(input: RunTestsInput, context: ReferenceContext):
   const { signal } = context;
   if (input.command !== undefined) assertAllowed(input.command);
   const { source, commit } = await targetOf(input, context);
-  const project = await projectOf({ source, commit }, { baseBranch: input.base }, context);
+  const project = await projectOf(
+    { source, commit },
+    { baseBranch: input.base, environment: input.site ? input.environment : undefined },
+    context,
+  );
+  const hasSite = input.build && input.site && deploymentOf(project) === undefined;
+  const directory = input.directory ?? project.directory;
   const shell = { ...shellIn(context.workspace, project.timeoutMs), env: { DEPLOY_COMMIT: commit } };
   await checkout({ source, commits: [commit], directory: shell.checkout, symlinks: true, signal });
   await context.progress(0.2, 'checked out');
@@ -85,17 +99,35 @@ export async function runTests(input: RunTestsInput, context: ReferenceContext):
       ? { state: 'none', note: 'No packages are needed.' }
       : await installFor(project, commands, { sourcePath: input.repo, shell, install: input.install, signal });
   await context.progress(0.3, packages.note);
+  const untested = hasSite ? await stampsOf(shell.checkout) : undefined;
   let verdict: Verdict;
   if (packages.failed !== undefined) verdict = notInstalled(packages.failed);
   else if (command === undefined) verdict = notRun(whyNoTests(project));
   // The caller's own command may need no packages.
   else if (packages.state === 'missing' && given === undefined) verdict = notRun(packages.note);
   else verdict = await run(command, { ...shell, timeoutMs: input.timeoutMs ?? shell.timeoutMs }, signal);
-  if (build !== undefined && packages.state !== 'missing' && !haveFailed(verdict)) {
-    const directory = resolve(shell.checkout, project.directory ?? '.');
-    const env = { ...shell.env, DEPLOY_ENVIRONMENT: input.environment ?? '', DEPLOY_DIRECTORY: directory };
+  // As in a deployment, the build and the site do not see what the tests have written.
+  const unbuilt = untested && (await removeNewFiles(shell.checkout, untested));
+  const canBuild = build === undefined || packages.state !== 'missing';
+  if (build !== undefined && canBuild && !haveFailed(verdict)) {
+    const env = {
+      ...shell.env,
+      DEPLOY_ENVIRONMENT: input.environment ?? '',
+      DEPLOY_DIRECTORY: resolve(shell.checkout, directory ?? '.'),
+    };
     const built = await run(build, { ...shell, env }, signal);
     if (haveFailed(built)) verdict = { ...built, reason: `The build ${quoted(build.text)} failed. ${built.reason}` };
+  }
+  if (unbuilt !== undefined && canBuild && !haveFailed(verdict)) {
+    const copy = join(context.workspace, 'site');
+    const failures = await siteFailures({ checkout: shell.checkout, unbuilt, directory, build, copy }, signal);
+    if (failures.length > 0)
+      verdict = {
+        ...verdict,
+        status: 'failed',
+        reason: `The site is broken. ${failures[0]}`,
+        output: failures.join('\n'),
+      };
   }
   const log = await deliver(input.outputDirectory, 'run-tests', 'output.txt', verdict.output);
   context.log.info('ran tests', { commit, status: verdict.status, ...verdict.tests });

@@ -13,6 +13,7 @@ import {
 } from '../repositories/repository.js';
 import { checkers, nodeCheck, syntaxError } from './checkers.js';
 import { type CheckReport, runChecker } from './checks.js';
+import { contentCheck } from './content-check.js';
 import {
   commitFields,
   deliver,
@@ -126,11 +127,12 @@ export async function codeReview(
     isChanged,
     signal,
   };
-  // Runs first, because a checker that executes code could modify the files.
+  // These run first, because a checker that executes code could modify the files.
   const patterns = await patternCheck(directory, present, added);
+  const content = await contentCheck(directory, present, added);
   const checks: CheckReport[] = [];
   for (const checker of checkers) checks.push(await runChecker(checker, options));
-  checks.push(patterns);
+  checks.push(patterns, content);
   await context.progress(0.6, 'checkers finished');
 
   const byModel = model === undefined ? undefined : await reviewByModel(model, patch, present);

@@ -4,6 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
+import { pruneBeside } from '../repositories/prune.js';
 import { openRepository, resolveCommit, type SourceRepository } from '../repositories/repository.js';
 
 export { keptDirectory } from '../repositories/kept.js';
@@ -19,7 +20,15 @@ export interface ReferenceContext {
   /** `fraction` from 0 to 1. */
   progress(fraction: number, note?: string): Promise<void>;
   readonly log: { info(message: string, fields?: object): void };
-  readonly client: { readonly instance: { readonly config: { readonly MUSTER_PROJECTS?: string | undefined } } };
+  readonly client: {
+    readonly instance: {
+      readonly config: {
+        readonly [Name in 'MUSTER_PROJECTS' | 'MUSTER_PREFIX' | 'WORKSPACE_DIR']?: string | undefined;
+      };
+      /** `redis` is undefined in memory. */
+      readonly ports?: { readonly redis?: unknown };
+    };
+  };
   /** The results of the task's dependencies, by their key in the run. */
   dependencies(): Promise<Record<string, unknown>>;
 }
@@ -57,6 +66,7 @@ export async function targetOf(
   input: { readonly repo: string; readonly head?: string | undefined },
   context: ReferenceContext,
 ): Promise<Target> {
+  await pruneBeside(context);
   const open = async (repo: string, head: string): Promise<Target> => {
     const source = await openRepository(repo, context.signal);
     return { source, commit: await resolveCommit(source, head, context.signal) };

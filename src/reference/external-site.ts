@@ -1,26 +1,14 @@
 // A site that the project's own commands deploy, check and roll back. The agent knows only what those commands report,
 // so it claims a rollback only after the command has succeeded and the health check has passed.
-import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { agentVariables } from '../repositories/command.js';
 import { ReferenceFailure } from '../repositories/errors.js';
 import type { Command } from './project/defaults.js';
-import type { Deployment } from './project/project.js';
+import type { Deployment } from './project/deployment.js';
 import { invalidProject } from './project/settings.js';
-import { failureOf, runIn, type Shell } from './project/shell.js';
+import { failureOf, runIn } from './project/shell.js';
+import type { ExternalRelease } from './site-store.js';
 
-export interface ExternalRelease {
-  /** The task that deployed it. If that task runs again, the new release replaces this one. */
-  readonly id: string;
-  readonly repo: string;
-  readonly commit: string;
-  /** Holds the built checkout, in which later health checks and rollbacks run. The site deletes it. */
-  readonly home: string;
-  readonly shell: Shell;
-  readonly deployment: Deployment;
-}
-
-const MAX_RELEASES = 3;
 const RETRY_MS = 500;
 const REQUEST_MS = 10_000;
 /** A site that is already live needs no time to start. */
@@ -36,7 +24,13 @@ export function passedVariables({ env }: Deployment): Record<string, string> {
 
 export class ExternalSite {
   /** The last one was deployed most recently. */
-  releases: readonly ExternalRelease[] = [];
+  releases: readonly ExternalRelease[];
+  readonly #save: (releases: readonly ExternalRelease[]) => Promise<void>;
+
+  constructor(releases: readonly ExternalRelease[], save: (releases: readonly ExternalRelease[]) => Promise<void>) {
+    this.releases = releases;
+    this.#save = save;
+  }
 
   /** Throws `DEPLOY_FAILED` or `RELEASE_BROKEN`, after trying to bring back the earlier release. */
   async deploy(release: ExternalRelease, signal: AbortSignal): Promise<void> {
@@ -76,11 +70,6 @@ export class ExternalSite {
     });
   }
 
-  /** Deletes the checkouts. What was deployed keeps running. */
-  forget(): Promise<void> {
-    return this.#keep([]);
-  }
-
   /** Runs `rollback`, or else deploys the earlier release again. Returns a sentence if that did not succeed. */
   async #restore(rollback: Command | undefined, signal: AbortSignal): Promise<string | undefined> {
     const [latest, earlier] = [this.releases.at(-1)!, this.releases.at(-2)];
@@ -97,10 +86,8 @@ export class ExternalSite {
   }
 
   async #keep(releases: readonly ExternalRelease[]): Promise<void> {
-    const before = this.releases;
-    this.releases = releases.slice(-MAX_RELEASES);
-    for (const { home } of before.filter((each) => !this.releases.includes(each)))
-      await rm(home, { recursive: true, force: true });
+    await this.#save(releases);
+    this.releases = releases;
   }
 }
 
@@ -127,7 +114,7 @@ async function health(release: ExternalRelease, withinMs: number, signal: AbortS
   const shell = { ...release.shell, timeoutMs: healthMs };
   const end = performance.now() + Math.min(withinMs, healthMs);
   for (;;) {
-    const problem = await (health instanceof URL
+    const problem = await (typeof health === 'string'
       ? request(health, Math.min(REQUEST_MS, healthMs), signal)
       : run({ ...release, shell }, health, undefined, signal));
     if (problem === undefined || performance.now() + RETRY_MS > end) return problem;
@@ -135,7 +122,7 @@ async function health(release: ExternalRelease, withinMs: number, signal: AbortS
   }
 }
 
-async function request(url: URL, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {
+async function request(url: string, timeoutMs: number, signal: AbortSignal): Promise<string | undefined> {
   try {
     // A redirect may lead to a sign-in page, which says nothing about the release.
     const limit = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);

@@ -1,11 +1,12 @@
 // The deploy-site capability: builds a commit, and either serves its site locally or runs the project's deploy command.
 // Invariant: it deploys the commit's own site, or fails with the cause. The commands execute the repository's code.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import type { Context } from '../agent/attempt/context.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
-import { checkout } from '../repositories/repository.js';
+import { checkout, FULL_ID } from '../repositories/repository.js';
 import { isUntested, runTestsOutput } from './cicd.js';
 import {
   commitFields,
@@ -20,13 +21,23 @@ import { installFor } from './dependencies.js';
 import { type WriteDocsOutput, writeDocs, writeDocsInput } from './documentation.js';
 import { passedVariables } from './external-site.js';
 import type { Command } from './project/defaults.js';
-import { baseBranchField, type Deployment, deploymentOf, type Project, projectOf } from './project/project.js';
+import { commandTexts, type Deployment, deploymentOf, textsOf } from './project/deployment.js';
+import { baseBranchField, type Project, projectOf } from './project/project.js';
 import { directoryField, environmentField } from './project/settings.js';
 import { failureOf, runIn, type Shell, shellIn } from './project/shell.js';
-import { noSite, nothingToDeploy, siteDirectory, stampsOf } from './site-directory.js';
+import { builtSite, noSite, nothingToDeploy, siteDirectory, stampsOf } from './site-directory.js';
 import { checkSchema } from './site-health.js';
 import { assembleSite, hasDocs, newRelease } from './site-release.js';
-import { DEPLOY_COMMAND, externalField, publish, publishExternally, servedRelease } from './sites.js';
+import { SiteStore } from './site-store.js';
+import {
+  DEPLOY_COMMAND,
+  type Destination,
+  externalField,
+  publish,
+  publishExternally,
+  replaceable,
+  servedRelease,
+} from './sites.js';
 
 export const deploySiteInput = z.object({
   repo: repoField,
@@ -41,6 +52,16 @@ export const deploySiteInput = z.object({
     ),
   base: baseBranchField,
   environment: environmentField.optional().describe("Such as staging; passed to the project's commands"),
+  expectedCommit: z
+    .string()
+    .regex(FULL_ID, 'must be a full commit id')
+    .nullish()
+    .describe(
+      'Deploy only if this commit is live, or with null, none. Default in a retry: what the first attempt found',
+    ),
+  expectedCommands: commandTexts
+    .nullish()
+    .describe('Deploy only if the project has these commands, or with null, no `deploy` command'),
   build: z.boolean().default(true).describe("Whether to run the project's build, if it has one"),
   install: z
     .boolean()
@@ -92,23 +113,46 @@ const testResult = runTestsOutput
   .extend({ tests: runTestsOutput.shape.tests.default(null), commit: z.string().optional() });
 const objection = z.object({ verdict: z.literal('request_changes'), summary: z.string() });
 
-interface Job extends Target {
+interface Job extends Target, Destination {
   readonly input: DeploySiteInput;
   readonly context: ReferenceContext;
   readonly project: Project;
-  readonly site: string;
+  /** The directory of the new release. */
+  readonly home: string;
   /** Undefined if no build is to run. */
   readonly build: Command | undefined;
   readonly directory: string | undefined;
 }
 type Deployed = Omit<DeploySiteOutput, 'repo' | 'commit' | 'site' | 'release'>;
 
+/** The live commit of each site. */
+type LiveCommits = ReadonlyMap<string, string>;
+
+/** What the task's first attempt found live, or undefined in that attempt. Call it before anything that can fail. */
+export async function liveAtFirstAttempt(context: Context): Promise<LiveCommits | undefined> {
+  let isFirst = false;
+  const live = await context.once('live commits', () => {
+    isFirst = true;
+    return new SiteStore(context).all().map(({ name, releases }) => ({ name, commit: releases.at(-1)!.commit }));
+  });
+  return isFirst ? undefined : new Map(live.map(({ name, commit }) => [name, commit]));
+}
+
+/** The handler of deploy-site. A retry or replay does not replace a release that went live after the first attempt. */
+export const deploySiteTask = async (input: DeploySiteInput, context: Context): Promise<DeploySiteOutput> =>
+  deploySite(input, context, input.expectedCommit === undefined ? await liveAtFirstAttempt(context) : undefined);
+
 /**
  * Deploys `head`. A site that the agent serves is replaced only after the new one has passed its checks.
  * Throws `TESTS_FAILED`, `PROJECT_INVALID`, `INSTALL_FAILED`, `BUILD_FAILED`, `NOTHING_TO_DEPLOY`, `UNHEALTHY`,
- * `DEPLOY_FAILED`, `RELEASE_BROKEN`, `UNSAFE_PATH`, `TOO_LARGE`, or an error of `targetOf`.
+ * `DEPLOY_FAILED`, `RELEASE_BROKEN`, `LIVE_COMMIT_CHANGED`, `COMMANDS_CHANGED`, `UNSAFE_PATH`, `TOO_LARGE`, or an
+ * error of `targetOf`.
  */
-export async function deploySite(input: DeploySiteInput, context: ReferenceContext): Promise<DeploySiteOutput> {
+export async function deploySite(
+  input: DeploySiteInput,
+  context: ReferenceContext,
+  earlier?: LiveCommits,
+): Promise<DeploySiteOutput> {
   const results = await context.dependencies();
   if (input.requireTests) assertTestsPassed(results);
   const { source, commit } = await targetOf(input, context);
@@ -116,10 +160,26 @@ export async function deploySite(input: DeploySiteInput, context: ReferenceConte
   const { environment } = input;
   const project = await projectOf({ source, commit }, { baseBranch: input.base, environment }, context);
   const deployment = deploymentOf(project);
-  const site = input.name ?? defaultSiteName(source.path, environment);
-  const build = input.build ? project.build : undefined;
-  const job = { input, context, source, commit, project, site, build, directory: input.directory ?? project.directory };
-  const deployed = deployment === undefined ? await serveFiles(job, results) : await runDeployment(job, deployment);
+  if (input.expectedCommands !== undefined && !isDeepStrictEqual(input.expectedCommands, textsOf(deployment)))
+    throw commandsChanged();
+  const site = input.name ?? defaultSiteName(source.path, environment, context);
+  const store = new SiteStore(context);
+  const destination = { store, site, expected: earlier ? (earlier.get(site) ?? null) : input.expectedCommit };
+  // Fails before the build. Publishing checks again.
+  replaceable(destination, { id: context.id, commit });
+  const job: Job = {
+    ...destination,
+    input,
+    context,
+    source,
+    commit,
+    project,
+    home: await store.newHome(),
+    build: input.build ? project.build : undefined,
+    directory: input.directory ?? project.directory,
+  };
+  const deploying = deployment === undefined ? serveFiles(job, results) : runDeployment(job, deployment);
+  const deployed = await deploying.finally(() => store.discard(job.home));
   context.log.info('deployed', { commit, url: deployed.url, files: deployed.fileCount, replaced: deployed.replaced });
   await context.progress(1, deployed.external ? 'deployed' : `serving at ${deployed.url}`);
   const notes = [...deployed.notes, ...objections(results)];
@@ -131,10 +191,10 @@ export const siteNamesOf = (repo: string, environment: string | undefined): stri
   environment === undefined ? [repo] : [`${repo}:${environment}`, environment];
 
 /** The name that already serves the repository, or else the plain one unless another repository has taken it. */
-function defaultSiteName(repo: string, environment: string | undefined): string {
+function defaultSiteName(repo: string, environment: string | undefined, context: ReferenceContext): string {
   const names = siteNamesOf(repo, environment);
-  const own = names.find((name) => servedRelease(name)?.repo === repo);
-  return own ?? names.findLast((name) => servedRelease(name) === undefined) ?? names[0]!;
+  const own = names.find((name) => servedRelease(name, context)?.repo === repo);
+  return own ?? names.findLast((name) => servedRelease(name, context) === undefined) ?? names[0]!;
 }
 
 /** Throws what `deploySite` would, if the files of the commit already show that there is nothing to deploy. */
@@ -154,30 +214,24 @@ async function serveFiles(job: Job, results: Record<string, unknown>): Promise<D
   const shell = await prepare(job, context.workspace, job.build === undefined ? [] : [job.build]);
   const before = await stampsOf(shell.checkout);
   const build = await runBuild(job, shell);
-  const after = job.build === undefined ? before : await stampsOf(shell.checkout);
-  const written = job.build && [...after.keys()].filter((file) => after.get(file) !== before.get(file));
-  const place =
-    job.directory === undefined
-      ? siteDirectory(after, written)
-      : ({ path: job.directory, evidence: 'configured' } as const);
+  const place = await builtSite(shell.checkout, before, { directory: job.directory, isBuilt: job.build !== undefined });
   // A run that makes this task depend on write-docs asks for that documentation to be published.
   const mayServeDocs = !input.requireSite && (input.documentation || hasDocs(results));
   if (place === undefined && !mayServeDocs) throw noSite(job.build?.text);
 
-  const release = await newRelease(input.outputDirectory, commit);
+  const directory = await newRelease(job.home, input.outputDirectory, commit);
   try {
     const docs = input.documentation ? { docs: await docsOf(source.path, commit, context) } : {};
     const { served, files, ...made } = await assembleSite({
       checkout: shell.checkout,
       place: place?.path,
       results: { ...results, ...docs },
-      release: release.path,
+      release: directory,
     });
-    const { path: directory, temporary } = release;
     const from = place ?? ({ path: served, evidence: 'doubtful' } as const);
     const { url, replaced, checks } = await publish(
-      job.site,
-      { id: context.id, repo: source.path, commit, directory, temporary, files, from },
+      job,
+      { id: context.id, repo: source.path, commit, home: job.home, directory, files, from },
       context.signal,
     );
     return {
@@ -192,28 +246,20 @@ async function serveFiles(job: Job, results: Record<string, unknown>): Promise<D
       notes: [...made.notes],
     };
   } catch (error) {
-    await rm(release.path, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
     throw error;
   }
 }
 
 async function runDeployment(job: Job, deployment: Deployment): Promise<Deployed> {
-  const { context, source, commit } = job;
+  const { context, source, commit, home } = job;
   // Fails before the build if a variable is missing.
   passedVariables(deployment);
   // Not the workspace: health checks and rollbacks need the checkout after this task has ended.
-  const home = await mkdtemp(join(tmpdir(), 'muster-release-'));
-  let shell: Shell;
-  let build: string;
-  try {
-    shell = await prepare(job, home, [...(job.build === undefined ? [] : [job.build]), deployment.deploy]);
-    build = await runBuild(job, shell);
-  } catch (error) {
-    await rm(home, { recursive: true, force: true });
-    throw error;
-  }
+  const shell = await prepare(job, home, [...(job.build === undefined ? [] : [job.build]), deployment.deploy]);
+  const build = await runBuild(job, shell);
   const release = { id: context.id, repo: source.path, commit, home, shell, deployment };
-  const replaced = await publishExternally(job.site, release, context.signal);
+  const replaced = await publishExternally(job, release, context.signal);
   return {
     url: deployment.url,
     docsUrl: null,
@@ -284,6 +330,14 @@ function docsOf(repo: string, head: string, context: ReferenceContext): Promise<
     workspace: join(context.workspace, 'documentation'),
     progress: async () => undefined,
     dependencies: async () => ({}),
+  });
+}
+
+function commandsChanged(): ReferenceFailure {
+  return new ReferenceFailure('COMMANDS_CHANGED', {
+    why: "The project's `deploy`, `health` or `rollback` is no longer the one that was approved.",
+    effect: 'Nothing was deployed.',
+    next: 'Start a new deployment, whose approval shows the current commands.',
   });
 }
 

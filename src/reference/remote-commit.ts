@@ -40,7 +40,12 @@ export async function fetchWanted(
     ref == null && pr_number != null
       ? await pullRequestCommit(source, pr_number, signal)
       : await remoteCommit(source, ref ?? 'HEAD', signal);
-  const unnamed = await git(source.path, ['rev-list', '-1', commit, '--not', '--all', '--'], signal);
-  if (unnamed !== '') await context.markUntrusted(`git:${source.url}`);
+  await markIfUnnamed(source, commit, context);
   return { source, commit };
+}
+
+/** Marks the work as untrusted if no branch or tag of the mirror contains the commit. */
+export async function markIfUnnamed({ path, url }: Mirror, commit: string, context: Context): Promise<void> {
+  const unnamed = await git(path, ['rev-list', '-1', commit, '--not', '--all', '--'], context.signal);
+  if (unnamed !== '') await context.markUntrusted(`git:${url}`);
 }

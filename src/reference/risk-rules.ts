@@ -141,6 +141,17 @@ export function riskFindings(
   });
 }
 
+/** For code inside another file, to whose lines the language-independent rules are applied separately. */
+export function codeFindings(
+  file: string,
+  code: string,
+  nodes: readonly Node[],
+  added: readonly AddedLine[],
+): Finding[] {
+  const ofCode = new Set(rules.filter(({ scope }) => scope !== 'raw').map(({ message }) => message));
+  return riskFindings(file, code, nodes, added).filter(({ message }) => ofCode.has(message));
+}
+
 function linesWithout(source: string, nodes: readonly Node[]): string[] {
   const chars = source.split('');
   for (const { start, end } of nodes) for (let at = start!; at < end!; at++) if (chars[at] !== '\n') chars[at] = ' ';

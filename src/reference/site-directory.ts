@@ -1,5 +1,5 @@
 // Finds the directory that holds a commit's site. If the evidence allows several answers, it gives none.
-import { lstat } from 'node:fs/promises';
+import { lstat, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { filesBelow } from './paths.js';
@@ -26,6 +26,20 @@ export async function stampsOf(checkout: string): Promise<Map<string, string>> {
   for (const file of await filesBelow(checkout, notServed, MAX_FILES)) {
     const { ino, size, ctimeNs } = await lstat(join(checkout, file), { bigint: true });
     stamps.set(file, `${ino} ${size} ${ctimeNs}`);
+  }
+  return stamps;
+}
+
+/** Deletes the files that `before` does not list, and returns the stamps of the others. */
+export async function removeNewFiles(
+  checkout: string,
+  before: ReadonlyMap<string, string>,
+): Promise<Map<string, string>> {
+  const stamps = await stampsOf(checkout);
+  for (const file of stamps.keys()) {
+    if (before.has(file)) continue;
+    await rm(join(checkout, file));
+    stamps.delete(file);
   }
   return stamps;
 }
@@ -59,6 +73,19 @@ export function siteDirectory(
   if (path === undefined) return undefined;
   if (![...OUTPUTS, ...SOURCES].includes(path)) return { path, evidence: 'doubtful' };
   return { path, evidence: written === undefined ? 'committed' : built.includes(path) ? 'built' : 'doubtful' };
+}
+
+/** The site of a checkout after its build. `before`: its stamps before the build. `directory`: as configured. */
+export async function builtSite(
+  checkout: string,
+  before: ReadonlyMap<string, string>,
+  { directory, isBuilt }: { readonly directory: string | undefined; readonly isBuilt: boolean },
+): Promise<SiteDirectory | undefined> {
+  if (directory !== undefined) return { path: directory, evidence: 'configured' };
+  if (!isBuilt) return siteDirectory(before);
+  const after = await stampsOf(checkout);
+  const written = [...after.keys()].filter((file) => after.get(file) !== before.get(file));
+  return siteDirectory(after, written);
 }
 
 /** Whether a release may replace the live one. If a site loses its page or its build, what is left is not the site. */

@@ -9,9 +9,13 @@ const maxLogBytes = 8 * 1024;
 
 export class SiteHost {
   /** `http://127.0.0.1:<port>/`; empty before the first start. */
-  url = '';
+  url: string;
   #child: ChildProcess | undefined;
   #log = '';
+
+  constructor(url = '') {
+    this.url = url;
+  }
 
   /** Undefined if the process is not running. */
   get pid(): number | undefined {

@@ -3,7 +3,7 @@ import { type Site, startSite } from './site-server.js';
 
 export interface ToSite {
   readonly root: string;
-  /** 0 selects any free port. */
+  /** The preferred port. 0 selects any free one. */
   readonly port: number;
 }
 export interface FromSite {
@@ -15,7 +15,12 @@ let site: Site | undefined;
 
 process.on('message', async ({ root, port }: ToSite) => {
   try {
-    if (site === undefined) site = await startSite(root, port, log);
+    if (site === undefined)
+      site = await startSite(root, port, log).catch((error) => {
+        // Another program may have taken the port while the site was down.
+        if (error.code !== 'EADDRINUSE') throw error;
+        return startSite(root, 0, log);
+      });
     else site.exchange(root);
     log(`serving ${root} at ${site.url}`);
     process.send?.({ url: site.url } satisfies FromSite);

@@ -1,7 +1,6 @@
 // Assembles a release directory from the site and the generated documentation. The files are copied, because the
 // task's workspace is deleted and a site must not change while it is served.
 import { lstat, mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { quoted } from '../repositories/errors.js';
@@ -38,17 +37,11 @@ const docsResult = z.object({
 export const hasDocs = (results: Record<string, unknown>): boolean =>
   Object.values(results).some((result) => docsResult.safeParse(result).success);
 
-/** Creates a directory for a deployment: in the output directory, or a temporary one. */
-export async function newRelease(
-  outputDirectory: string | undefined,
-  commit: string,
-): Promise<{ path: string; temporary: boolean }> {
-  const home = outputDirectory === undefined ? tmpdir() : join(outputDirectory, 'deploy-site');
-  await mkdir(home, { recursive: true });
-  const path = await mkdtemp(
-    join(home, `${outputDirectory === undefined ? 'muster-site-' : ''}${commit.slice(0, 12)}-`),
-  );
-  return { path, temporary: outputDirectory === undefined };
+/** Creates the directory that a deployment serves: in the output directory, or else in `home`. */
+export async function newRelease(home: string, outputDirectory: string | undefined, commit: string): Promise<string> {
+  const place = outputDirectory === undefined ? home : join(outputDirectory, 'deploy-site');
+  await mkdir(place, { recursive: true });
+  return mkdtemp(join(place, `${commit.slice(0, 12)}-`));
 }
 
 /** Fills the release. Throws `NOTHING_TO_DEPLOY`, `UNSAFE_PATH`, or `TOO_LARGE` above 5,000 files. */

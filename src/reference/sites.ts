@@ -1,57 +1,73 @@
-// The sites that this agent serves, each with its latest releases for rollback. Sites stop when the agent stops.
-// A site that the project's own commands deploy keeps running, but the agent forgets it.
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+// Publishes, checks and repairs the sites of this agent. Invariant: a release replaces only the commit that its
+// deployment expects to be live.
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { ReferenceContext } from './context.js';
-import { type ExternalRelease, ExternalSite } from './external-site.js';
+import { ExternalSite } from './external-site.js';
 import { copyFiles } from './paths.js';
 import { mayReplace, nothingToDeploy, type SiteDirectory } from './site-directory.js';
 import { checkHealth, type HealthCheck, problemSchema, siteProblems } from './site-health.js';
 import { SiteHost } from './site-host.js';
 import { startSite } from './site-server.js';
+import {
+  type ExternalRelease,
+  type Release,
+  type ServedRelease,
+  type ServedSite,
+  type Site,
+  SiteStore,
+  type StoreContext,
+  TRANSIENT_SITES,
+} from './site-store.js';
 
-export interface Release {
-  /** The task that deployed it. If that task runs again, the new release replaces this one. */
-  readonly id: string;
-  readonly repo: string;
-  readonly commit: string;
-  /** The directory that is served. */
-  readonly directory: string;
-  /** False if the directory is in the user's output directory and must be kept. */
-  readonly temporary: boolean;
-  /** Relative to the directory. */
-  readonly files: readonly string[];
-  /** Where in the repository it was copied from. */
-  readonly from: SiteDirectory;
-}
-
-interface DeployedSite {
-  readonly host: SiteHost;
-  /** The last release is served. `original` is a pristine copy of its files, for comparison and restoring. */
-  releases: readonly (Release & { readonly original: string })[];
+/** Where a release goes. */
+export interface Destination {
+  readonly store: SiteStore;
+  readonly site: string;
+  /** The commit that must be live. Null: none. Undefined: any. */
+  readonly expected: string | null | undefined;
 }
 
 export const DEPLOY_COMMAND: SiteDirectory = { path: 'deploy command', evidence: 'built' };
 const maxSites = 50;
-const maxReleases = 3;
-const sites = new Map<string, DeployedSite>();
-/** A name is in at most one of the two maps. */
-const externalSites = new Map<string, ExternalSite>();
+/** The server of each site, by the path of its record. */
+const hosts = new Map<string, SiteHost>();
 /** The latest operation on each site. The next operation waits for it. */
 const lastOperations = new Map<string, Promise<unknown>>();
+
+/**
+ * Returns the site that the release would replace. A commit that is live already may be deployed again.
+ * Throws `LIVE_COMMIT_CHANGED` or `TOO_MANY_SITES`.
+ */
+export function replaceable(
+  { store, site: name, expected }: Destination,
+  { id, commit }: Pick<Release, 'id' | 'commit'>,
+): Site | undefined {
+  const site = store.get(name);
+  if (site === undefined && store.all().length >= maxSites) throw tooManySites(store);
+  const live = site?.releases.at(-1);
+  if (expected === undefined || expected === (live?.commit ?? null) || live?.id === id || live?.commit === commit)
+    return site;
+  const named = (each: string | null | undefined) => (each == null ? 'no commit' : `commit ${each}`);
+  throw new ReferenceFailure('LIVE_COMMIT_CHANGED', {
+    why: `The deployment expects ${named(expected)} to be live at ${quoted(name)}, but ${named(live?.commit)} is.`,
+    effect: 'Nothing was deployed.',
+    next: `Start a new deployment if commit ${commit} is still wanted.`,
+  });
+}
 
 /**
  * Serves a release after it has passed its checks at a temporary address. Until then, or if the checks fail, the
  * previous release is served.
  */
 export async function publish(
-  name: string,
-  release: Release,
+  destination: Destination,
+  release: Omit<ServedRelease, 'original'>,
   signal: AbortSignal,
 ): Promise<{ readonly url: string; readonly replaced: boolean; readonly checks: readonly HealthCheck[] }> {
+  const { store, site: name } = destination;
   const candidate = await startSite(release.directory);
   let checks: readonly HealthCheck[];
   try {
@@ -59,70 +75,88 @@ export async function publish(
   } finally {
     await candidate.stop();
   }
-  return serialized(name, async () => {
+  return serialized(store, name, async () => {
     signal.throwIfAborted();
-    const live = sites.get(name);
-    const from = externalSites.get(name)?.releases.length ? DEPLOY_COMMAND : live?.releases.at(-1)?.from;
+    const site = replaceable(destination, release);
+    const from = site?.kind === 'external' ? DEPLOY_COMMAND : site?.releases.at(-1)?.from;
     if (from !== undefined && !mayReplace(from, release.from))
       throw nothingToDeploy(
         `The live site comes from ${quoted(from.path)}, but the commit has only ${quoted(release.from.path)}.`,
       );
-    if (live === undefined && sites.size >= maxSites) throw tooManySites();
-    const site = live ?? { host: new SiteHost(), releases: [] };
-    const original = await mkdtemp(join(tmpdir(), 'muster-release-'));
+    const live = site?.kind === 'served' ? site : undefined;
+    const original = join(release.home, 'original');
     await copyFiles(release.directory, release.files, original);
-    await site.host.serve(release.directory);
-    sites.set(name, site);
-    await externalSites.get(name)?.forget();
-    externalSites.delete(name);
-    const before = site.releases;
-    site.releases = [...before.filter(({ id }) => id !== release.id), { ...release, original }].slice(-maxReleases);
-    await deleteReleases(before.filter((each) => !site.releases.includes(each)));
-    return { url: site.host.url, replaced: live !== undefined, checks };
+    const releases = [...(live?.releases ?? []).filter(({ id }) => id !== release.id), { ...release, original }];
+    const { url } = await serve(store, { kind: 'served', name, url: live?.url ?? '', releases });
+    return { url, replaced: live !== undefined, checks };
   });
 }
 
 /**
- * Deploys a release with the project's commands, and takes over its `home`. Resolves to whether it replaced an earlier
- * one. Throws `DEPLOY_FAILED` or `RELEASE_BROKEN`.
+ * Deploys a release with the project's commands. Resolves to whether it replaced an earlier one. Throws `DEPLOY_FAILED`
+ * or `RELEASE_BROKEN`.
  */
-export function publishExternally(name: string, release: ExternalRelease, signal: AbortSignal): Promise<boolean> {
-  return serialized(name, async () => {
-    const site = externalSites.get(name) ?? new ExternalSite();
-    const served = sites.get(name);
-    const replaced = served !== undefined || site.releases.length > 0;
-    try {
-      if (!externalSites.has(name) && externalSites.size >= maxSites) throw tooManySites();
-      if (served === undefined) externalSites.set(name, site);
-      await site.deploy(release, signal);
-      externalSites.set(name, site);
-    } finally {
-      if (!externalSites.get(name)?.releases.includes(release))
-        await rm(release.home, { recursive: true, force: true });
+export function publishExternally(
+  destination: Destination,
+  release: ExternalRelease,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { store, site: name } = destination;
+  return serialized(store, name, async () => {
+    const site = replaceable(destination, release);
+    if (site?.kind !== 'served') await externalSite(store, name, site?.releases ?? []).deploy(release, signal);
+    else {
+      // The agent keeps serving the site unless the command succeeds.
+      await new ExternalSite([], async () => undefined).deploy(release, signal);
+      await stopServing(store, name);
+      await store.save({ kind: 'external', name, releases: [release] });
     }
-    if (served !== undefined) {
-      sites.delete(name);
-      await served.host.stop();
-      await deleteReleases(served.releases);
-    }
-    return replaced;
+    return site !== undefined;
   });
 }
 
-/** Stops all sites of this process, and deletes their temporary copies. May be called at any time, and repeatedly. */
-export async function stopDeployments(): Promise<void> {
-  const all = [...sites.values()];
-  const external = [...externalSites.values()];
-  sites.clear();
-  externalSites.clear();
-  for (const site of external) await site.forget();
-  await Promise.all(all.map(({ host }) => host.stop()));
-  for (const { releases } of all) await deleteReleases(releases);
+const externalSite = (store: SiteStore, name: string, releases: readonly ExternalRelease[]): ExternalSite =>
+  new ExternalSite(releases, (kept) => store.save({ kind: 'external', name, releases: kept }));
+
+/** Serves the site's last release, and stores the site. */
+async function serve(store: SiteStore, site: ServedSite): Promise<SiteHost> {
+  const host = hosts.get(store.pathOf(site.name)) ?? new SiteHost(site.url);
+  hosts.set(store.pathOf(site.name), host);
+  await host.serve(site.releases.at(-1)!.directory);
+  await store.save({ ...site, url: host.url });
+  return host;
 }
 
-export const siteNames = (): string[] => [...sites.keys(), ...externalSites.keys()];
-export const servedRelease = (name: string): Pick<Release, 'id' | 'repo' | 'commit'> | undefined =>
-  (sites.get(name) ?? externalSites.get(name))?.releases.at(-1);
+/** Starts the site's server if this process has never run it. A server that has exited is left for a repair. */
+const hostOf = async (store: SiteStore, site: ServedSite): Promise<SiteHost> =>
+  hosts.get(store.pathOf(site.name)) ?? serve(store, site);
+
+async function stopServing(store: SiteStore, name: string): Promise<void> {
+  await hosts.get(store.pathOf(name))?.stop();
+  hosts.delete(store.pathOf(name));
+}
+
+/** Serves the stored sites again after a restart. `warn` is called for each site that does not start. */
+export async function resumeDeployments(context: StoreContext, warn: (line: string) => void): Promise<void> {
+  const store = new SiteStore(context);
+  for (const { name } of store.all())
+    await serialized(store, name, async () => {
+      const site = store.get(name);
+      if (site?.kind === 'served') await hostOf(store, site);
+    }).catch((error) => warn(`The site ${quoted(name)} did not start. ${error}`));
+}
+
+/** Stops the servers of this process. The releases stay stored. May be called at any time, and repeatedly. */
+export async function stopDeployments(): Promise<void> {
+  const all = [...hosts.values()];
+  hosts.clear();
+  await Promise.all(all.map((host) => host.stop()));
+  await rm(TRANSIENT_SITES, { recursive: true, force: true });
+}
+
+export const siteNames = (context: StoreContext): string[] => new SiteStore(context).all().map(({ name }) => name);
+export const servedRelease = (name: string, context: StoreContext): Release | undefined =>
+  new SiteStore(context).get(name)?.releases.at(-1);
 
 export const siteField = z.string().min(1).max(4096).describe('The name under which the site was deployed');
 export const externalField = z
@@ -159,13 +193,20 @@ export type SiteState = z.infer<typeof checkSiteOutput>;
 /** Requests a site's pages and reports its health. Throws `NO_SUCH_SITE`. */
 export async function checkSite(
   { site: name, allowMissing }: z.infer<typeof checkSiteInput>,
-  { signal }: ReferenceContext,
+  context: ReferenceContext,
 ): Promise<SiteState> {
-  if (allowMissing && servedRelease(name) === undefined)
-    return { site: name, url: '', isHealthy: false, problems: [], pid: null, log: '', releases: [] };
-  const external = externalSites.get(name);
-  if (external !== undefined) return serialized(name, () => externalState(name, external, signal));
-  const { host, releases } = found(name);
+  const store = new SiteStore(context);
+  return serialized(store, name, async () => {
+    if (allowMissing && store.get(name) === undefined)
+      return { site: name, url: '', isHealthy: false, problems: [], pid: null, log: '', releases: [] };
+    const site = found(store, name);
+    return site.kind === 'external'
+      ? externalState(name, externalSite(store, name, site.releases), context.signal)
+      : servedState(site, await hostOf(store, site), context.signal);
+  });
+}
+
+async function servedState({ name, releases }: ServedSite, host: SiteHost, signal: AbortSignal): Promise<SiteState> {
   const served = releases.at(-1)!;
   const problems = await siteProblems(host.url, served.original, served.files, signal);
   return {
@@ -180,8 +221,7 @@ export async function checkSite(
 }
 
 async function externalState(name: string, site: ExternalSite, signal: AbortSignal): Promise<SiteState> {
-  const latest = site.releases.at(-1);
-  if (latest === undefined) throw noSuchSite(name);
+  const latest = site.releases.at(-1)!;
   const what = await site.problem(signal);
   return {
     site: name,
@@ -225,25 +265,22 @@ export async function repairSite(
   { site: name, repair, release }: z.infer<typeof repairSiteInput>,
   context: ReferenceContext,
 ): Promise<z.infer<typeof repairSiteOutput>> {
-  return serialized(name, async () => {
-    const external = externalSites.get(name);
-    if (external !== undefined) return repairExternally(external, repair, release, context.signal);
-    const site = found(name);
+  const store = new SiteStore(context);
+  return serialized(store, name, async () => {
+    const site = found(store, name);
+    if (site.kind === 'external')
+      return repairExternally(externalSite(store, name, site.releases), repair, release, context.signal);
     const served = site.releases.at(-1)!;
-    const { host } = site;
+    const host = await hostOf(store, site);
     if (served.id !== release) return { url: host.url, commit: served.commit, done: false };
     const earlier = site.releases.at(-2);
     if (repair === 'restore_files') await copyFiles(served.original, served.files, served.directory);
     if (repair === 'restart') await host.stop();
-    if (repair !== 'roll_back') await host.serve(served.directory);
+    const repaired = repair === 'roll_back' ? { ...site, releases: site.releases.slice(0, -1) } : site;
+    if (repaired.releases.length > 0) await serve(store, repaired);
     else {
-      if (earlier !== undefined) await host.serve(earlier.directory);
-      else {
-        await host.stop();
-        sites.delete(name);
-      }
-      site.releases = site.releases.slice(0, -1);
-      await deleteReleases([served]);
+      await stopServing(store, name);
+      await store.save(repaired);
     }
     const commit = repair === 'roll_back' ? (earlier?.commit ?? null) : served.commit;
     context.log.info('repaired a site', { site: name, repair, commit });
@@ -272,14 +309,20 @@ export const breakDemoSiteInput = z.object({
 });
 
 /** Breaks the demo site, and never any other site. Throws `NO_SUCH_SITE`. */
-export async function breakDemoSite({ damage }: z.infer<typeof breakDemoSiteInput>): Promise<string> {
-  const { host, releases } = found(demoSite);
+export async function breakDemoSite(
+  { damage }: z.infer<typeof breakDemoSiteInput>,
+  context: StoreContext,
+): Promise<string> {
+  const store = new SiteStore(context);
+  const site = found(store, demoSite);
+  if (site.kind !== 'served') throw noSuchSite(demoSite);
   if (damage === 'process') {
+    const host = await hostOf(store, site);
     const { pid } = host;
     await host.stop();
     return `killed process ${pid}`;
   }
-  const page = join(releases.at(-1)!.directory, 'index.html');
+  const page = join(site.releases.at(-1)!.directory, 'index.html');
   await writeFile(page, '');
   return `emptied ${page}`;
 }
@@ -298,41 +341,35 @@ export async function damagedFiles(
   return damaged;
 }
 
-function found(name: string): DeployedSite {
-  const site = sites.get(name);
+function found(store: SiteStore, name: string): Site {
+  const site = store.get(name);
   if (site !== undefined) return site;
   throw noSuchSite(name);
 }
 
 function noSuchSite(name: string): ReferenceFailure {
   return new ReferenceFailure('NO_SUCH_SITE', {
-    why: `This agent serves no site named ${quoted(name)}: it was never deployed, or the agent has restarted since.`,
+    why: `This agent serves no site named ${quoted(name)}: it was never deployed, or the agent has another WORKSPACE_DIR now.`,
     effect: 'Nothing was done.',
     next: 'Deploy it, for example with `muster workflow start pr-deployment`.',
   });
 }
 
-function serialized<T>(name: string, work: () => Promise<T>): Promise<T> {
-  const mine = (lastOperations.get(name) ?? Promise.resolve()).then(work, work);
-  lastOperations.set(name, mine);
+function serialized<T>(store: SiteStore, name: string, work: () => Promise<T>): Promise<T> {
+  const key = store.pathOf(name);
+  const mine = (lastOperations.get(key) ?? Promise.resolve()).then(work, work);
+  lastOperations.set(key, mine);
   const clear = (): void => {
-    if (lastOperations.get(name) === mine) lastOperations.delete(name);
+    if (lastOperations.get(key) === mine) lastOperations.delete(key);
   };
   mine.then(clear, clear);
   return mine;
 }
 
-/** Failing to delete a copy does not fail the deployment. */
-async function deleteReleases(releases: DeployedSite['releases']): Promise<void> {
-  for (const { directory, temporary, original } of releases)
-    for (const path of [original, ...(temporary ? [directory] : [])])
-      await rm(path, { recursive: true, force: true }).catch(() => undefined);
-}
-
-function tooManySites(): ReferenceFailure {
+function tooManySites({ directory }: SiteStore): ReferenceFailure {
   return new ReferenceFailure('TOO_MANY_SITES', {
-    why: `This agent already serves ${maxSites} sites.`,
+    why: `This agent already has ${maxSites} sites.`,
     effect: 'Nothing was deployed.',
-    next: 'Deploy under an existing site name, or restart this agent, which stops all its sites.',
+    next: `Deploy under an existing site name, or delete the JSON files of unused sites in ${directory}, and restart this agent.`,
   });
 }

@@ -31,6 +31,8 @@ const failures = {
   MODEL_FAILED: { status: 502, retryable: true },
   NO_SUCH_SITE: { status: 404, retryable: false },
   ENVIRONMENT_TAKEN: { status: 409, retryable: false },
+  LIVE_COMMIT_CHANGED: { status: 409, retryable: false },
+  COMMANDS_CHANGED: { status: 409, retryable: false },
   TOO_MANY_SITES: { status: 409, retryable: false },
   NOT_CORRECTED: { status: 422, retryable: false },
   NO_CODER: { status: 503, retryable: true },

@@ -7,6 +7,7 @@ import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { basename, dirname, join } from 'node:path';
 import { quoted, ReferenceFailure } from './errors.js';
 import { allowedUrl, type GitRules } from './git-url.js';
+import { MIRRORS } from './prune.js';
 import {
   FULL_ID,
   firstLine,
@@ -42,7 +43,7 @@ const LOCAL = 'refs/heads/muster/';
  */
 export async function mirrorOf(given: string, { workspace, signal, client }: MirrorContext): Promise<Mirror> {
   const url = allowedUrl(given, client.instance.config);
-  const place = join(dirname(workspace), 'muster-mirrors');
+  const place = join(dirname(workspace), MIRRORS);
   await mkdir(place, { recursive: true, mode: 0o700 });
   const listing = await contact(
     url,

@@ -1,7 +1,7 @@
 // Git operations: reads a possibly untrusted local repository, copies commits into a workspace
 // and compares them. Uses no shell, hooks, external diff programs, text conversions or prompts.
-import { mkdir, realpath, rm, stat } from 'node:fs/promises';
-import { dirname, isAbsolute } from 'node:path';
+import { mkdir, realpath, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, isAbsolute, join } from 'node:path';
 import { type CommandResult, runCommand } from './command.js';
 import { quoted, ReferenceFailure } from './errors.js';
 
@@ -39,6 +39,8 @@ export interface CheckoutOptions {
 }
 
 const maxOutputBytes = 32 * 1024 * 1024;
+/** A file in every checkout, by which `prune.ts` tells it from a repository of the user. */
+export const CHECKOUT_MARK = '.git/muster-checkout';
 export const FULL_ID = /^[0-9a-f]{40,64}$/;
 
 // Overrides user and repository settings that could make git run programs or change its output.
@@ -139,6 +141,7 @@ export async function checkout(options: CheckoutOptions): Promise<void> {
   await rm(directory, { recursive: true, force: true });
   await mkdir(directory, { recursive: true });
   await git(directory, ['init', '--quiet', `--object-format=${source.objectFormat}`], signal);
+  await writeFile(join(directory, CHECKOUT_MARK), '');
   // Stored in the checkout's config, so that it also applies to later commands and to tests that run there.
   await git(directory, ['config', 'core.symlinks', String(options.symlinks ?? false)], signal);
   await git(directory, ['fetch', '--quiet', '--no-tags', '--depth=1', '--', source.path, ...commits], signal);

@@ -44,6 +44,7 @@ it('approves a clean change', async () => {
   expect(output.checks.filter(({ status }) => status === 'done').map(({ name }) => name)).toEqual([
     'node --check',
     'patterns',
+    'content',
   ]);
   expect(await review({ repo, base: 'main', head: 'main' })).toMatchObject({
     verdict: 'approve',

@@ -1,8 +1,9 @@
 /** Mirrors of remote repositories, against git servers on loopback. */
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readdir, utimes, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { loadConfig } from '../../src/base/process/config.js';
 import { allowedUrl } from '../../src/repositories/git-url.js';
+import { pruneBeside } from '../../src/repositories/prune.js';
 import { type MirrorContext, mirrorOf, pullRequestCommit, remoteCommit } from '../../src/repositories/remote.js';
 import { checkout, defaultBase, git, listFiles, resolveCommit } from '../../src/repositories/repository.js';
 import { Chance } from '../../src/testing/simulation/seeded-random.js';
@@ -26,6 +27,34 @@ async function served() {
   const repo = await aRepository({ 'a.txt': 'a' });
   return { repo, url: server.serve(repo), context: await contextFor(server.host) };
 }
+
+it('prunes unused mirrors and abandoned checkouts, and nothing else', async () => {
+  const { repo, context } = await served();
+  const root = dirname(context.workspace);
+  const age = async (days: number, ...paths: string[]) => {
+    const time = new Date(Date.now() - days * 86_400_000);
+    for (const path of paths) await utimes(path, time, time);
+  };
+  const mirrors: string[] = [];
+  for (const days of [40, 40, 20]) {
+    const { path } = await mirrorOf(server.serve(repo), context);
+    mirrors.push(path);
+    await age(days, dirname(path), join(path, 'packed-refs'));
+  }
+  const source = await mirrorOf(server.serve(repo), context);
+  const commits = [await run(repo, 'rev-parse', 'main')] as const;
+  await aCommit(repo, { unpushed: '' });
+  await run(repo, 'push', mirrors[1]!, 'main:refs/heads/muster/work');
+  for (const name of ['killed-1/checkout', 'checkout-abc', 'running-1/checkout'])
+    await checkout({ source, commits, directory: join(root, name), signal: never });
+  await mkdir(join(root, 'killed-1@turn'));
+  await run(root, 'clone', repo, 'mine/checkout');
+  await age(8, ...['killed-1', 'checkout-abc', 'killed-1@turn', 'mine'].map((name) => join(root, name)));
+  await pruneBeside({ ...context, log: console });
+  expect((await readdir(root)).sort()).toEqual(['mine', 'muster-mirrors', 'running-1']);
+  const kept = [...mirrors.slice(1), source.path].map((path) => basename(dirname(path)));
+  expect((await readdir(join(root, 'muster-mirrors'))).sort()).toEqual(kept.sort());
+});
 
 describe('a mirror', () => {
   it('follows the branches, tags and default branch of the remote', async () => {

@@ -75,46 +75,67 @@ it.each([
   expect(error!.message).toContain('muster/start-a-sale-');
 });
 
-it('returns a failed build to the coder before anyone is asked', async () => {
-  const seen = await coder([{ write: ['broken', ''] }, { end: 'end_turn' }, { remove: 'broken' }, PAGE]);
-  const build = 'build: "! test -e broken || { echo cannot resolve it; false; }"\n';
+it('returns a failed build and a broken site to the coder before anyone is asked', async () => {
+  const seen = await coder([
+    { write: ['broken', ''] },
+    { end: 'end_turn' },
+    { remove: 'broken' },
+    { write: ['index.html', '<link href="sale.css">'] },
+    { end: 'end_turn' },
+    PAGE,
+  ]);
+  const build = 'build: "! test -e broken || { echo cannot resolve it; false; }"\ntest: touch sale.css\n';
   await request({ repo: await aRepository({ ...SHOP, 'muster-project.yaml': build }) });
-  expect((await aQuestion(w.client, 'Start a sale')).text).toMatch(/index\.html.*Tests: 1 of 1 tests passed/s);
+  expect((await aQuestion(w.client, 'Start a sale')).text).toMatch(
+    /index\.html.*Tests: The command exited with code 0/s,
+  );
   expect(seen('prompt')[1]).toMatch(/The build .* failed.*\ncannot resolve it/s);
+  expect(seen('prompt')[2]).toMatch(/The site is broken\. \/sale\.css/);
 });
 
-it('takes back a live change only if its approver was told', async () => {
-  await coder([{ shell: 'echo x > "page-$$.html"' }]);
-  const repo = await aRepository(SHOP);
-  const asked = async (name: string) => {
-    const task = await request({ repo, request: name });
-    const question = await aQuestion(w.client, name);
-    const approve = () => w.client.approve(question.task).then(() => w.client.result(task));
-    return { approve, text: question.text };
-  };
-  const [first, second] = [await asked('First page'), await asked('Second page')];
-  const { commit } = await first.approve();
-  const loss = `live commit ${commit.slice(0, 12)}, and may take back its changes to page-`;
-  expect(await second.approve()).toMatchObject({ status: 'not_approved', reason: expect.stringContaining(loss) });
-  const third = await asked('Third page');
-  expect(third.text).toContain(loss);
-  expect(await third.approve()).toMatchObject({ status: 'deployed', risk: 1 });
+it('merges a commit that went live during the approval, and has the coder resolve the conflicts', async () => {
+  const turn = (name: string, page: string): Action[] => [
+    { write: [`${name}.html`, name] },
+    { write: ['index.html', page] },
+    { end: 'end_turn' },
+  ];
+  const seen = await coder([...turn('first', 'A\n'), ...turn('second', 'B\n'), ...turn('second', 'A and B\n')]);
+  const repo = await aRepository({ 'index.html': 'Shop\n' });
+  const first = await request({ repo, request: 'First page' });
+  const asked = await aQuestion(w.client, 'First page');
+  const second = await request({ repo, request: 'Second page', rounds: 1 });
+  const outdated = await aQuestion(w.client, 'Second page');
+  await w.client.approve(asked.task);
+  const { commit } = await w.client.result(first);
+  await w.client.approve(outdated.task);
+  const again = await aQuestion(w.client, 'resolved conflicts with live changes in index.html');
+  expect(again.text).toContain(`which replaces ${commit}`);
+  expect(seen('prompt')[2]).toMatch(/Second page.*conflict markers:\nindex\.html/s);
+  await w.client.approve(again.task);
+  const { url } = await w.client.result(second);
+  const pages = ['', 'first.html', 'second.html'].map(async (path) => (await fetch(url + path)).text());
+  expect(await Promise.all(pages)).toEqual(['A and B\n', 'first', 'second']);
 });
 
-it('knows what deploy_service has deployed to its environment, and says so if it knows nothing', async () => {
+it('builds on what deploy_service has deployed before a restart, and shows what it will run', async () => {
   await coder([PAGE]);
-  const project = 'build: test -n "$DEPLOY_ENVIRONMENT"\ndeploy: "true"\nhealth: "true"\n';
+  const project = 'build: test -n "$DEPLOY_ENVIRONMENT"\ndeploy: test -e hotfix.html\nhealth: "true"\n';
   const repo = await aRepository({ ...SHOP, 'muster-project.yaml': project });
   await git(repo, ['checkout', '--quiet', '-b', 'hotfix'], never);
   await aCommit(repo, { 'hotfix.html': '' });
   await git(repo, ['checkout', '--quiet', 'main'], never);
+  await aCommit(repo, { 'later.html': '' });
   const where = { repo_url: server.serve(repo), environment: 'production' };
   await w.client.result(await w.client.submit('deploy_service', { ...where, version: 'hotfix' }));
-  await request({ ...where, request: 'First' });
-  expect((await aQuestion(w.client, 'First')).text).toContain('take back its changes to hotfix.html');
   await stopDeployments();
-  await request({ ...where, request: 'Second' });
-  expect((await aQuestion(w.client, 'Second')).text).toContain('does not know which commit is live');
+  const task = await request(where);
+  const { task: asking, text } = await aQuestion(w.client, 'Start a sale');
+  await w.client.approve(asking);
+  const result = await w.client.result(task);
+  expect(text).toMatch(
+    new RegExp(`Environment: "production"\nCommit: ${result.commit}.*\nCommand: test -e hotfix.html`),
+  );
+  expect(Object.keys(await filesOf(result))).toEqual(expect.arrayContaining(['hotfix.html', 'later.html']));
 });
 
 it('reports a wrong configuration before the coder runs', async () => {

@@ -2,7 +2,7 @@
  * Starts and stops a local fleet for `muster up` and `muster demo`: RabbitMQ, Redis, a manager, the HTTP API and sample
  * agents. Each runs in its own process, which is restarted if it crashes.
  */
-import { rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
@@ -16,6 +16,7 @@ import { logProgress } from '../../local/log-progress.js';
 import { freePorts, LOOPBACK } from '../../local/ports.js';
 import { isPortTaken, readLog } from '../../local/server.js';
 import { type Services, startServices } from '../../local/services.js';
+import { MIRRORS, SITES } from '../../repositories/prune.js';
 import { checkBroker, checkStore } from '../runtime/connections.js';
 import { READY } from '../runtime/run-process.js';
 
@@ -105,7 +106,8 @@ async function startProcesses(
   const workspaces = join(processesDirectory, 'workspaces');
   if (keepData) {
     await endLeftovers(processesDirectory, log);
-    rmSync(workspaces, { recursive: true, force: true });
+    for (const name of existsSync(workspaces) ? readdirSync(workspaces) : [])
+      if (name !== MIRRORS && name !== SITES) rmSync(join(workspaces, name), { recursive: true, force: true });
   }
   const [withMetrics, withApi] = (['Serving metrics', 'The HTTP API'] as const).map((feature) => {
     const missing = missingPackage(feature);

@@ -4,7 +4,7 @@ import type { Context } from '../../agent/attempt/context.js';
 import { capability } from '../../agent/capability.js';
 import { quoted, ReferenceFailure } from '../../repositories/errors.js';
 import { commitFields } from '../context.js';
-import { deploySite, deploySiteInput, deploySiteOutput } from '../infrastructure.js';
+import { deploySite, deploySiteInput, deploySiteOutput, liveAtFirstAttempt } from '../infrastructure.js';
 import { environmentField as projectEnvironment } from '../project/settings.js';
 import { fetchWanted, repoUrlField } from '../remote-commit.js';
 import { checkSite, type SiteState, servedRelease } from '../sites.js';
@@ -46,13 +46,14 @@ export const deployService = capability('deploy_service', {
   tags: ['git', 'execute', 'serve'],
 }).handle(({ repo_url, environment, version, replace }, context) =>
   context.lock(siteLock(environment), async () => {
+    const earlier = await liveAtFirstAttempt(context);
     const { source, commit: current } = await fetchWanted({ repo_url, ...versionOf(version) }, context);
     // A release has the id of its task, so all attempts must deploy the same commit.
     const head = await context.once('commit', () => current);
-    const served = servedRelease(environment);
+    const served = servedRelease(environment, context);
     if (served !== undefined && served.repo !== source.path && replace !== true) throw taken(environment, source.url);
     const wanted = deploySiteInput.parse({ repo: source.path, head, name: environment, environment, install: true });
-    const deployed = await deploySite(wanted, context);
+    const deployed = await deploySite(wanted, context, earlier);
     const state = await stateOf(environment, context);
     return { ...deployed, environment, version, url: deployed.url || null, ...healthOf(environment, state) };
   }),
@@ -72,10 +73,10 @@ export const healthCheck = capability('health_check', {
 
 /** undefined if nothing is deployed there. */
 export const stateOf = async (site: string, context: Context): Promise<SiteState | undefined> =>
-  servedRelease(site) && checkSite({ site }, context);
+  servedRelease(site, context) && checkSite({ site }, context);
 
 export const notDeployed = (environment: string): string =>
-  `Nothing is deployed to ${quoted(environment)}, or the infrastructure agent has restarted since. Call deploy_service.`;
+  `Nothing is deployed to ${quoted(environment)}. Call deploy_service.`;
 
 function healthOf(environment: string, state: SiteState | undefined): z.infer<typeof health> {
   const release = state?.releases.at(-1)?.id ?? null;

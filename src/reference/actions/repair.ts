@@ -53,7 +53,7 @@ const applyFix = capability('apply_fix', {
 export const repairActions: readonly Offer[] = [
   diagnose.handle(async ({ issue, environment: given }, context) => {
     const about = typeof issue === 'string' ? { description: issue } : issue;
-    const environment = about.environment ?? given ?? environmentIn(about.description ?? '');
+    const environment = about.environment ?? given ?? environmentIn(about.description ?? '', context);
     const noFix = (why: string) => ({ environment, diagnosis: why, confidence: 0, fix_parameters: null, findings: [] });
     if (environment === null)
       return noFix('The issue does not name exactly one deployed environment. Set `environment`.');
@@ -107,8 +107,8 @@ async function brokenState(
 }
 
 /** The one deployed environment whose name is a word of the text. */
-function environmentIn(text: string): string | null {
+function environmentIn(text: string, context: Context): string | null {
   const words = new Set(text.toLowerCase().match(/[\w-]+(?:[./][\w-]+)*/g));
-  const named = siteNames().filter((name) => words.has(name.toLowerCase()));
+  const named = siteNames(context).filter((name) => words.has(name.toLowerCase()));
   return named.length === 1 ? named[0]! : null;
 }

@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import { mergeBase, type SourceRepository } from '../../repositories/repository.js';
 import { fileList } from '../source-files.js';
 import { defaultsOf, PYTEST_CONFIGS, pythonTestFile } from './defaults.js';
+import { configuredCommands } from './deployment.js';
 import type { Project } from './project.js';
 import { PROJECT_FILE } from './settings.js';
 import { type Tree, treeOf } from './tree.js';
@@ -40,7 +41,7 @@ export async function commandChanges(
   return [...new Set(found)];
 }
 
-async function differences(before: Tree, { tree: head, settings }: Project): Promise<string[]> {
+async function differences(before: Tree, { tree: head, settings, configuration }: Project): Promise<string[]> {
   const [was, is] = [await defaultsOf(before), await defaultsOf(head)];
   const found = (['install', 'test', 'build'] as const).flatMap((step) => {
     const [old, now] = [was[step]?.text, is[step]?.text];
@@ -53,8 +54,8 @@ async function differences(before: Tree, { tree: head, settings }: Project): Pro
   const scripts = Object.keys({ ...old, ...now }).filter((name) => old[name] !== now[name]);
   if (scripts.length > 0) found.push(`The change alters scripts of package.json: ${fileList(scripts)}.`);
 
-  const { install, test, build, deploy, health, rollback } = settings;
-  const words = [install, test, build, deploy, health, rollback].join(' ').split(/[\s'"`;&|<>()=]+/);
+  const { install, test, build } = settings;
+  const words = [install, test, build, ...configuredCommands(configuration)].join(' ').split(/[\s'"`;&|<>()=]+/);
   const named = new Set(words.map((word) => posix.normalize(word)));
   // A command may also name a page that it copies. That is content, which the review reads.
   const isProgram = (file: string) => named.has(file) && !/\.(?:html?|css|md|txt)$/.test(file);

@@ -4,13 +4,14 @@ import { z } from 'zod';
 import { quoted } from '../../repositories/errors.js';
 import type { ReferenceContext, Target } from '../context.js';
 import { type Command, defaultsOf } from './defaults.js';
+import type { Configuration } from './deployment.js';
 import {
   invalidProject,
-  isUrl,
   PROJECT_FILE,
   type Settings,
   settingsOfBranch,
   settingsOfOperator,
+  shellCommand,
 } from './settings.js';
 import { type BaseBranch, baseBranchOf, lineageOf, type Tree, treeOf } from './tree.js';
 
@@ -21,22 +22,12 @@ export const baseBranchField = z
   .optional()
   .describe(`The branch whose ${PROJECT_FILE} applies. By default, or if this is not a branch: the main branch`);
 
-/** The commands that deploy a project to somewhere else than the agent's own server. */
-export interface Deployment {
-  readonly deploy: Command;
-  readonly health: Command | URL;
-  readonly rollback: Command | undefined;
-  /** Empty if it is unknown. */
-  readonly url: string;
-  /** The names of the agent's variables that these commands receive. */
-  readonly env: readonly string[];
-  readonly healthMs: number;
-}
-
 export interface Project {
   readonly tree: Tree;
   readonly branch: BaseBranch | undefined;
-  readonly settings: Settings;
+  readonly settings: Pick<Settings, 'install' | 'test' | 'build'>;
+  /** For `deploymentOf`. */
+  readonly configuration: Configuration;
   /** Undefined: install as is usual for the project's kind. False: install nothing. */
   readonly install: Command | false | undefined;
   readonly test: Command | undefined;
@@ -62,54 +53,26 @@ export async function projectOf(
       PROJECT_FILE,
       "there is no main or master branch to read it from, and the input's `base` names no branch",
     );
-  const layers = [
-    branch === undefined ? {} : await settingsOfBranch(branch),
-    await settingsOfOperator(client.instance.config.MUSTER_PROJECTS, lineage),
-  ];
-  const names = [...new Set(layers.flatMap(({ environments = {} }) => Object.keys(environments)))];
+  const repository = branch === undefined ? {} : await settingsOfBranch(branch);
+  const operator = await settingsOfOperator(client.instance.config.MUSTER_PROJECTS, lineage);
+  const names = Object.keys({ ...repository.environments, ...operator.environments });
   if (environment !== undefined && names.length > 0 && !names.includes(environment))
     throw invalidProject(`The environment ${quoted(environment)}`, `the project has only ${names.join(', ')}`);
-  const settings: Settings = Object.assign(
-    {},
-    ...layers.flatMap((layer) => [layer, environment === undefined ? {} : layer.environments?.[environment]]),
-  );
+  const settings: Settings = { ...repository, ...operator };
   const defaults = await defaultsOf(tree);
   const step = (name: 'test' | 'build') => {
     const configured = settings[name];
-    return configured === undefined ? defaults[name] : configured === false ? undefined : shell(configured);
+    return configured === undefined ? defaults[name] : configured === false ? undefined : shellCommand(configured);
   };
   return {
     tree,
     branch,
     settings,
-    install: typeof settings.install === 'string' ? shell(settings.install) : settings.install,
+    configuration: { operator, repository, environment },
+    install: typeof settings.install === 'string' ? shellCommand(settings.install) : settings.install,
     test: step('test'),
     build: step('build'),
     directory: settings.directory,
     timeoutMs: (settings.timeout_seconds ?? 600) * 1000,
   };
 }
-
-/** Undefined if the agent serves the project's files itself. Throws `PROJECT_INVALID` if a command is lacking. */
-export function deploymentOf({ settings }: Project): Deployment | undefined {
-  const { deploy, health, rollback, url, env = [], environments, health_seconds = 60 } = settings;
-  const incomplete = (problem: string) =>
-    invalidProject(`The configuration (MUSTER_PROJECTS, ${PROJECT_FILE})`, problem);
-  if (deploy === undefined) {
-    if (environments !== undefined) throw incomplete('it has no `deploy` command, unless `environment` selects one');
-    if ((health ?? rollback ?? url) !== undefined) throw incomplete('`health`, `rollback` and `url` require `deploy`');
-    return undefined;
-  }
-  if (health === undefined) throw incomplete('`deploy` requires `health`, a command or URL that verifies the release');
-  return {
-    deploy: shell(deploy),
-    health: isUrl(health) ? new URL(health) : shell(health),
-    rollback: rollback === undefined ? undefined : shell(rollback),
-    url: url ?? (isUrl(health) ? new URL('/', health).href : ''),
-    env,
-    healthMs: health_seconds * 1000,
-  };
-}
-
-/** `-e`: a command of several lines fails with its first failing line. */
-const shell = (text: string): Command => ({ argv: ['sh', '-ec', text], text: text.trim() });

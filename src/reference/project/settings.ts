@@ -6,6 +6,7 @@ import { readFileText } from '../../base/files/read-file.js';
 import { readYaml } from '../../base/json/yaml.js';
 import { explain, problemsOf } from '../../base/validation/problems.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
+import type { Command } from './defaults.js';
 import type { BaseBranch, Lineage } from './tree.js';
 
 export const PROJECT_FILE = 'muster-project.yaml';
@@ -53,6 +54,10 @@ const operatorFile = z.record(
 );
 
 export type Settings = z.infer<typeof operatorSettings>;
+export type TargetSettings = z.infer<typeof target>;
+
+/** `-e`: a command of several lines fails with its first failing line. */
+export const shellCommand = (text: string): Command => ({ argv: ['sh', '-ec', text], text: text.trim() });
 
 /** The operator's entry for the repository: by its path if there is one, and otherwise by its remote. */
 export async function settingsOfOperator(file: string | undefined, { paths, origin }: Lineage): Promise<Settings> {

@@ -7,7 +7,7 @@ import type { Flow } from '../../agent/workflow/flow.js';
 import { workflow } from '../../agent/workflow/workflow.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { readResource } from '../../features/locks/contract.js';
-import { ReferenceFailure } from '../../repositories/errors.js';
+import { type Explanation, quoted, type ReferenceCode, ReferenceFailure } from '../../repositories/errors.js';
 import { openRepository } from '../../repositories/repository.js';
 import {
   checkSiteContract,
@@ -20,10 +20,11 @@ import { haveFailed, isUntested, runTestsInput } from '../cicd.js';
 import { outputDirectoryField, refField, repoField } from '../context.js';
 import { assertDeployable, type DeploySiteOutput, deploySiteInput } from '../infrastructure.js';
 import { commandChanges } from '../project/changes.js';
-import { deploymentOf, projectOf } from '../project/project.js';
+import { type CommandTexts, deploymentOf, textsOf } from '../project/deployment.js';
+import { projectOf } from '../project/project.js';
 import { type Change, changeOf, remoteFields } from './change.js';
 import { feedbackOf } from './feedback.js';
-import { lackedLiveChanges } from './live-change.js';
+import { isOlderThan, lackedChanges, liveCommit } from './live-change.js';
 
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
@@ -52,8 +53,14 @@ export const prDeploymentInput = z.strictObject({
   install: z.boolean().optional().describe('Whether to install missing packages; default: true'),
   directory: deploySiteInput.shape.directory,
   environment: deploySiteInput.shape.environment,
-  checkBuild: z.boolean().optional().describe('Whether to run the build with the tests too, before the approval'),
+  checkBuild: z
+    .boolean()
+    .optional()
+    .describe('Whether to build and check the site with the tests too, before the approval'),
   checkLive: z.boolean().optional().describe('Whether a person must approve a commit that lacks changes that are live'),
+  expectedCommit: deploySiteInput.shape.expectedCommit.describe(
+    'Deploy only if this commit is live, or with null, none',
+  ),
   requireSite: z
     .boolean()
     .optional()
@@ -79,6 +86,11 @@ export const prDeploymentOutput = z.object({
     .default(null)
     .describe('For review_refused and tests_failed: the errors of the review, and the end of the failing output'),
   comment: z.string().nullable().default(null).describe("The approver's comment"),
+  supersededBy: z
+    .string()
+    .nullable()
+    .default(null)
+    .describe('For not_approved: the commit that went live meanwhile, if that stopped the deployment'),
 });
 
 export const prDeploymentContract = capability('pr-deployment', {
@@ -107,25 +119,40 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
         ...shared,
         base: branch,
         ...(input.tests && { command: input.tests }),
-        ...(input.checkBuild && { build: true, environment: input.environment }),
+        ...(input.checkBuild && {
+          build: true,
+          site: input.requireSite !== false,
+          directory: input.directory,
+          environment: input.environment,
+        }),
       },
     ],
   });
-  const commands = flow.patched('read the commands')
+  const commands: Commands = flow.patched('read the commands')
     ? await flow.step('read the commands', () => readCommands({ repo, base, head }, input, flow))
     : { changes: [], obstacle: null, isExternal: false };
   const name = input.site ?? input.environment ?? repo;
-  const target = { site: input.site, environment: input.environment, isExternal: commands.isExternal };
-  const lacked = (when: string) =>
-    input.checkLive ? lackedLiveChanges(flow, when, target, { repo, base, head }) : null;
+  const change = { repo, base, head };
+  const findLive = async (when: 'before' | 'after'): Promise<Live> => {
+    const target = { site: input.site, environment: input.environment, repo };
+    if (!input.checkLive)
+      return flow.patched(`live ${when}`)
+        ? { commit: await liveCommit(flow, `live ${when}`, target), loss: null }
+        : UNKNOWN;
+    const commit = await liveCommit(flow, `find the live commit ${when} the approval`, target);
+    if (commit === null)
+      return { commit, loss: commands.isExternal ? 'Muster does not know which commit is live.' : null };
+    const compare = () => lackedChanges(change, commit, flow.context.signal);
+    return { commit, loss: await flow.step(`compare with the live commit ${when} the approval`, compare) };
+  };
   const isRefused = review.verdict === 'request_changes' || haveFailed(tests);
-  const shownLoss = isRefused ? null : await lacked('before the approval');
+  const shown = isRefused ? UNKNOWN : await findLive('before');
   // Reviews recorded by earlier versions have no `unchecked`.
   const unchecked = [
     ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
     ...(review.unchecked ?? []),
     ...commands.changes,
-    ...(shownLoss === null ? [] : [shownLoss]),
+    ...(shown.loss === null ? [] : [shown.loss]),
   ];
   const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
@@ -147,7 +174,18 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     url: null,
     feedback: status === 'review_refused' || status === 'tests_failed' ? feedbackOf(review, tests) : null,
     comment: null,
+    supersededBy: null,
   });
+  const isUnexpected = ({ commit }: Live) =>
+    input.expectedCommit !== undefined && commit !== undefined && commit !== input.expectedCommit;
+  const superseded = ({ commit, loss }: Live) => {
+    const what = commit == null ? 'the live release was removed' : `commit ${commit.slice(0, 12)} went live`;
+    const next = loss === null ? 'Build on the live commit' : `${loss} Merge them`;
+    return {
+      ...ended('not_approved', `Not deployed: ${what} meanwhile. ${next}, and start again.`),
+      supersededBy: commit ?? null,
+    };
+  };
 
   if (review.verdict === 'request_changes') {
     const worst = review.findings[0];
@@ -156,9 +194,11 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   }
   if (haveFailed(tests)) return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
   if (commands.obstacle !== null) throw new ReferenceFailure(commands.obstacle.code, commands.obstacle.explanation);
+  if (isUnexpected(shown)) return superseded(shown);
   const expiresMs = input.expires_minutes * 60_000;
   const about = input.title && `${input.title}\n\nSite: ${name}\nReview: ${review.summary}\nTests: ${tests.reason}`;
-  const decision = await flow.decision('approval', { expiresMs, ...asked(about, risk, unchecked) });
+  const plan = commands.texts === undefined ? '' : planOf(input, change, shown, commands.texts);
+  const decision = await flow.decision('approval', { expiresMs, ...asked(about, plan, risk, unchecked) });
   const comment = decision.comment ?? null;
   if (!decision.approved) {
     const why = decision.outcome === 'expired' ? `not given within ${input.expires_minutes} min` : 'denied';
@@ -167,14 +207,16 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
   const outcome = await flow.context.lock(siteLock(name), async () => {
-    const loss = await lacked('after the approval');
-    if (loss !== null && loss !== shownLoss) return loss;
+    const live = await findLive('after');
+    if (isUnexpected(live) || (await wouldSurprise(flow, change, shown, live))) return { overtakenBy: live };
     const deployed = await flow.task(
       'deploy',
       deploySiteContract,
       {
         ...shared,
         base: branch,
+        expectedCommit: live.commit,
+        expectedCommands: commands.texts,
         documentation: true,
         requireSite: input.requireSite ?? true,
         ...(input.site && { name: input.site }),
@@ -192,12 +234,9 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
       : await flow
           .task('roll back', repairSiteContract, rollBack(deployed))
           .then((result) => effectOf(result, deployed), notRolledBack);
-    return { ...deployed, problems, rolledBack };
+    return { ...deployed, problems, rolledBack, overtakenBy: undefined };
   });
-  if (typeof outcome === 'string') {
-    const reason = `Not deployed: another commit went live during the approval. ${outcome} Merge them, and start again.`;
-    return { ...ended('not_approved', reason), comment };
-  }
+  if (outcome.overtakenBy !== undefined) return { ...superseded(outcome.overtakenBy), comment };
   const { site, release, url, problems, rolledBack, notes, external } = outcome;
   if (problems.length > 0) throw broken(url || site, release, problems, rolledBack);
   const omissions = external ? '' : notes.map((note) => ` ${note}`).join('');
@@ -210,8 +249,37 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   };
 });
 
-/** How the change alters the project's commands, and the error with which its deployment is known to fail. */
-async function readCommands({ repo, base, head }: Change, input: z.infer<typeof prDeploymentInput>, { context }: Flow) {
+interface Live {
+  /** Null: nothing is live. Undefined: a workflow that an earlier version began has not looked. */
+  readonly commit: string | null | undefined;
+  /** With `checkLive`: a sentence about what the change may lack of that commit. */
+  readonly loss: string | null;
+}
+const UNKNOWN: Live = { commit: undefined, loss: null };
+
+/** Whether the deployment would take back something of which its approver was not told. */
+async function wouldSurprise(flow: Flow, change: Change, shown: Live, { commit, loss }: Live): Promise<boolean> {
+  if (loss !== null) return loss !== shown.loss;
+  if (commit == null || shown.commit === undefined || commit === shown.commit || !flow.patched('compare the ages'))
+    return false;
+  return flow.step('compare the ages', () => isOlderThan(change, commit, flow.context.signal));
+}
+
+interface Commands {
+  /** How the change alters them. */
+  readonly changes: readonly string[];
+  /** The error with which the deployment is known to fail. */
+  readonly obstacle: { readonly code: ReferenceCode; readonly explanation: Explanation } | null;
+  readonly isExternal: boolean;
+  /** Absent in the histories of earlier versions, whose question must stay as it was. */
+  readonly texts?: CommandTexts | null | undefined;
+}
+
+async function readCommands(
+  { repo, base, head }: Change,
+  input: z.infer<typeof prDeploymentInput>,
+  { context }: Flow,
+): Promise<Commands> {
   const source = await openRepository(repo, context.signal);
   const project = await projectOf(
     { source, commit: head },
@@ -221,7 +289,8 @@ async function readCommands({ repo, base, head }: Change, input: z.infer<typeof 
   const changes = await commandChanges(source, project, base, context.signal);
   try {
     if (input.requireSite !== false) assertDeployable(project, input.directory);
-    return { changes, obstacle: null, isExternal: deploymentOf(project) !== undefined };
+    const texts = textsOf(deploymentOf(project));
+    return { changes, obstacle: null, isExternal: texts !== null, texts };
   } catch (error) {
     if (!(error instanceof ReferenceFailure)) throw error;
     // Returned, so that a review or tests that failed are reported first.
@@ -229,11 +298,33 @@ async function readCommands({ repo, base, head }: Change, input: z.infer<typeof 
   }
 }
 
+/** What an approval permits. */
+function planOf(
+  { environment, site }: z.infer<typeof prDeploymentInput>,
+  { head }: Change,
+  live: Live,
+  texts: CommandTexts | null,
+): string {
+  const lines = [
+    `Environment: ${environment === undefined ? 'none' : quoted(environment)}${site === undefined ? '' : `, site ${quoted(site)}`}`,
+    `Commit: ${head}${live.commit ? `, which replaces ${live.commit}` : ''}`,
+    ...(texts === null
+      ? ['Command: none. The infrastructure agent serves the files']
+      : [
+          `Command: ${texts.deploy}`,
+          `Health check: ${texts.health}`,
+          `Rollback: ${texts.rollback ?? 'the earlier release is deployed again'}`,
+        ]),
+  ];
+  return `\n\n${lines.join('\n')}`;
+}
+
 /** Omits an unknown risk: autonomy rules cannot grant an approval that declares no risk. */
-function asked(title: string | undefined, risk: number, unchecked: readonly string[]) {
-  const change = title ? `\n\nThe change: ${title}` : '';
-  if (unchecked.length > 0) return { question: `Deploy although the risk is unknown? ${unchecked.join(' ')}${change}` };
-  return title ? { risk, question: `Deploy?${change}` } : { risk };
+function asked(title: string | undefined, plan: string, risk: number, unchecked: readonly string[]) {
+  const details = `${title ? `\n\nThe change: ${title}` : ''}${plan}`;
+  if (unchecked.length > 0)
+    return { question: `Deploy although the risk is unknown? ${unchecked.join(' ')}${details}` };
+  return details === '' ? { risk } : { risk, question: `Deploy?${details}` };
 }
 
 /** A site name can be a path that is too long for a lock name. */
