@@ -23,8 +23,8 @@ it('keeps the releases of a deploy command, and replaces only the expected one',
   let refused = 0;
   for (let step = 0; step < 10; step++) {
     await stopDeployments();
-    const head = chance.pick(commits.filter((commit) => commit !== live.at(-1)));
-    const expectedCommit = chance.pick([null, live.at(-1), ...commits]);
+    const head = chance.one(commits.filter((commit) => commit !== live.at(-1)));
+    const expectedCommit = chance.one([null, live.at(-1), ...commits]);
     if (expectedCommit === live.at(-1)) live.push((await deploy({ head, expectedCommit })).commit);
     else {
       await expect(deploy({ head, expectedCommit })).rejects.toEqual(failure('LIVE_COMMIT_CHANGED'));

@@ -94,12 +94,11 @@ it('returns a failed build and a broken site to the coder before anyone is asked
 });
 
 it('merges a commit that went live during the approval, and has the coder resolve the conflicts', async () => {
-  const turn = (name: string, page: string): Action[] => [
-    { write: [`${name}.html`, name] },
-    { write: ['index.html', page] },
+  const seen = await coder([
+    { shell: 'echo x > "page-$$.html"; echo "page-$$.html" > index.html' },
     { end: 'end_turn' },
-  ];
-  const seen = await coder([...turn('first', 'A\n'), ...turn('second', 'B\n'), ...turn('second', 'A and B\n')]);
+    { shell: 'grep ^page index.html > kept; mv kept index.html' },
+  ]);
   const repo = await aRepository({ 'index.html': 'Shop\n' });
   const first = await request({ repo, request: 'First page' });
   const asked = await aQuestion(w.client, 'First page');
@@ -113,8 +112,8 @@ it('merges a commit that went live during the approval, and has the coder resolv
   expect(seen('prompt')[2]).toMatch(/Second page.*conflict markers:\nindex\.html/s);
   await w.client.approve(again.task);
   const { url } = await w.client.result(second);
-  const pages = ['', 'first.html', 'second.html'].map(async (path) => (await fetch(url + path)).text());
-  expect(await Promise.all(pages)).toEqual(['A and B\n', 'first', 'second']);
+  const pages = (await (await fetch(url!)).text()).trim().split('\n');
+  expect(await Promise.all(pages.map(async (page) => (await fetch(url + page)).status))).toEqual([200, 200]);
 });
 
 it('builds on what deploy_service has deployed before a restart, and shows what it will run', async () => {
