@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { lstat, readdir, rename, rm, utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { propertyOf } from '../base/errors/record.js';
+import { systemClock } from '../base/time/clock.js';
 import { CHECKOUT_MARK, runGit } from './repository.js';
 
 /** Directories beside the workspaces that outlive the agents. */
@@ -48,7 +49,7 @@ export async function oldEntries(directory: string): Promise<string[]> {
 /** Undefined if the path does not exist or cannot be read. */
 const ageOf = (path: string): Promise<number | undefined> =>
   lstat(path).then(
-    ({ mtimeMs }) => Date.now() - mtimeMs,
+    ({ mtimeMs }) => systemClock.now() - mtimeMs,
     () => undefined,
   );
 
@@ -68,7 +69,8 @@ async function pruneMirror(folder: string, signal: AbortSignal): Promise<void> {
     const unpushed = ['rev-list', '-1', `--glob=${AGENT_BRANCHES}`, '--not', `--exclude=${AGENT_BRANCHES}`, '--all'];
     const { exitCode, stdout } = await runGit(mirror, unpushed, signal);
     // The new time defers the next check.
-    if (exitCode !== 0 || stdout !== '') return utimes(folder, new Date(), new Date());
+    const now = new Date(systemClock.now());
+    if (exitCode !== 0 || stdout !== '') return utimes(folder, now, now);
   }
   // Renamed first, so that no task finds a part of a mirror.
   const removed = `${folder}-${randomUUID()}`;

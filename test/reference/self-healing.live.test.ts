@@ -67,7 +67,7 @@ it('reports a healthy site, and escalates to a person when no repair helps', asy
 it('completes its session, too, if the site is gone after a repair', async () => {
   await infrastructure.stop();
   const removing = repairSiteContract.handle(async () => {
-    await stopDeployments();
+    await rm(join(w.client.instance.config.WORKSPACE_DIR, 'muster-sites'), { recursive: true });
     throw new Error('no disk');
   });
   const others = offersOf('infrastructure').filter(({ name }) => name !== removing.name);
