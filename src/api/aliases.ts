@@ -5,6 +5,7 @@ import { validate } from '../base/validation/validate.js';
 import type { Instance } from '../features/instance.js';
 import { LeaseLost, TaskNotFound } from '../features/tasks/errors.js';
 import { STRICT_EVENTS, selectsStrict } from '../wire/agent-events.js';
+import { withResponseMessage } from '../wire/envelope.js';
 import { ACTING_AGENT, fromAliases, type Lookup, REQUEST_ALIASES } from '../wire/requests.js';
 import { RESPONSE_ALIASES, withAliases } from '../wire/responses.js';
 import { isFields } from '../wire/values.js';
@@ -32,13 +33,16 @@ export async function translateRequest(
   return { body: own.body, headers: { ...headers, [ACTING_AGENT]: own.actingAgent } };
 }
 
-export function translateResponse({ responses }: Route, response: RouteResponse, { headers }: Sent): RouteResponse {
+/** `sent`: the request, with its body as it was written. */
+export function translateResponse({ responses }: Route, response: RouteResponse, sent: Sent): RouteResponse {
   const schema = responses[response.status]?.schema;
-  const table = schema && RESPONSE_ALIASES[RESPONSE_SCHEMAS.get(schema)?.id ?? ''];
   const { body } = response;
-  return table !== undefined && isFields(body)
-    ? { ...response, body: withAliases(table, body, selectsStrict(headers)) }
-    : response;
+  if (schema === undefined || !isFields(body)) return response;
+  const name = RESPONSE_SCHEMAS.get(schema)?.id ?? '';
+  const isStrict = selectsStrict(sent.headers);
+  if (name === 'AgentResponse') return { ...response, body: withResponseMessage(sent.body, body, isStrict) };
+  const table = RESPONSE_ALIASES[name];
+  return table === undefined ? response : { ...response, body: withAliases(table, body, isStrict) };
 }
 
 const lookupIn = (instance: Instance): Lookup => ({

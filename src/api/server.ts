@@ -257,7 +257,7 @@ class Server {
         return sendResponse(
           reply,
           route,
-          await redactFor(call.principal, route, translateResponse(route, response, call)),
+          await redactFor(call.principal, route, translateResponse(route, response, request)),
         );
       } catch (error) {
         const status = this.sendError(error, request, reply).statusCode;

@@ -87,6 +87,7 @@ import { registryKeys } from './registry/keys.js';
 import type * as registryMetrics from './registry/metrics.js';
 import * as requestErrors from './requests/errors.js';
 import { requestEvents } from './requests/events.js';
+import { requestKeys } from './requests/keys.js';
 import * as scheduleErrors from './schedules/errors.js';
 import { scheduleEvents } from './schedules/events.js';
 import { scheduleKeys } from './schedules/keys.js';
@@ -175,6 +176,7 @@ export const KEYS = {
   ...ledgerKeys,
   ...eventKeys,
   ...accessKeys,
+  ...requestKeys,
   ...voteKeys,
   ...syncKeys,
   ...blobKeys,

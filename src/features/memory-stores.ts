@@ -3,8 +3,10 @@
 // `npm start` does not use it.
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
+import { MemoryExpiringStore } from '../base/expiring.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
-import { MemoryKeyStore, MemoryStreamTokenStore } from './access/memory-store.js';
+import type { StreamGrant } from './access/contract.js';
+import { MemoryKeyStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
 import type { AuditStore } from './audit/store.js';
 import { MemoryAutonomyStore } from './autonomy/memory-store.js';
@@ -88,7 +90,9 @@ export class MemoryWorld {
   /** @deprecated Use `ManualWorld.client`. */
   readonly journal: MemoryJournal;
   /** @deprecated Use `ManualWorld.client`. */
-  readonly streamTokens: MemoryStreamTokenStore;
+  readonly streamTokens: MemoryExpiringStore<StreamGrant>;
+  /** @internal */
+  readonly returnAddresses: MemoryExpiringStore<string>;
   /** @deprecated Use `ManualWorld.client`. */
   readonly blobIndex: MemoryBlobIndex;
   /** @deprecated Use `ManualWorld.client`. */
@@ -180,7 +184,8 @@ export class MemoryWorld {
     this.blobIndex = new MemoryBlobIndex(this.clock);
     this.journal = new MemoryJournal(this.clock);
     for (const store of [this.tasks, this.budgets, this.sessions]) store.recordDecision = this.journal.record;
-    this.streamTokens = new MemoryStreamTokenStore(this.clock);
+    this.streamTokens = new MemoryExpiringStore(this.clock);
+    this.returnAddresses = new MemoryExpiringStore(this.clock);
     this.votes = new MemoryVoteStore(this.clock, retention);
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
@@ -251,6 +256,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     apiKeys: world.apiKeys,
     tenants: world.tenants,
     streamTokens: world.streamTokens,
+    returnAddresses: world.returnAddresses,
     blobIndex: world.blobIndex,
     blobStore: world.blobStore,
     votes: world.votes,

@@ -3,8 +3,10 @@
 
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
+import type { ExpiringStore } from '../base/expiring.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
+import { redisExpiringStore } from '../base/redis/expiring.js';
 import { remainderIn } from '../base/redis/remainder.js';
 import type { KeyStore, StreamTokenStore } from './access/store.js';
 import type { Archive } from './archive/store.js';
@@ -106,6 +108,8 @@ export interface Stores {
   readonly journal: Journal;
   readonly apiKeys: KeyStore;
   readonly streamTokens: StreamTokenStore;
+  /** The `reply_to` of the requests that HTTP agents have claimed. */
+  readonly returnAddresses: ExpiringStore<string>;
   readonly tenants: TenantStore;
   readonly blobIndex: BlobIndex;
   /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
@@ -324,11 +328,8 @@ function storesOn(connections: StoreConnections): Stores {
       const { RedisTenantStore } = require('./tenants/redis-store.js') as typeof import('./tenants/redis-store.js');
       return new RedisTenantStore(redis, keys);
     }),
-    streamTokens: atFirstUse(() => {
-      const { RedisStreamTokenStore } =
-        require('./access/redis-stream-tokens.js') as typeof import('./access/redis-stream-tokens.js');
-      return new RedisStreamTokenStore(redis, keys);
-    }),
+    streamTokens: redisExpiringStore(redis, keys.prefix, keys.streamToken, 'stream tokens'),
+    returnAddresses: redisExpiringStore(redis, keys.prefix, keys.returnAddress, 'requests'),
     votes: atFirstUse(() => {
       const { RedisVoteStore } = require('./votes/redis-store.js') as typeof import('./votes/redis-store.js');
       return new RedisVoteStore(redis, subscriber, keys, options);

@@ -4,7 +4,9 @@
 import { z } from 'zod';
 import { httpAgentsOf } from '../agent/http/agents.js';
 import { awaitMessages, awaitVotes } from '../agent/http/pending.js';
-import { respond } from '../agent/http/request-relay.js';
+import { respond, returnAddressOf } from '../agent/http/request-relay.js';
+import { clip } from '../base/clip.js';
+import { InvalidInput } from '../base/errors/errors.js';
 import { json } from '../base/json/value.js';
 import { agentName, messageId, name, runId, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
@@ -15,6 +17,7 @@ import { ACK_OUTCOMES } from '../features/requests/mailbox.js';
 import { originOfParent, ownersOfParent } from '../features/tasks/parent.js';
 import { message } from '../features/threads/contract.js';
 import { vote } from '../features/votes/contract.js';
+import { errorInText } from '../wire/agent-events.js';
 import { operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
@@ -39,8 +42,16 @@ const respondToRequest = operation({
   input: takes(
     'RequestOutcome',
     z.strictObject({
-      reply_to: z.string().max(8000).meta({ description: 'From the claim, unchanged.' }),
-      status: responseEvent.shape.status.default('success'),
+      reply_to: z
+        .string()
+        .max(8000)
+        .optional()
+        .meta({ description: 'From the claim, unchanged. Required without `request_id`.' }),
+      request_id: z.string().max(128).optional().meta({ description: 'The `event_id` of the claimed request.' }),
+      status: z
+        .enum([...responseEvent.shape.status.options, 'failure'])
+        .default('success')
+        .meta({ description: '`failure` is an `error` whose message defaults to the `result`.' }),
       result: json.optional(),
       untrusted: responseEvent.shape.untrusted,
       error: z.looseObject({ code: z.string().min(1).max(64), message: z.string().max(2000) }).optional(),
@@ -49,7 +60,15 @@ const respondToRequest = operation({
   answer: 'The response was sent. The caller may have stopped waiting.',
   errors: BUS_ERRORS,
   ofAgent,
-  run: ({ client }, { agent_id, reply_to, ...outcome }) => respond(client.instance, agent_id, reply_to, outcome),
+  async run({ client: { instance } }, { agent_id, reply_to, request_id, status, ...outcome }) {
+    const address = reply_to ?? (request_id && (await returnAddressOf(instance, agent_id, request_id)));
+    if (address === undefined) throw InvalidInput('The response', 'reply_to: it is required without request_id');
+    if (status !== 'failure') return respond(instance, agent_id, address, { ...outcome, status });
+    const { result = 'no message' } = outcome;
+    const error =
+      outcome.error ?? errorInText.parse(clip(typeof result === 'string' ? result : JSON.stringify(result), 2000));
+    return respond(instance, agent_id, address, { ...outcome, status: 'error', error });
+  },
 });
 
 const publishEvent = operation({

@@ -17,7 +17,16 @@ export function documentAliases(schemas: Readonly<Record<string, Schema>>): Reco
   const result = { ...schemas };
   for (const [name, table] of Object.entries(REQUEST_ALIASES)) result[name] = ofRequest(table, schemas[name]!);
   for (const [name, table] of Object.entries(RESPONSE_ALIASES)) result[name] = ofResponse(table, schemas[name]!);
+  const response = schemas.AgentResponse!;
+  const message = { ...messageFields(), type: { type: 'string', const: 'response' }, response: { type: 'object' } };
+  result.AgentResponse = { ...response, properties: { ...response.properties, ...message } };
   return result;
+}
+
+function messageFields(): Record<string, Schema> {
+  const fields = z.toJSONSchema(z.object(envelopeFields), { io: 'input' }).properties as Record<string, Schema>;
+  const description = 'Only in a coordination message.';
+  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, { ...field, description }]));
 }
 
 function or(schema: Schema, type: string): Schema {
@@ -41,9 +50,7 @@ function ofRequest(body: BodyAliases, schema: Schema): Schema {
   for (const [name, value] of Object.entries(constants)) properties[name] = { type: 'string', const: value };
   const replacedBy = new Map(derived?.fields.map((field) => [field, derived.with]));
   if (envelope !== undefined) {
-    const fields = z.toJSONSchema(z.object(envelopeFields), { io: 'input' }).properties as Record<string, Schema>;
-    for (const [name, field] of Object.entries(fields))
-      properties[name] = { ...field, description: 'Only in a coordination message.' };
+    Object.assign(properties, messageFields());
     const own = properties.type;
     if (envelope !== 'any')
       properties.type = { ...own, type: 'string', enum: [...((own?.enum as string[] | undefined) ?? []), envelope] };

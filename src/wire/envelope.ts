@@ -54,4 +54,33 @@ function bodyOf(type: EnvelopeType, given: Fields, session: string | undefined):
   return { body: given[type] as Fields, agent: source.agent };
 }
 
+/** A request with `to` is answered by a coordination message. One with `target` gets a response event. */
+const isExchange = (sent: unknown): sent is Fields & { readonly source: Fields } =>
+  isFields(sent) && isEnvelope(sent) && sent.type === 'request' && isFields(sent.request) && sent.request.to != null;
+
+/** Makes the translated body of such a request an event, whose failure is a response too. */
+export function asRequestEvent(sent: Fields, body: Fields): Fields {
+  if (!isExchange(sent)) return body;
+  const { target: target_agent, ...rest } = body;
+  return { event_type: 'agent_request', event_id: sent.id, source_agent: sent.source.agent, target_agent, ...rest };
+}
+
+/** Adds the coordination message to the event that responds to such a request. The strict form is only that message. */
+export function withResponseMessage(sent: unknown, event: Fields, isStrict: boolean): Fields {
+  if (!isExchange(sent) || event.event_type !== 'agent_response') return event;
+  const { request_id, status, result = null, error } = event;
+  const message = {
+    id: event.event_id,
+    timestamp: event.created_at,
+    source: { agent: event.source_agent, session: sent.source.session ?? null },
+    type: 'response',
+    response:
+      status === 'success'
+        ? { request_id, status, result }
+        : { request_id, status: 'failure', result: result ?? { error } },
+  };
+  // The caller must still learn that the result is untrusted.
+  return isStrict ? { ...message, untrusted: event.untrusted ?? undefined } : { ...event, ...message };
+}
+
 const isType = (name: string): boolean => (ENVELOPE_TYPES as readonly string[]).includes(name);

@@ -5,7 +5,7 @@ import { digestOf } from '../base/json/digest.js';
 import { agentName } from '../base/names.js';
 import { validate } from '../base/validation/validate.js';
 import { errorInText } from './agent-events.js';
-import { type EnvelopeUse, isEnvelope, openEnvelope } from './envelope.js';
+import { asRequestEvent, type EnvelopeUse, isEnvelope, openEnvelope } from './envelope.js';
 import { swarm } from './swarm.js';
 import { duration, type Fields, isFields, objectAsText } from './values.js';
 
@@ -64,7 +64,7 @@ const finding: BodyAliases = {
 /** By the name of the body's schema in the OpenAPI document. An empty entry only makes null mean absent. */
 export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
   AgentRegistration: card,
-  AgentRequest: { envelope: 'request' },
+  AgentRequest: { envelope: 'request', aliases: { to: 'target', capability: 'action' } },
   RequestOutcome: { envelope: 'response', widened: { error: { type: 'string', schema: errorInText } } },
   NewSession: {},
   Joining: {},
@@ -143,7 +143,8 @@ export async function fromAliases(
     throw InvalidInput('The message', `source.agent: it differs from the header ${ACTING_AGENT}; send only one`);
   const given = message?.body ?? sent;
   const caller = { agent };
-  const body = translateFields(table, schema, given, [], caller);
+  const translated = translateFields(table, schema, given, [], caller);
+  const body = table.envelope === 'request' ? asRequestEvent(sent, translated) : translated;
   const { derived } = table;
   const derives = derived !== undefined && given[derived.with] != null && derived.fields.some((one) => !(one in body));
   return { body: derives ? { ...(await derived.read(body, lookup)), ...body } : body, actingAgent: caller.agent };

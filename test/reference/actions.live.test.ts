@@ -110,11 +110,19 @@ describe.each([
     const { repo_url, trunk, pulls } = await shop();
     const review = await call('code-review', 'review_pr', { repo_url, pr_number: 2 });
     expect(review).toMatchObject({ repo_url, pr_number: 2, commit: pulls[1], base: trunk, verdict: 'request_changes' });
+    expect(review).toMatchObject({
+      approved: false,
+      comments: expect.arrayContaining([expect.stringMatching(/^price\.js:1: /)]),
+    });
     expect(review.findings[0]).toMatchObject({ file: 'price.js', line: 1 });
     expect(JSON.stringify(review)).not.toContain(w.settings.WORKSPACE_DIR);
     const tests = (more: object) => call('cicd', 'run_tests', { repo_url, pr_number: null, commit_sha: null, ...more });
-    expect(await tests({ pr_number: '2' })).toMatchObject({ commit: pulls[1], status: 'failed' });
-    expect(await tests({ commit_sha: pulls[0] })).toMatchObject({ commit: pulls[0], status: 'passed' });
+    expect(await tests({ pr_number: '2' })).toMatchObject({ commit: pulls[1], status: 'failed', all_passed: false });
+    expect(await tests({ commit_sha: pulls[0] })).toMatchObject({
+      commit: pulls[0],
+      status: 'passed',
+      all_passed: true,
+    });
   });
 
   it('returns documentation as text', async () => {
@@ -199,7 +207,7 @@ it("deploys with the default branch's own commands, and rolls back with them", a
   const commands = { deploy: `echo $DEPLOY_ENVIRONMENT $DEPLOY_COMMIT > ${live}`, health: `grep -q own ${live}` };
   await aCommit(repo, { [PROJECT_FILE]: JSON.stringify(commands) });
   await deploy(repo_url, 'own', trunk);
-  expect(await deploy(repo_url, 'own', 'pr-1')).toMatchObject({ commit: pulls[0], url: null, healthy: true });
+  expect(await deploy(repo_url, 'own', 'pr-1')).toMatchObject({ commit: pulls[0], url: null, status: 'deployed' });
   await writeFile(live, '');
   const { fix_parameters } = await request('cicd', 'diagnose', { issue: (await health('own')).issues[0] });
   expect(await request('cicd', 'apply_fix', fix_parameters)).toMatchObject({ applied: true });

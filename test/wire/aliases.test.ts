@@ -185,3 +185,45 @@ describe('swarm files', () => {
     );
   });
 });
+
+it('counts all three ballots of a vote on an action, and names the action', async () => {
+  const { id } = await post(`${ROOT}/votes`, { proposal: { action: 'rollback' }, voters: ['ann', 'bob', 'cy'] });
+  for (const [agent, vote] of Object.entries({ ann: 'yes', bob: 'yes', cy: 'abstain' }))
+    expect((await api.ask(`POST ${ROOT}/votes/${id}/ballots`, { body: { agent, vote } })).status).toBe(204);
+  expect(await get(`${ROOT}/votes/${id}`)).toMatchObject({
+    decision: 'approved',
+    action: 'rollback',
+    votes_for: 2,
+    votes_against: 0,
+    abstentions: 1,
+  });
+});
+
+it.each(['success', 'failure'])('exchanges a request and a response with the status %s', async (status) => {
+  await post('/register', { agent_id: 'ann', agent_name: 'ann', capabilities: ['count'], request_delivery: 'claim' });
+  const message = (type: string, agent: string, body: object) => ({
+    id: 'm-1',
+    source: { agent, session: 's' },
+    type,
+    [type]: body,
+  });
+  const ask = (to: string) =>
+    post('/api/v1/requests', message('request', 'ben', { to, capability: 'count', parameters: { a: 1 } }), {
+      'muster-strict-events': 'true',
+    });
+  const asked = ask('any');
+  const [{ request }] = (await post('/agents/ann/requests/claim', {})).requests;
+  expect(request).toMatchObject({ source_agent: 'ben', action: 'count', parameters: { a: 1 } });
+  const response = { request_id: request.event_id, status, result: { n: 2 } };
+  expect((await post('/agents/cy/requests/respond', message('response', 'cy', response))).code).toBe('INVALID_INPUT');
+  await post('/agents/ann/requests/respond', message('response', 'ann', response));
+  expect(await asked).toEqual({
+    ...message('response', 'ann', { ...response, request_id: 'm-1' }),
+    id: expect.any(String),
+    timestamp: expect.any(String),
+  });
+  expect((await ask('nobody')).response).toMatchObject({
+    status: 'failure',
+    result: { error: expect.stringContaining('NO_AGENT') },
+  });
+});

@@ -7,6 +7,7 @@ import { isDirectReply, replyExchange } from '../../base/bus/names.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord, withoutStack } from '../../base/errors/record.js';
+import { digestOf } from '../../base/json/digest.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
 import { redactText } from '../../base/telemetry/redact.js';
@@ -28,6 +29,7 @@ import { translate } from '../../wire/requests.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
 const CLOCK_SKEW_MS = 2000;
+const LATE_RESPONSE_MS = 60_000;
 
 export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error' | 'untrusted'>;
 
@@ -138,6 +140,25 @@ function refusalOf(agent: AgentRecord, request: RequestEvent, check: InputCheck 
   }
 }
 
+const addressId = (agent: string, request: string): string => digestOf([agent, request]);
+
+/** Lets the agent respond by the request's id. Never rejects, since `reply_to` works without the store. */
+export function keepReturnAddress({ ports, emitter }: Instance, agent: string, relayed: RelayedRequest): Promise<void> {
+  const { request, reply_to } = relayed;
+  const keepMs = Math.ceil(request.timeout_seconds * 1000) + LATE_RESPONSE_MS;
+  return ports.returnAddresses
+    .put(addressId(agent, request.event_id), reply_to, keepMs)
+    .catch((error) => reportFailure(emitter, 'return address', error));
+}
+
+/** The `reply_to` of a request that the agent has claimed. Rejects with INVALID_INPUT or STORE_UNAVAILABLE. */
+export async function returnAddressOf({ ports }: Instance, agent: string, request: string): Promise<string> {
+  const found = await ports.returnAddresses.find(addressId(agent, request));
+  if (found !== undefined) return found;
+  const problem = `request_id: agent '${agent}' has no such request, or it has timed out; send the \`event_id\` of a claimed request`;
+  throw InvalidInput('The response', problem);
+}
+
 /** Sends the agent's response to the caller, who ignores a repeat. Rejects with INVALID_INPUT or an error of the bus. */
 export async function respond(instance: Instance, agent: string, replyTo: string, outcome: Outcome): Promise<void> {
   const { ports, config, emitter } = instance;
@@ -159,7 +180,7 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     status,
     ...(status === 'success'
       ? { result }
-      : { error: error && { code: error.code, message: redactText(error.message) } }),
+      : { result: result ?? undefined, error: error && { code: error.code, message: redactText(error.message) } }),
     untrusted: address.untrusted ?? outcome.untrusted,
     duration_ms,
     created_at: isoTime(now),

@@ -9,7 +9,7 @@ import type { AgentCard, AgentRecord } from '../../features/registry/contract.js
 import { requestDelivery } from '../../features/requests/delivery.js';
 import { inputCheckOf } from '../../manager/on-behalf/input-check.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
-import { admit, type RelayedRequest, readRequest, requestFor } from './request-relay.js';
+import { admit, keepReturnAddress, type RelayedRequest, readRequest, requestFor } from './request-relay.js';
 
 export interface RequestClaim extends PollOptions {
   /** The capabilities that the caller's credentials allow. Default: all. */
@@ -68,8 +68,10 @@ export class HttpRequests {
       () => agent.draining,
     );
     const check = claim.validatesInput ? inputCheckOf(capabilities) : undefined;
-    return requests
+    const admitted = requests
       .filter((relayed) => admit(this.#instance, { ...agent, draining }, relayed, check))
       .map((relayed) => ({ ...relayed, request: requestFor(agent, relayed.request) }));
+    await Promise.all(admitted.map((relayed) => keepReturnAddress(this.#instance, id, relayed)));
+    return admitted;
   }
 }

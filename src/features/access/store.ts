@@ -1,5 +1,6 @@
 // The authentication interface, which identifies the sender of a request, and the stores of credentials.
 import { z } from 'zod';
+import type { ExpiringStore } from '../../base/expiring.js';
 import { agentName } from '../../base/names.js';
 import { bound, type Principal, role, type StreamGrant, scope } from './contract.js';
 
@@ -20,12 +21,8 @@ export interface Authenticator {
   authenticate(credentials: Credentials): Promise<Principal>;
 }
 
-/** The grants of stream tokens, by the token's digest. Both methods reject with STORE_UNAVAILABLE. */
-export interface StreamTokenStore {
-  /** The grant is deleted after `keepMs`. */
-  put(digest: string, grant: StreamGrant, keepMs: number): Promise<void>;
-  find(digest: string): Promise<StreamGrant | undefined>;
-}
+/** The grants of stream tokens, by the token's digest. */
+export type StreamTokenStore = ExpiringStore<StreamGrant>;
 
 /** The stored record of a key. Times are ISO 8601. */
 export const keyRecord = z.strictObject({

@@ -1,4 +1,4 @@
-// client.notifications: rules that report approvals and failures to Slack or to a webhook.
+// client.notifications: rules that report approvals and failures to Slack, Linear or a webhook.
 import { randomBytes } from 'node:crypto';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { isLoopback } from '../../base/net/loopback.js';
@@ -44,6 +44,10 @@ export class Notifications {
     const { name, url_env, secret_env = url_env } = checked;
     const problem = secretNameProblem(config, url_env) ?? secretNameProblem(config, secret_env);
     if (problem !== undefined) throw InvalidInput(WHAT, problem);
+    if (checked.format === 'linear' && (checked.team === undefined || checked.secret_env === undefined))
+      throw InvalidInput(WHAT, "the format 'linear' requires team, and secret_env for the API key");
+    if (checked.format !== 'linear' && checked.team !== undefined)
+      throw InvalidInput(WHAT, "team: it applies only to the format 'linear'");
     for (;;) {
       const [all, now] = await Promise.all([ports.notifications.list(), ports.schedules.now()]);
       const before = all.find((one) => one.spec.name === name);

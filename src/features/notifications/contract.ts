@@ -17,10 +17,14 @@ export const notificationRuleSpec = z.strictObject({
   name: ruleName,
   on: z.array(z.enum(NOTIFIED_EVENTS)).min(1).max(NOTIFIED_EVENTS.length).meta({ description: 'What to report.' }),
   url_env: secretName.meta({ description: "The managers' environment variable that holds the receiver's URL." }),
-  format: z.enum(['slack', 'webhook']).default('webhook').meta({
-    description: 'slack: a message for an incoming webhook of Slack. webhook: JSON, per Standard Webhooks.',
+  format: z.enum(['slack', 'webhook', 'linear']).default('webhook').meta({
+    description:
+      'slack: a message for an incoming webhook of Slack. webhook: JSON, per Standard Webhooks. linear: an issue in Linear.',
   }),
-  secret_env: secretName.optional().meta({ description: 'The environment variable that holds the signing secret.' }),
+  secret_env: secretName
+    .optional()
+    .meta({ description: 'The environment variable that holds the signing secret, or the API key of Linear.' }),
+  team: z.guid().optional().meta({ description: 'For Linear: the UUID of the team that gets the issues.' }),
   /** Restricts the rule to `capabilities`, or excludes `except_capabilities`. */
   filters: z
     .strictObject({

@@ -1,6 +1,6 @@
-// The bodies of notifications: a Slack message, or the JSON of a webhook. Links only open pages of the dashboard.
+// The bodies of notifications: a Slack message, a Linear issue, or the JSON of a webhook. Links only open pages of the dashboard.
 import { clip } from '../../base/clip.js';
-import type { CheckedRule, Notification } from './contract.js';
+import type { Notification } from './contract.js';
 
 /** Slack's limit for the text of a section. */
 const MAX_SECTION = 3000;
@@ -17,13 +17,38 @@ const headlineOf = ({ event, count }: Notification): string =>
   `${count.toLocaleString('en-US')} ${HEADLINES[event][count === 1 ? 0 : 1]}`;
 
 /** `dashboard` is MUSTER_DASHBOARD_URL. */
-export function bodyOf(format: CheckedRule['format'], notification: Notification, dashboard?: string): object {
-  const base = dashboard?.replace(/(\/ui)?\/*$/, '/ui');
-  const urlOf = (page: string): string | undefined => base && base + page;
-  return (format === 'slack' ? slackBody : webhookBody)(notification, urlOf);
+export function bodyOf(format: 'slack' | 'webhook', notification: Notification, dashboard?: string): object {
+  return (format === 'slack' ? slackBody : webhookBody)(notification, urlsIn(dashboard));
 }
 
 type UrlOf = (page: string) => string | undefined;
+
+function urlsIn(dashboard: string | undefined): UrlOf {
+  const base = dashboard?.replace(/(\/ui)?\/*$/, '/ui');
+  return (page) => base && base + page;
+}
+
+function footerOf({ count, items, rule }: Notification): string {
+  const omitted = count - items.reduce((sum, item) => sum + item.count, 0);
+  return `${omitted > 0 ? `${omitted.toLocaleString('en-US')} more are not listed. ` : ''}Muster rule: ${rule}`;
+}
+
+const textOf = ({ title, detail, count }: Notification['items'][number]): string =>
+  [count === 1 ? title : `${count.toLocaleString('en-US')} × ${title}`, ...(detail ? [detail] : [])].join('\n');
+
+/** Users' text appears only in code blocks, in which Linear interprets no mention, link or markup. */
+export function linearIssue(notification: Notification, dashboard?: string): { title: string; description: string } {
+  const parts = notification.items.flatMap((item) => {
+    const url = urlsIn(dashboard)(item.page)?.replace(/[\s()<>]/g, (char) => `%${Buffer.from(char).toString('hex')}`);
+    return [fenced(textOf(item)), url ? `[Open in the dashboard](${url})` : fenced(item.command)];
+  });
+  return { title: `Muster: ${headlineOf(notification)}`, description: [...parts, footerOf(notification)].join('\n\n') };
+}
+
+function fenced(text: string): string {
+  const fence = '`'.repeat(Math.max(2, ...(text.match(/`+/g) ?? []).map(({ length }) => length)) + 1);
+  return `${fence}\n${text}\n${fence}`;
+}
 
 function webhookBody(notification: Notification, urlOf: UrlOf): object {
   const { id, rule, event, at, count } = notification;
@@ -33,19 +58,16 @@ function webhookBody(notification: Notification, urlOf: UrlOf): object {
 
 /** Users' text appears only as `plain_text`, in which Slack interprets no mention, link or markup. */
 function slackBody(notification: Notification, urlOf: UrlOf): object {
-  const { count, items, rule } = notification;
   const headline = headlineOf(notification);
-  const omitted = count - items.reduce((sum, item) => sum + item.count, 0);
-  const blocks = items.flatMap(({ title, detail, count: size, page, command }) => {
-    const url = urlOf(page);
-    const lines = [size === 1 ? title : `${size.toLocaleString('en-US')} × ${title}`, ...(detail ? [detail] : [])];
+  const blocks = notification.items.flatMap((item) => {
+    const url = urlOf(item.page);
     const link = url && { type: 'mrkdwn', text: `<${escaped(url)}|Open in the dashboard>`, verbatim: true };
     return [
-      { type: 'section', text: plain(lines.join('\n')) },
-      { type: 'context', elements: [link ?? plain(command)] },
+      { type: 'section', text: plain(textOf(item)) },
+      { type: 'context', elements: [link ?? plain(item.command)] },
     ];
   });
-  const footer = `${omitted > 0 ? `${omitted.toLocaleString('en-US')} more are not listed. ` : ''}Muster rule: ${rule}`;
+  const footer = footerOf(notification);
   return {
     text: headline,
     unfurl_links: false,

@@ -1,9 +1,5 @@
 // Posts one notification. The URL is a secret, so no error mentions any part of it.
-import { request as requestHttp } from 'node:http';
-import { request as requestHttps } from 'node:https';
-import { failedResponseIn } from '../../base/errors/failed-response.js';
 import { errorRecord } from '../../base/errors/record.js';
-import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { callbackRules, guardedLookup, urlProblem } from '../../base/net/addresses.js';
 import { webhookHeaders } from '../../base/net/webhook-signature.js';
 import type { Config } from '../../base/process/config.js';
@@ -11,15 +7,10 @@ import { secretFromEnv } from '../../base/process/secrets.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Notification, StoredRule } from './contract.js';
 import { bodyOf } from './formats.js';
+import { createIssue } from './linear.js';
+import { refusalOf, senderTo, type Undelivered } from './send.js';
 
-export const POST_TIMEOUT_MS = 10_000;
-/** Retryable status codes below 500: timeout, too early, too many requests. */
-const RETRIED_STATUS = new Set([408, 425, 429]);
 const MAX_REASON_CHARS = 100;
-
-export interface Undelivered extends RetryAdvice {
-  readonly problem: string;
-}
 
 type Receiver = { readonly url: URL; readonly secret: string | undefined } | { readonly problem: string };
 
@@ -35,6 +26,8 @@ export function receiverOf(config: Config, { spec, isLocal }: StoredRule): Recei
   }
   const problem = urlProblem(url, callbackRules(config, isLocal));
   if (problem !== undefined) return { problem: `the value of ${spec.url_env} is refused: ${problem}` };
+  if (spec.format === 'linear' && !/^[ -~]+$/.test(secret?.trim() ?? ''))
+    return { problem: `the value of ${spec.secret_env} is not an API key` };
   return { url: new URL(url), secret };
 }
 
@@ -46,7 +39,7 @@ function reasonIn(body: string, url: URL): string | undefined {
     : undefined;
 }
 
-/** Resolves to undefined on a 2xx response. Redirects are not followed, since their target has not been checked. */
+/** Resolves to undefined if the receiver has accepted the notification. */
 export async function post(
   config: Config,
   clock: Clock,
@@ -57,50 +50,18 @@ export async function post(
   // The next attempt may run on a manager that has the variable.
   if ('problem' in receiver) return { problem: receiver.problem, retryable: true };
   const { url, secret } = receiver;
-  const body = Buffer.from(JSON.stringify(bodyOf(rule.spec.format, notification, config.MUSTER_DASHBOARD_URL)));
+  const { format, team } = rule.spec;
+  const dashboard = config.MUSTER_DASHBOARD_URL;
+  const send = senderTo(url, guardedLookup(callbackRules(config, rule.isLocal)), clock);
+  if (format === 'linear')
+    return createIssue(send, { team: team!, authorization: secret!.trim(), dashboard }, notification, clock.now());
+  const body = Buffer.from(JSON.stringify(bodyOf(format, notification, dashboard)));
+  const isAccepted = (status: number): boolean => status >= 200 && status < 300;
   const headers = webhookHeaders(secret, clock, notification.id, body);
-  return new Promise((resolve) => {
-    const send = url.protocol === 'https:' ? requestHttps : requestHttp;
-    const sent = send(url, { method: 'POST', headers, lookup: guardedLookup(callbackRules(config, rule.isLocal)) });
-    /** Set once the status is known. It stands if the body never ends. */
-    let refusal: Undelivered | undefined;
-    const cancel = clock.after(POST_TIMEOUT_MS, () => {
-      resolve(
-        refusal ?? { problem: `the receiver did not respond within ${POST_TIMEOUT_MS / 1000} s`, retryable: true },
-      );
-      sent.destroy();
-    });
-    sent.once('close', () => {
-      cancel();
-      resolve(refusal ?? { problem: 'the receiver closed the connection', retryable: true });
-    });
-    sent.on('error', (error) => {
-      const { code } = errorRecord(error);
-      if (refusal !== undefined) resolve(refusal);
-      else if (code !== 'FORBIDDEN') resolve({ problem: `the receiver is unreachable (${code})`, retryable: true });
-      else resolve({ problem: 'MUSTER_CALLBACK_HOSTS does not allow the address of the receiver', retryable: false });
-    });
-    sent.once('response', (response) => {
-      const status = response.statusCode ?? 0;
-      const { retryAfterMs } = failedResponseIn([{ status, headers: response.headers }], clock.now()) ?? {};
-      if (status >= 200 && status < 300) {
-        response.destroy();
-        return resolve(undefined);
-      }
-      const retryable = status >= 500 || RETRIED_STATUS.has(status);
-      const problem = `the receiver responded with ${status}`;
-      const failure = { problem, retryable, retryAfterMs, rateLimited: status === 429 };
-      refusal = failure;
-      let text = '';
-      response.on('data', (chunk) => {
-        text += chunk;
-        if (text.length > MAX_REASON_CHARS) response.destroy();
-      });
-      response.once('end', () => {
-        const reason = reasonIn(text, url);
-        resolve(reason === undefined ? failure : { ...failure, problem: `${problem} (${reason})` });
-      });
-    });
-    sent.end(body);
-  });
+  const received = await send(body, headers, (status) => (isAccepted(status) ? 0 : MAX_REASON_CHARS));
+  if ('problem' in received) return received;
+  if (isAccepted(received.status)) return undefined;
+  const refusal = refusalOf(received, clock.now());
+  const reason = reasonIn(received.text, url);
+  return reason === undefined ? refusal : { ...refusal, problem: `${refusal.problem} (${reason})` };
 }

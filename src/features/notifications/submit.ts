@@ -4,7 +4,7 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import type { Instance } from '../instance.js';
 import { submitTask, toSpec } from '../tasks/client.js';
 import { NOTIFY_CAPABILITY, type Notification, type StoredRule, notification as schema } from './contract.js';
-import { POST_TIMEOUT_MS } from './post.js';
+import { POST_TIMEOUT_MS } from './send.js';
 
 const RETRY: RetryPolicy = { max_attempts: 12, base_ms: 1000, factor: 3, cap_ms: 900_000 };
 /** Ends a task that no manager takes, for example because all were restarted after the last rule was removed. */

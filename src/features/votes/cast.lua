@@ -1,7 +1,8 @@
 -- Counts a ballot, and ends the vote if the remaining ballots cannot change its result. Mirrors
 -- features/votes/rules.ts.
 --
--- ARGV[4..]: id, voter, choice: "yes" | "no" | "abstain", ballot: JSON, untrusted: JSON | ''
+-- ARGV[4..]: id, voter, choice: "yes" | "no" | "abstain", ballot: JSON, untrusted: JSON | '',
+--   whether it counts after the decision: 1 | 0
 -- Reply:
 --   {"counted"}
 --   {"ended", all fields of the vote}: counted, and the vote has ended
@@ -10,7 +11,7 @@
 --   {"stranger"}: not one of the voters
 --   {"over"}
 --   {"unknown"}: there is no such vote
-local id, voter, choice, ballot, untrusted = unpack(ARGV, 4, 8)
+local id, voter, choice, ballot, untrusted, accepts_late = unpack(ARGV, 4, 9)
 local key = vote_key(id)
 local vote = HMGET(key, VOTE.opened_at, VOTE.closes_at, VOTE.decision, VOTE.quorum, VOTE.thousandths)
 if not vote.opened_at then return { 'unknown' } end
@@ -20,13 +21,14 @@ if before ~= '' then
   local _, space = string.find(before, ' ', 1, true)
   return { string.sub(before, space + 1) == ballot and 'repeated' or 'cast' }
 end
-if vote.decision or now >= tonumber(vote.closes_at) then return { 'over' } end
+if (vote.decision and accepts_late ~= '1') or now >= tonumber(vote.closes_at) then return { 'over' } end
 
 redis.call('HSET', ballots_key(id), voter, string.format('%.0f', now) .. ' ' .. ballot)
 if untrusted ~= '' then redis.call('HSETNX', key, VOTE.untrusted_ballot, untrusted) end
 redis.call('ZREM', due_key(voter), place_of(id, vote.opened_at))
 redis.call('HINCRBY', key, VOTE.silent, -1)
 redis.call('HINCRBY', key, choice == 'yes' and VOTE.yes or choice == 'no' and VOTE.no or VOTE.abstain, 1)
+if vote.decision then return { 'counted' } end
 
 local counted = redis.call('HMGET', key, VOTE.yes, VOTE.no, VOTE.silent)
 local yes, no, silent = tonumber(counted[1]), tonumber(counted[2]), tonumber(counted[3])

@@ -19,6 +19,7 @@ import { BallotWatcher } from './ballot-watcher.js';
 import { announceEnded } from './closer.js';
 import { type BallotSpec, ballotSpec, type Quorum, toThousandths, type Vote, voteSpec } from './contract.js';
 import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';
+import { proposedAction } from './rules.js';
 import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
 
 export interface VoteOptions {
@@ -130,7 +131,12 @@ export class Votes {
 
   async #cast(id: string, identity: string, ballot: BallotSpec): Promise<void> {
     if (this.#deps.marks.tenant !== undefined) await this.#found(id);
-    const answer = await this.#instance.ports.votes.cast(id, identity, ballot, this.#deps.marks.mark);
+    const cast = (acceptsLate: boolean) =>
+      this.#instance.ports.votes.cast(id, identity, ballot, this.#deps.marks.mark, acceptsLate);
+    let answer = await cast(false);
+    // A vote on an action reports every voter's ballot. Its decision is final all the same.
+    if (answer.outcome === 'over' && proposedAction((await this.#found(id)).question) !== undefined)
+      answer = await cast(true);
     switch (answer.outcome) {
       case 'unknown':
         throw VoteNotFound(id);
@@ -276,9 +282,11 @@ export function toVote(stored: StoredVote, ballots?: readonly StoredBallot[]): V
   };
   if (result === undefined) return vote;
   const { endedAt, ...counts } = result;
+  const action = result.decision === 'approved' ? proposedAction(question) : undefined;
   return {
     ...vote,
     ...counts,
+    ...(action !== undefined && { action }),
     ended_at: iso(endedAt),
     ...(ballots === undefined ? {} : { ballots: ballots.map((ballot) => ({ ...ballot, at: iso(ballot.at) })) }),
   };

@@ -83,6 +83,7 @@ export const vote = z.strictObject({
     description:
       'Absent while the vote is open. approved: the quorum voted yes. rejected: the quorum could no longer be reached. expired: the vote timed out undecided, which is not an approval.',
   }),
+  action: z.string().optional().meta({ description: 'The `action` of the proposal, if the vote has approved it.' }),
   /** When it ended. */
   ended_at: z.string().optional(),
   yes: count.meta({ description: 'The number of yes ballots. All counts are absent while the vote is open.' }),

@@ -53,7 +53,13 @@ export class MemoryVoteStore implements VoteStore {
     return 'opened';
   }
 
-  async cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted): Promise<CastResult> {
+  async cast(
+    id: string,
+    voter: string,
+    ballot: BallotSpec,
+    mark?: Untrusted,
+    acceptsLate = false,
+  ): Promise<CastResult> {
     const kept = this.#votes.get(id);
     if (kept === undefined) return { outcome: 'unknown' };
     const { vote, ballots } = kept;
@@ -61,9 +67,14 @@ export class MemoryVoteStore implements VoteStore {
     const before = ballots.get(voter);
     if (before !== undefined) return { outcome: isSame(before, ballot) ? 'repeated' : 'cast' };
     const at = this.#clock.now();
-    if (vote.result !== undefined || at >= vote.closesAt) return { outcome: 'over' };
+    if ((vote.result !== undefined && !acceptsLate) || at >= vote.closesAt) return { outcome: 'over' };
     ballots.set(voter, { ...ballot, voter, at });
     kept.ballotMark ??= structuredClone(mark);
+    if (vote.result !== undefined) {
+      const result = { ...vote.result, ...countsOf(kept) };
+      this.#votes.set(id, { ...kept, vote: { ...marked(kept.ballotMark), ...vote, result } });
+      return { outcome: 'counted' };
+    }
     const decision = decide(vote, countsOf(kept));
     return decision === undefined
       ? { outcome: 'counted' }

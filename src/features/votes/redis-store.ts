@@ -54,8 +54,14 @@ export class RedisVoteStore implements VoteStore {
     return answer as 'opened' | 'repeated' | 'conflict';
   }
 
-  async cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted): Promise<CastResult> {
-    const args = [id, voter, ballot.choice, ballotText(ballot), JSON.stringify(mark) ?? ''];
+  async cast(
+    id: string,
+    voter: string,
+    ballot: BallotSpec,
+    mark?: Untrusted,
+    acceptsLate = false,
+  ): Promise<CastResult> {
+    const args = [id, voter, ballot.choice, ballotText(ballot), JSON.stringify(mark) ?? '', acceptsLate ? 1 : 0];
     const [outcome, fields] = (await this.#run('cast', args)) as [string, string[]];
     if (outcome === 'ended') return { outcome: 'counted', ended: toVote(id, recordOf(fields)) };
     return { outcome } as CastResult;

@@ -1,4 +1,5 @@
 // How votes are decided. cast.lua implements the same rules.
+import { objectInText } from '../../wire/values.js';
 import type { Choice, Decision, Quorum } from './contract.js';
 
 export interface Terms {
@@ -9,6 +10,12 @@ export interface Terms {
 
 /** `silent`: voters without a ballot. */
 export type Counts = Readonly<Record<Choice | 'silent', number>>;
+
+/** The `action` of a question that is a proposal, as JSON. */
+export function proposedAction(question: string): string | undefined {
+  const action = objectInText(question)?.action;
+  return typeof action === 'string' ? action : undefined;
+}
 
 /** How many of the non-abstaining voters must vote yes. At least one. */
 export function neededYes({ quorum, thousandths = 1000 }: Terms, voting: number): number {

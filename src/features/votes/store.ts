@@ -71,9 +71,9 @@ export interface VoteStore {
   open(vote: NewVote): Promise<'opened' | 'repeated' | 'conflict'>;
   /**
    * Only the first ballot of each voter counts. Ends the vote as soon as the remaining ballots cannot change its
-   * result.
+   * result. With `acceptsLate`, a ballot still counts after that until the vote's time is up.
    */
-  cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted): Promise<CastResult>;
+  cast(id: string, voter: string, ballot: BallotSpec, mark?: Untrusted, acceptsLate?: boolean): Promise<CastResult>;
   find(id: string): Promise<StoredVote | undefined>;
   /**
    * Records whether a task still has to read the result. A vote with such readers outlives its retention, until KEPT_MS

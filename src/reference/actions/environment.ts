@@ -35,6 +35,7 @@ export const deployService = capability('deploy_service', {
     replace: z.boolean().nullish().describe('Whether to deploy even if the environment serves another repository'),
   }),
   output: deploySiteOutput.pick({ release: true, build: true, notes: true }).extend({
+    status: z.enum(['deployed', 'unhealthy']).describe('unhealthy: the version is live, but has `issues`'),
     environment: z.string(),
     version: z.string(),
     url: z.string().nullable(),
@@ -55,7 +56,9 @@ export const deployService = capability('deploy_service', {
     const wanted = deploySiteInput.parse({ repo: source.path, head, name: environment, environment, install: true });
     const deployed = await deploySite(wanted, context, earlier);
     const state = await stateOf(environment, context);
-    return { ...deployed, environment, version, url: deployed.url || null, ...healthOf(environment, state) };
+    const checked = healthOf(environment, state);
+    const status = checked.healthy ? ('deployed' as const) : ('unhealthy' as const);
+    return { ...deployed, status, environment, version, url: deployed.url || null, ...checked };
   }),
 );
 

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { Context } from '../../agent/attempt/context.js';
 import { capability, type Offer } from '../../agent/capability.js';
 import { defaultBase } from '../../repositories/repository.js';
-import { runTests, runTestsInput, runTestsOutput } from '../cicd.js';
+import { isUntested, runTests, runTestsInput, runTestsOutput } from '../cicd.js';
 import { codeReview, codeReviewInput, codeReviewOutput } from '../code-review.js';
 import { commitFields, keptDirectory, refField } from '../context.js';
 import { writeDocs, writeDocsInput } from '../documentation.js';
@@ -18,7 +18,12 @@ const paths = { repo: true, files: true } as const;
 
 export const reviewPr = capability('review_pr', {
   input: z.object({ repo_url: repoUrlField, pr_number: prNumberField }),
-  output: codeReviewOutput.omit(paths).extend({ repo_url: z.string(), pr_number: z.int() }),
+  output: codeReviewOutput.omit(paths).extend({
+    repo_url: z.string(),
+    pr_number: z.int(),
+    approved: z.boolean().describe('Whether the verdict is approve'),
+    comments: z.array(z.string()).describe('One for each finding, and for each check that was skipped'),
+  }),
   description: 'Reviews a pull request of a remote repository against the default branch',
   costEstimate: '~10s compute',
   tags: ['git', 'read'],
@@ -26,7 +31,12 @@ export const reviewPr = capability('review_pr', {
   const { source, commit } = await fetchWanted(input, context);
   const base = await defaultBase(source, commit, context.signal);
   const wanted = codeReviewInput.parse({ repo: source.path, base, head: commit });
-  return { ...input, ...(await codeReview(wanted, context, languageModel(context))) };
+  const review = await codeReview(wanted, context, languageModel(context));
+  const comments = [
+    ...review.findings.map(({ file, line, message }) => `${file}:${line}: ${message}`),
+    ...review.unchecked,
+  ];
+  return { ...input, ...review, approved: review.verdict === 'approve', comments };
 });
 
 export const runRemoteTests = capability('run_tests', {
@@ -35,7 +45,9 @@ export const runRemoteTests = capability('run_tests', {
     pr_number: prNumberField.nullish(),
     commit_sha: refField.nullish().describe('Takes precedence over `pr_number`; default: the default branch'),
   }),
-  output: runTestsOutput.omit(paths).extend({ repo_url: z.string() }),
+  output: runTestsOutput
+    .omit(paths)
+    .extend({ repo_url: z.string(), all_passed: z.boolean().describe('False also if no test ran') }),
   description: 'Installs the packages of a pull request or commit of a remote repository, and runs its tests',
   costEstimate: '~60s compute',
   tags: ['git', 'execute'],
@@ -43,7 +55,8 @@ export const runRemoteTests = capability('run_tests', {
   const { source, commit } = await fetchWanted({ ...input, ref: input.commit_sha }, context);
   const base = await defaultBase(source, commit, context.signal);
   const wanted = runTestsInput.parse({ repo: source.path, base, head: commit, install: true });
-  return { repo_url: input.repo_url, ...(await runTests(wanted, context)) };
+  const tests = await runTests(wanted, context);
+  return { repo_url: input.repo_url, ...tests, all_passed: tests.status === 'passed' && !isUntested(tests) };
 });
 
 export const versionField = refField.describe('`pr-123` for a pull request, or a tag, branch or commit');

@@ -89,6 +89,18 @@ export function testVoteStore(make: () => Promise<VoteStoreWorld>): void {
     expect((await store.find('merge'))!.result).toMatchObject({ yes: 2, no: 0, silent: 1 });
   });
 
+  it('counts a ballot after the decision on request, until the time is up', async () => {
+    await store.open(aVote());
+    for (const voter of ['ann', 'bob']) await store.cast('merge', voter, yes);
+    const { result } = (await store.find('merge'))!;
+    expect(await store.cast('merge', 'cy', no)).toEqual({ outcome: 'over' });
+    expect(await store.cast('merge', 'cy', no, undefined, true)).toEqual({ outcome: 'counted' });
+    expect((await store.find('merge'))!.result).toEqual({ ...result, no: 1, silent: 0 });
+    await store.open({ ...aVote(), id: 'late' });
+    world.pass(5000);
+    expect(await store.cast('late', 'cy', no, undefined, true)).toEqual({ outcome: 'over' });
+  });
+
   it('rejects ballots from non-voters, late ballots, and ballots for unknown votes', async () => {
     await store.open(aVote());
     const before = await store.find('merge');

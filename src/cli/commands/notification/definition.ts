@@ -3,7 +3,9 @@ import type { Command } from 'commander';
 import { withAction } from '../../program/command.js';
 
 export function registerNotifications(program: Command): void {
-  const group = program.command('notification').description('report approvals and failures to Slack or a webhook');
+  const group = program
+    .command('notification')
+    .description('report approvals and failures to Slack, Linear or a webhook');
   const module = () => import('./notification.js');
   withAction(
     group
@@ -11,8 +13,12 @@ export function registerNotifications(program: Command): void {
       .argument('<name>', 'the name of the rule')
       .requiredOption('--on <events>', 'comma-separated: approval.requested, task.dead, breaker.opened, budget.spent')
       .requiredOption('--url-env <variable>', "the managers' environment variable that holds the URL")
-      .option('--format <format>', 'slack or webhook (default: webhook)')
-      .option('--secret-env <variable>', 'the environment variable that holds the signing secret')
+      .option('--format <format>', 'slack, linear or webhook (default: webhook)')
+      .option(
+        '--secret-env <variable>',
+        'the environment variable that holds the signing secret, or the API key of Linear',
+      )
+      .option('--team <uuid>', 'for Linear: the team that gets the issues')
       .option('--capabilities <names>', 'report only these capabilities, comma-separated')
       .option('--except-capabilities <names>', 'do not report these capabilities, comma-separated')
       .option('--group <duration>', 'the minimum interval between notifications of one event (default: 30s)'),

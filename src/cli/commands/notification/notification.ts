@@ -20,6 +20,7 @@ export async function notificationSet(output: Output, [name]: Args, options: Opt
     url_env: text(options, 'urlEnv'),
     format: text(options, 'format'),
     secret_env: text(options, 'secretEnv'),
+    team: text(options, 'team'),
     filters: { capabilities: list('capabilities'), except_capabilities: list('exceptCapabilities') },
     group_ms: group === undefined ? undefined : readDuration(group, '--group'),
   };
