@@ -131,7 +131,9 @@ type LiveCommits = ReadonlyMap<string, string>;
 /** What the task's first attempt found live, or undefined in that attempt. Call it before anything that can fail. */
 export async function liveAtFirstAttempt(context: Context): Promise<LiveCommits | undefined> {
   let isFirst = false;
-  const live = await context.once('live commits', () => {
+  const live = await context.once('live commits', async () => {
+    // A replay has no record if an earlier version ran the task. Every stored release is newer than that.
+    if (context.kind === 'task' && (await context.client.task(context.id))?.deaths) return [];
     isFirst = true;
     return new SiteStore(context).all().map(({ name, releases }) => ({ name, commit: releases.at(-1)!.commit }));
   });

@@ -1,9 +1,13 @@
 /** Invariant: a deployment replaces only the commit that it expects, whenever the agent restarts. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { deploySite, deploySiteInput } from '../../src/reference/infrastructure.js';
+import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { agent, connect } from '../../src/index.js';
+import { deploySiteContract } from '../../src/reference/capabilities.js';
+import { deploySite, deploySiteInput, deploySiteTask } from '../../src/reference/infrastructure.js';
 import { checkSite, repairSite, resumeDeployments, stopDeployments } from '../../src/reference/sites.js';
 import { Chance } from '../../src/testing/simulation/seeded-random.js';
+import { eventually } from '../support/eventually.js';
 import { aTarget, configured } from './projects.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 
@@ -54,4 +58,32 @@ it('serves a site at its address again after a restart, and can roll it back', a
   expect([await (await fetch(url)).text(), warnings]).toEqual(['two', []]);
   await repairSite({ site, release, repair: 'roll_back' }, await context());
   expect(await (await fetch(url)).text()).toBe('one');
+});
+
+it.each(['this version', 'an earlier version'])('replays no deployment of %s over a later release', async (version) => {
+  const { commands, page } = await aTarget();
+  const repo = await aRepository({ ...configured(commands), 'page.txt': 'bad' }, { 'page.txt': 'good' });
+  const settings = { WORKSPACE_DIR: await aDirectory(), MUSTER_LOG_LEVEL: 'silent' } as const;
+  const client = await connect({ memory: true, settings });
+  let handler =
+    version === 'this version'
+      ? deploySiteTask
+      : (...[input, context]: Parameters<typeof deploySiteTask>) => deploySite(input, context);
+  const running = await agent(
+    'infrastructure',
+    deploySiteContract.handle((input, context) => handler(input, context)),
+  ).start(client);
+  try {
+    const old = await client.submit(deploySiteContract, { repo, head: 'main~1' });
+    expect((await client.outcome(old)).error).toMatchObject({ code: 'RELEASE_BROKEN' });
+    handler = deploySiteTask;
+    await client.result(await client.submit(deploySiteContract, { repo, head: 'main' }));
+    await eventually(() => client.instance.ports.letters.count(), Boolean);
+    await (await DeadLetters.of(client.instance)).replay({ filter: {} });
+    expect((await client.outcome(old)).error).toMatchObject({ code: 'LIVE_COMMIT_CHANGED' });
+    expect(await page()).toBe('good');
+  } finally {
+    await running.stop();
+    await client.close();
+  }
 });
