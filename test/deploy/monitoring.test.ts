@@ -158,6 +158,7 @@ async function known(): Promise<Set<string>> {
       activeLocks: nothing,
       storage: () => ({}),
       memory: () => undefined,
+      problems: () => [],
     },
   });
   const names = new Set(['up', ...rules.flatMap(({ record }) => record ?? [])]);
