@@ -1,7 +1,7 @@
-"""Keeps Muster's connections independent of the default executor of the application's event loop.
+"""An event loop that belongs to Muster, for the connections that must not depend on the application's loops.
 
-An event loop resolves host names in its default executor, which handlers can fill with asyncio.to_thread(). Connections
-that need a name therefore live on an event loop that belongs to Muster.
+A client may outlive the loop of its first call, as in a web server with one loop per request. Also, a loop resolves
+host names in its default executor, which handlers can fill with asyncio.to_thread().
 """
 
 import asyncio

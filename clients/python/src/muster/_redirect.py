@@ -1,11 +1,10 @@
 """Sends the calls of every client to the server of the running test, even if the client is older than the test."""
 
-import asyncio
+import functools
 import os
 import sys
 from collections.abc import Callable
 from typing import Any
-from weakref import WeakKeyDictionary
 
 import httpx
 
@@ -16,15 +15,14 @@ from .errors import InvalidConfig
 
 _TEST_RETRY = 5
 
-_test_transports: "WeakKeyDictionary[asyncio.AbstractEventLoop, Transport]" = WeakKeyDictionary()
-
 
 class ClientTransport:
-    """The connections of a client that belongs to no agent."""
+    """The connections of a client that belongs to no agent. Any event loop may use them."""
 
     def __init__(self, url: str | None, api_key: str | None, retry_for: float) -> None:
-        self._open: Callable[[], Transport] = lambda: Transport(find_endpoint(url, api_key), retry_for)
+        self._open: Callable[[], Transport] = lambda: Transport(find_endpoint(url, api_key), retry_for, is_shared=True)
         self._own: Transport | None = None
+        self._pid = os.getpid()
         if _settings.test_endpoint is not None:
             return
         try:
@@ -35,14 +33,16 @@ class ClientTransport:
 
     async def send(self, method: str, path: str, content: Content | None = None, **options: Any) -> httpx.Response:
         if (endpoint := _settings.test_endpoint) is None:
-            self._own = self._own or self._open()
+            # The connections of a parent process live on a loop that a forked one does not run.
+            if self._own is None or self._pid != os.getpid():
+                self._own, self._pid = self._open(), os.getpid()
             return await self._own.send(method, path, content, **options)
-        # The event loop of a test may end before a pooled connection could be closed.
+        # Nothing would close a pooled connection at the end of the test.
         options["headers"] = {**(options.get("headers") or {}), "connection": "close"}
         return await _test_transport(endpoint).send(method, path, content, **options)
 
     async def close(self) -> None:
-        if self._own is not None:
+        if self._own is not None and self._pid == os.getpid():
             await self._own.close()
 
 
@@ -51,8 +51,6 @@ def _may_precede_fixture() -> bool:
     return "pytest_muster" in sys.modules and not os.environ.get("PYTEST_CURRENT_TEST", "").endswith("(call)")
 
 
+@functools.lru_cache(maxsize=1)
 def _test_transport(endpoint: Endpoint) -> Transport:
-    loop = asyncio.get_running_loop()
-    if loop not in _test_transports or _test_transports[loop].endpoint is not endpoint:
-        _test_transports[loop] = Transport(endpoint, _TEST_RETRY)
-    return _test_transports[loop]
+    return Transport(endpoint, _TEST_RETRY, is_shared=True)

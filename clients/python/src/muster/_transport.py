@@ -50,14 +50,20 @@ def idempotent(key: str | None) -> dict[str, str]:
 
 
 class Transport:
-    """Connections to the API, for use on one event loop. Failed calls are retried for `retry_for` seconds.
+    """Connections to the API. Failed calls are retried for `retry_for` seconds.
 
-    With `agent`, calls are made under that agent's identity. `is_dedicated`: the event loop runs nothing else, and an
-    idle connection stays open.
+    With `agent`, calls are made under that agent's identity. Only one event loop may use it, unless it `is_shared`.
+    `is_dedicated`: that loop runs nothing else, and an idle connection stays open.
     """
 
     def __init__(
-        self, endpoint: Endpoint, retry_for: float, agent: str | None = None, *, is_dedicated: bool = False
+        self,
+        endpoint: Endpoint,
+        retry_for: float,
+        agent: str | None = None,
+        *,
+        is_dedicated: bool = False,
+        is_shared: bool = False,
     ) -> None:
         self.endpoint = endpoint
         self.retry_for = retry_for
@@ -66,7 +72,7 @@ class Transport:
         host = httpx.URL(endpoint.url).host
         # A proxy from the environment cannot reach this machine's loopback interface.
         trust_env = host not in ("127.0.0.1", "localhost", "::1")
-        self._is_relayed = not is_dedicated and needs_name(host, trust_env)
+        self._is_relayed = is_shared or (not is_dedicated and needs_name(host, trust_env))
         self._http = httpx.AsyncClient(
             base_url=endpoint.url,
             headers={"authorization": f"Bearer {endpoint.api_key}"} if endpoint.api_key else {},

@@ -32,6 +32,7 @@ _TIMEOUT = 30
 _STUCK_AFTER = 2
 """A world without work or timers can still be changed by another thread or process."""
 _POLL = 0.005
+_SUSPENSION_POLL = 0.05
 _FAKE_CONCURRENCY = 100
 _STILL_FALSE = "The condition is still false"
 
@@ -134,12 +135,17 @@ class AsyncWorld:
         return await self.client.result(task, returns)
 
     async def approval(self, task: str | None = None, *, timeout: Duration = _TIMEOUT) -> Approval:
-        """Skips time until this task, or any task, waits for a decision."""
+        """Skips time until this task, or any task, is suspended for a decision, so that its code then runs again."""
 
         async def find() -> list[Approval]:
             return [each for each in await self.client.approvals() if task in (None, each.task)]
 
-        return (await self._until(find, "No approval was requested", timeout, task))[0]
+        approval = (await self._until(find, "No approval was requested", timeout, task))[0]
+        # Another branch of the task may be blocked, and prevent the suspension.
+        give_up_at = time.monotonic() + seconds(self.patience)
+        while (await self.client.task(approval.task))["status"] == "running" and time.monotonic() < give_up_at:
+            await asyncio.sleep(_SUSPENSION_POLL)
+        return approval
 
     async def crash(self, task: str | None = None) -> None:
         """Takes its tasks from the agent that runs this one, as if it had been killed and restarted.
