@@ -1,7 +1,10 @@
 """What a test can do with the fixture `muster_world`."""
 
 import asyncio
+import contextlib
 import gc
+import subprocess
+import sys
 import threading
 import weakref
 from datetime import timedelta
@@ -288,3 +291,45 @@ def test_an_async_test_crashes_a_handler_on_its_own_loop(async_muster_world: Asy
 def test_a_wait_that_cannot_end_says_why(muster_world: World) -> None:
     with pytest.raises(WaitTimeout, match=r"nothing is running or scheduled.*'unknown'"):
         muster_world.result(client.submit("unknown"), timeout=0.3)
+
+
+def test_an_approval_is_returned_once_its_task_is_suspended(muster_world: World) -> None:
+    agent = Agent("shipper")
+    starts: list[str] = []
+
+    @agent.workflow
+    async def ship(flow: Flow) -> None:
+        starts.append(flow.id)
+        await flow.approve("review")
+
+    muster_world.start(agent)
+    task = muster_world.client.submit("ship")
+    muster_world.client.approve(muster_world.approval(task).task)
+    muster_world.result(task)
+    assert starts == [task, task]
+
+
+def test_an_async_client_serves_successive_event_loops(muster_world: World) -> None:
+    # In this process, the world would replace the client's connections.
+    web = "import asyncio, muster\nclient = muster.AsyncClient()\nfor _ in range(4): asyncio.run(client.submit('pay'))"
+    payments = muster_world.fake("pay")
+    subprocess.run([sys.executable, "-c", web], check=True)
+    muster_world.advance(0)
+    assert len(payments) == 4
+
+
+def test_defaults_refuse_a_limit_of_asyncio_around_the_wait_of_a_handler(muster_world: World) -> None:
+    agent = Agent("asker", defaults="0.3")
+
+    @agent.capability
+    async def ask(is_limited: bool, context: Context) -> str:
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(asyncio.sleep(60), 0.01)
+        wait = context.sleep("rest", 0.01)
+        await (asyncio.wait_for(wait, 60) if is_limited else wait)
+        return "rested"
+
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("ask", {"is_limited": False})) == "rested"
+    with pytest.raises(TaskFailed, match="A time limit of asyncio surrounds the wait"):
+        muster_world.result(muster_world.client.submit("ask", {"is_limited": True}))

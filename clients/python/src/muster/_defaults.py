@@ -16,6 +16,9 @@ _SINCE = {
     "charges_all_models": "0.3",
     "charges_lost_reservations": "0.3",
     "exact_conversations": "0.3",
+    "records_whole_runs": "0.3",
+    "refuses_unrecorded_limits": "0.3",
+    "refuses_unused_approval_data": "0.3",
     "strict_workflows": "0.3",
     "tenant_outlives_handler": "0.3",
 }

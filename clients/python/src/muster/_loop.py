@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from typing import Any
 
 _MAX_SPINS = 1000
+_CLOCK_RESOLUTION = 0.02
 _LIMITING_MODULES = ("asyncio.tasks", "asyncio.timeouts", "anyio.")
 
 Callback = Callable[..., object]
@@ -63,7 +64,9 @@ _limits: contextvars.ContextVar[tuple[asyncio.TimerHandle, ...]] = contextvars.C
 
 def has_time_limit() -> bool:
     """Whether a handler's code is within asyncio.wait_for(), asyncio.timeout() or a deadline of AnyIO."""
-    return any(not limit.cancelled() for limit in _limits.get())
+    # asyncio.timeout() does not cancel a timer that has fired.
+    now = asyncio.get_running_loop().time() + _CLOCK_RESOLUTION
+    return any(not limit.cancelled() and now < limit.when() for limit in _limits.get())
 
 
 @contextmanager
@@ -125,7 +128,9 @@ def _wrap(loop: Any) -> None:
                 variables = contextvars.copy_context() if context is None else context
                 return owner.set_timer(start() + offset, callback, args, variables)
             handle: Any = schedule(offset, callback, *args, context=context)
-            if owner and (getattr(callback, "__module__", None) or "").startswith(_LIMITING_MODULES):
+            is_limit = (getattr(callback, "__module__", None) or "").startswith(_LIMITING_MODULES)
+            # uvloop returns a plain handle for a timer that is due.
+            if owner and is_limit and hasattr(handle, "when"):
                 _limits.set((*(limit for limit in _limits.get() if not limit.cancelled()), handle))
             return handle
 

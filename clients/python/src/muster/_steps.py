@@ -136,9 +136,8 @@ class Steps:
             if len(self._open) >= MAX_OPEN:
                 what = f"Step '{name}' cannot begin while {MAX_OPEN} steps are open"
                 raise not_supported(what, "use flow.map(), or limit the concurrency with an asyncio.Semaphore")
-            if code is None and not self._has_warned and has_time_limit():
-                self._has_warned = True
-                logging.getLogger("muster.task").warning(_UNRECORDED_LIMIT, name)
+            if code is None and has_time_limit():
+                self._refuse_limit(name)
             # A section that an error ends is not a reaction to that error.
             if not command.get("failed"):
                 self._finalize_failures()
@@ -151,6 +150,13 @@ class Steps:
             else:
                 self.probation.admit(name, lambda: self._admit(step))
         return asyncio.shield(self.begun[name].completion)
+
+    def _refuse_limit(self, name: str) -> None:
+        if self.attempt.has_default("refuses_unrecorded_limits"):
+            raise MusterError(_UNRECORDED_LIMIT % name, code="NOT_SUPPORTED")
+        if not self._has_warned:
+            self._has_warned = True
+            logging.getLogger("muster.task").warning(_UNRECORDED_LIMIT, name)
 
     def _admit(self, step: Step) -> None:
         self._open[step.command["name"]] = step

@@ -20,8 +20,8 @@ from pydantic import BaseModel, SecretBytes, SecretStr
 
 from ._messages import digest_of, text_of
 
-_MAX_DEPTH = 32
-_SCALARS = (str, bytes, Number, Enum, UUID, PurePath, date, time, timedelta, type(None))
+MAX_DEPTH = 32
+SCALARS = (str, bytes, Number, Enum, UUID, PurePath, date, time, timedelta, type(None))
 
 
 def deps_digest(deps: object) -> str:
@@ -30,9 +30,9 @@ def deps_digest(deps: object) -> str:
 
 def _data_in(value: Any, seen: dict[int, tuple[object, str | None]], depth: int) -> str | None:
     """`seen`: by id, each object and its digest, so that a graph of objects is read once."""
-    if isinstance(value, _SCALARS):
+    if isinstance(value, SCALARS):
         return ascii(value) if isinstance(value, str | bytes) else str(value)
-    if depth > _MAX_DEPTH:
+    if depth > MAX_DEPTH:
         return None
     if id(value) not in seen:
         seen[id(value)] = (value, None)
@@ -71,10 +71,10 @@ def _fields_of(value: Any) -> dict[str, Any]:
         return {each.name: getattr(value, each.name, None) for each in dataclasses.fields(value)}
     slots = [name for base in kind.__mro__ for name in getattr(base, "__slots__", ()) if not name.startswith("__")]
     fields = {**{name: getattr(value, name, None) for name in slots}, **getattr(value, "__dict__", {})}
-    if kind is SimpleNamespace or not _is_installed(kind.__module__):
+    if kind is SimpleNamespace or not is_installed(kind.__module__):
         return fields
     # The inner state of a library's client, such as its pool of connections, differs between attempts.
-    return {name: each for name, each in fields.items() if isinstance(each, _SCALARS) and not name.startswith("_")}
+    return {name: each for name, each in fields.items() if isinstance(each, SCALARS) and not name.startswith("_")}
 
 
 def _bound_in(function: FunctionType) -> dict[str, Any]:
@@ -87,6 +87,6 @@ def _bound_in(function: FunctionType) -> dict[str, Any]:
 
 
 @functools.cache
-def _is_installed(module: str) -> bool:
+def is_installed(module: str) -> bool:
     file = getattr(sys.modules.get(module), "__file__", None) or ""
     return file.startswith(sysconfig.get_path("stdlib")) or "-packages" in file

@@ -26,6 +26,7 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.messages import AgentStreamEvent, ModelResponse, ToolCallPart
 from pydantic_ai.models import Model
+from pydantic_ai.output import OutputContext
 from pydantic_ai.tools import DeferredToolRequests, DeferredToolResults, ToolDefinition
 from pydantic_ai.toolsets import AbstractToolset, ExternalToolset
 
@@ -238,7 +239,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         if ctx.root_capability is not None:
             ctx.root_capability.apply(capabilities.append)
         falls_back = any(isinstance(each, ModelFallback) for each in capabilities)
-        state.runs[ctx.run_id] = Run(conversations, start, self._options, falls_back=falls_back)
+        state.runs[ctx.run_id] = Run(conversations, start, self._options, ctx.deps, falls_back=falls_back)
         try:
             await conversations.load()
             with replay_scope():
@@ -289,6 +290,12 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             return await super().wrap_tool_execute(ctx, call=call, tool_def=tool_def, args=args, handler=handler)
         finally:
             _step_code.idempotency_key.reset(token)
+
+    async def wrap_output_process(
+        self, ctx: RunContext[Any], *, output_context: OutputContext, output: Any, handler: Any
+    ) -> Any:
+        run = _state().runs.get(ctx.run_id) if self.in_durable_context and not ctx.partial_output else None
+        return await (handler(output) if run is None else run.settle_output(output_context, output, handler))
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests

@@ -22,7 +22,8 @@ from pydantic_ai.exceptions import (
     UserError,
 )
 from pydantic_ai.messages import ModelResponse, ToolCallPart
-from pydantic_ai.tools import ToolDenied
+from pydantic_ai.output import OutputContext
+from pydantic_ai.tools import ToolApproved, ToolDenied
 
 from .. import _waits
 from .._attempt import Attempt
@@ -34,10 +35,12 @@ from .._step_code import Code, Placeholder, not_supported
 from .._steps import Json
 from .._time import Duration
 from . import _chunks
+from ._changed_deps import ChangedDeps
 from ._conversations import Conversations
 from ._history import BOOKKEEPING
 from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
 from ._metered import Try, tries, unpriced
+from ._output import Output
 from ._records import Start, identity_step
 from ._usage import catch_up, usage_of
 
@@ -86,10 +89,13 @@ class _Record(Code):
 
 
 class Run:
-    def __init__(self, conversations: Conversations, start: Start, options: Options, *, falls_back: bool) -> None:
+    def __init__(
+        self, conversations: Conversations, start: Start, options: Options, deps: object, *, falls_back: bool
+    ) -> None:
         self._conversations = conversations
         self._steps = conversations.steps
         self._start = start
+        self._deps = ChangedDeps(deps, self._steps.attempt)
         self._options = options
         self._falls_back = falls_back
         self._conversation: str | None = None
@@ -98,8 +104,12 @@ class Run:
         self._calls: list[str | None] = []
         """The ids of the tool calls of the last answer."""
         self._counts: Counter[str] = Counter()
+        self._parameters: dict[str, Mapping[str, Any]] = {}
+        """By the name of each tool that the model was last offered."""
         self._instructions = ""
         self._emits = False
+        self._records_output = False
+        """False after an answer that release 0.2 has recorded: its history has no step for the output."""
 
     async def call_model(self, request: ModelRequestParams, is_streamed: bool, body: Body) -> Any:
         settings, parameters = request.model_settings, request.model_request_parameters
@@ -110,6 +120,9 @@ class Run:
         assert self._conversation is not None
         self._conversations.require_calls(self._conversation, self._round)
         self._round += 1
+        self._parameters = {
+            tool.name: tool.parameters_json_schema.get("properties", {}) for tool in parameters.function_tools
+        }
         position, told = self._position, "" if instructions == self._instructions else instructions
         emits = is_streamed and self._options.emit is not False
 
@@ -141,6 +154,7 @@ class Run:
                 "messages": new_messages(request.messages, told),
                 "answer": shown_answer(response),
                 "value": _packed(value),
+                "records_output": True,
                 **present(emitted=emits or None),
             }
 
@@ -153,6 +167,7 @@ class Run:
         value = json.loads(record["value"])
         self._calls = [call.tool_call_id for call in _response_in(value).tool_calls]
         self._instructions, self._emits = instructions, record.get("emitted", False)
+        self._records_output = record.get("records_output", False)
         return value
 
     async def call_tool(self, name: str, arguments: Mapping[str, Any], ctx: RunContext[Any], body: Body) -> Any:
@@ -162,16 +177,16 @@ class Run:
         # A deployment does not release a call from the approval that it has asked for.
         if approval not in self._steps.begun and history.precedes(approval, step):
             raise ApprovalRequired
-        # A tool that has asked for an approval itself runs a second time.
-        self._counts[step] += 1
-        if self._counts[step] > 1:
-            step = self._tool_step(name, id, f"#{self._counts[step]}")
+        first, step = step, self._next_tool_step(name, id)
+        self._counts[first] += 1
         input, stream_id = shown(arguments), self._stream_id(id)
-        emits = self._emits
+        emits, has_run = self._emits, False
 
         async def call() -> Json:
-            before = usage_of(ctx.usage)
-            value = await body()
+            nonlocal has_run
+            has_run, before = True, usage_of(ctx.usage)
+            with self._deps.watching(step) as changed:
+                value = await body()
             after = usage_of(ctx.usage)
             output, error = _outcome_of(value)
             if emits and value["kind"] not in ("approval_required", "call_deferred"):
@@ -179,11 +194,28 @@ class Run:
                     _chunks.tool_error(stream_id, error) if error else _chunks.tool_output(stream_id, output)
                 )
             used = present(usage=None if after == before else after)
-            return {"tool": name, "input": input, "output": output, "value": _packed(value), **used}
+            return {"tool": name, "input": input, "output": output, "value": _packed(value), **used, **changed}
 
         record = await self._step(step, "tool", call, records_start=True)
         catch_up(ctx.usage, record.get("usage", {}))
+        (self._deps.require_recorded if has_run else self._deps.repeat)(record.get("deps"))
         return json.loads(record["value"])
+
+    async def settle_output(self, context: OutputContext, proposed: Any, process: Callable[[Any], Any]) -> Any:
+        if not self._records_output:
+            return await process(proposed)
+
+        async def record(step: str, outcome: Json) -> Json:
+            async def result() -> Json:
+                return outcome
+
+            return await self._step(step, "bookkeeping", result)
+
+        counted = f"output {self._position}"
+        self._counts[counted] += 1
+        place = f"{self._position}/{self._counts[counted]}"
+        output = Output(self._steps, self._conversations.history, self._deps, place, context, record)
+        return await output.settle(proposed, process)
 
     async def approve(self, calls: Sequence[ToolCallPart], ctx: RunContext[Any]) -> dict[str, Any]:
         """The decisions, by the id of each call."""
@@ -202,7 +234,7 @@ class Run:
 
         return json.loads((await self._step(name, "bookkeeping", perform))["value"])
 
-    async def _approve(self, call: ToolCallPart) -> bool | ToolDenied:
+    async def _approve(self, call: ToolCallPart) -> bool | ToolApproved | ToolDenied:
         name, id = call.tool_name, call.tool_call_id
         key, tool = self._key(name, id), self._tool_step(name, id)
         step = self._approval_step(key)
@@ -222,14 +254,29 @@ class Run:
         decision = await _waits.approve(self._steps, step, key, question, terms.get("risk"), terms.get("timeout"), None)
         if self._emits:
             await self._emit(_chunks.approval(stream_id, task, key, decision.outcome))
-        if decision:
-            return True
+        if decision and (approved := self._approved_with(call, decision.data)):
+            return approved
         if self._emits:
             await self._emit({"type": "tool-output-denied", "toolCallId": stream_id})
+        if decision:
+            return ToolDenied("The tool was not called, because its approval has data that are not its arguments.")
         why = "nobody approved it in time" if decision.outcome == "expired" else "a person refused it"
         return ToolDenied(
             f"The tool was not called, because {why}{f': {decision.comment}' if decision.comment else '.'}"
         )
+
+    def _approved_with(self, call: ToolCallPart, data: Any) -> bool | ToolApproved:
+        """An approver's data replaces the arguments that it names. The tool's schema then validates them."""
+        recorded = self._conversations.history.steps.get(self._next_tool_step(call.tool_name, call.tool_call_id))
+        if data is None or data == {} or (recorded and recorded["has_ended"]):
+            return True
+        arguments, edits = call.args_as_dict(), data if isinstance(data, dict) else {}
+        if not self._steps.attempt.has_default("refuses_unused_approval_data"):
+            known = self._parameters.get(call.tool_name, {}).keys() | arguments.keys()
+            edits = {name: value for name, value in edits.items() if name in known}
+            if not edits:
+                return True
+        return bool(edits) and ToolApproved(override_args={**arguments, **edits})
 
     async def _identify(self, request: Any, instructions: str, model: object) -> None:
         """Finds the conversation when it is first needed."""
@@ -289,6 +336,11 @@ class Run:
 
     def _tool_step(self, name: str, id: str | None, suffix: str = "") -> str:
         return f"tool {self._place(name, id, suffix)}"
+
+    def _next_tool_step(self, name: str, id: str | None) -> str:
+        """A tool that has asked for an approval itself runs a second time."""
+        runs = self._counts[self._tool_step(name, id)]
+        return self._tool_step(name, id, f"#{runs + 1}" if runs else "")
 
     def _key(self, name: str, id: str | None) -> str:
         return f"approve {self._place(name, id)}"
