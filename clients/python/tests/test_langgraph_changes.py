@@ -2,7 +2,10 @@
 
 import itertools
 import operator
+import os
+from collections import Counter
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Annotated, Any, TypedDict
 
 import pytest
@@ -140,6 +143,84 @@ def test_a_refusal_survives_the_failure_of_a_later_node(muster_world: World, sha
         muster_world.approval(task)
         muster_world.client.refuse(task, "No")
         assert muster_world.result(task) == {"log": [["Pay?", False]]}
+
+
+THRESHOLDS = {
+    "literal": "{limit}",
+    "global": "LIMIT",
+    "entry": "LIMITS['refund']",
+    "setting": "settings.limit",
+    "function": "limit()",
+    "variable": "int(os.environ['REFUND_LIMIT'])",
+    "context": "runtime.context['limit']",
+}
+RELEASE = """
+LIMIT, LIMITS, settings = {limit}, dict(refund={limit}), SimpleNamespace(limit={limit})
+def limit():
+    return {limit}
+def refund(state, runtime):
+    calls["refund"] += 1
+    if 80 <= THRESHOLD or interrupt("Refund?"):
+        did.append({note!r})
+    return dict(log=[{note!r}])
+"""
+
+
+def release(threshold: str, limit: int, note: str, calls: Counter[str]) -> Any:
+    names = {"os": os, "SimpleNamespace": SimpleNamespace, "interrupt": interrupt, "did": did, "calls": calls}
+    exec(RELEASE.replace("THRESHOLD", threshold).format(limit=limit, note=note), names)
+    return sequence(refund=names["refund"])
+
+
+def test_a_refusal_reaches_only_code_that_still_asks(muster_world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    calls = Counter[str]()
+
+    def shop(limit: int, note: str) -> Agent:
+        monkeypatch.setenv("REFUND_LIMIT", str(limit))
+        agent = Agent("shop", concurrency=20)
+        for number, (name, threshold) in enumerate(THRESHOLDS.items()):
+            graph = release(threshold, limit, note, calls)
+            graph_capability(agent, name, in_node(graph) if number % 2 else graph, context={"limit": limit})
+        return agent
+
+    with shop(50, "first"):
+        tasks = [muster_world.client.submit(name, {"log": []}) for name in THRESHOLDS]
+        for task in tasks:
+            muster_world.approval(task)
+    with shop(100, "first"):
+        for task in tasks:
+            muster_world.client.refuse(task, "Fraud")
+            fails(muster_world, task)
+        muster_world.client.retry(tasks[0])
+        fails(muster_world, tasks[0])
+    # The code after the question may differ.
+    with shop(50, "second"):
+        for task in tasks:
+            muster_world.client.retry(task)
+            assert (muster_world.result(task), did) == ({"log": ["second"]}, [])
+
+
+@SHAPES
+def test_a_replay_asks_for_the_answers_on_which_a_node_has_failed(muster_world: World, shape: Shape) -> None:
+    def review(state: Any) -> Any:
+        what, who = interrupt("What?"), interrupt("Who?")
+        if not did:
+            return {"log": [what["action"], who]}
+        raise ConnectionError(did.pop())
+
+    with deployed(shape(sequence(review=review))):
+        task = muster_world.client.submit("graph", {"log": []})
+        approve(muster_world, task, "What?")
+        approve(muster_world, task, "Who?", data="ann")
+        fails(muster_world, task, "TypeError")
+        muster_world.client.retry(task)
+        approve(muster_world, task, "What?", data={"action": "send"})
+        did.extend(["down", "down"])
+        approve(muster_world, task, "Who?", data="bob")
+        # An outage is not the fault of an answer.
+        fails(muster_world, task, "ConnectionError")
+        muster_world.client.retry(task)
+        assert muster_world.result(task) == {"log": ["send", "bob"]}
 
 
 @pytest.mark.parametrize("is_sent", [False, True])

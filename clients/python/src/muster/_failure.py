@@ -50,6 +50,12 @@ def is_refusal(error: BaseException) -> bool:
     return any(map(_response_in, _chain_of(error)))
 
 
+def is_outage(error: BaseException) -> bool:
+    """Whether the exception or one of its causes says that a service is unavailable, or limits its callers."""
+    responses = filter(None, map(_response_in, chain := _chain_of(error)))
+    return any(map(_is_outage, chain)) or any(response.meaning == "rate_limit" for response in responses)
+
+
 def _is_outage(error: BaseException) -> bool:
     response = _response_in(error)
     if response is None:

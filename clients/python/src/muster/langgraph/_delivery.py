@@ -2,29 +2,36 @@
 
 LangGraph matches answers by their position in a node, and ignores those that the node does not read. So each answer is
 stored with its question, and is compared with the code's question at the moment that interrupt() reads it.
+A node receives a refusal only if the code that leads to its question is unchanged.
 """
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 from uuid import UUID
 
 from langgraph.callbacks import GraphCallbackHandler, GraphInterruptEvent, GraphResumeEvent
 from langgraph.checkpoint.base import CheckpointTuple, PendingWrite
 from langgraph.checkpoint.serde.types import INTERRUPT, RESUME, TASKS
-from langgraph.errors import ParentCommand
+from langgraph.errors import GraphBubbleUp, GraphInterrupt, ParentCommand
 from langgraph.pregel import Pregel
-from langgraph.types import Interrupt, Send, interrupt
+from langgraph.types import Interrupt, PregelExecutableTask, Send, interrupt
+from pydantic import TypeAdapter
 
 from .._step_code import not_supported
 from ..errors import NonRetryable
-from ._answers import text_of
+from ._answers import is_about_tools, text_of
+from ._fingerprint import fingerprint
 from ._runs import Runs
 
 if TYPE_CHECKING:
     from ._task_saver import TaskSaver
+
+CODE = "code"
+"""A note. By task id: the deployment in which a node has last asked, and the fingerprint of its code."""
 
 
 class Seen(NamedTuple):
@@ -46,6 +53,8 @@ class _Answers(list[Any]):
         self.open = open
         """The decisions for the questions at which this node, or a node within it, has stopped."""
         self.read = 0
+        self.first: Interrupt | None = None
+        """The first question whose answer the node has read."""
         self.has_changed = False
         self._delivery = delivery
         self._task = task
@@ -66,6 +75,9 @@ class _Answers(list[Any]):
     def _check(self, index: int, value: Any, schema: Any) -> None:
         if text_of(Interrupt(value)) == self.seen[index].text:
             self.read = max(self.read, index + 1)
+            if index == 0:
+                stated = schema if schema is None or isinstance(schema, dict) else TypeAdapter(schema).json_schema()
+                self.first = Interrupt(value, id=self.seen[0].id, response_schema=stated)
             self._delivery.settle(self.seen[index])
             return
         # A new question about some of the calls would let the others run.
@@ -76,13 +88,35 @@ class _Answers(list[Any]):
         interrupt(value, response_schema=schema)
 
 
+class FailedNode(NamedTuple):
+    """A node that has failed after reading answers."""
+
+    error: Exception
+    task: str
+    namespace: str
+    checkpoint: str
+    first: Interrupt
+    questions: list[str]
+
+
 class Delivery(GraphCallbackHandler):
-    """It must precede the handler that updates `runs`."""
+    """It must precede the handler that updates `runs`. `refused`: the ids of those of `given` that were refused."""
 
     raise_error = True
     run_inline = True
 
-    def __init__(self, graph: Pregel[Any, Any, Any, Any], saver: TaskSaver, runs: Runs, given: Mapping[str, Seen]):
+    def __init__(
+        self,
+        graph: Pregel[Any, Any, Any, Any],
+        deployment: str,
+        saver: TaskSaver,
+        runs: Runs,
+        given: Mapping[str, Seen],
+        refused: Collection[str],
+    ) -> None:
+        self.code: dict[str, list[str]] = {}
+        """The additions to the note CODE."""
+        self.failed: list[FailedNode] = []
         self.nodes: dict[str, _Answers] = {}
         """By task id."""
         self.changed: set[str] = set()
@@ -93,6 +127,9 @@ class Delivery(GraphCallbackHandler):
         self._saver = saver
         self._runs = runs
         self._given = given
+        self._refused = refused
+        self._deployment = deployment
+        self._places: dict[str, tuple[str, str]] = {}
         self._unresumed: set[str] = set()
 
     def load(self, namespace: str, found: CheckpointTuple) -> list[PendingWrite]:
@@ -106,6 +143,7 @@ class Delivery(GraphCallbackHandler):
             open = [seen for each in asked.get(task, ()) if (seen := self._given.get(each.id))]
             answers = _Answers(self, task, stored.get(task, ()), open)
             self.nodes.setdefault(task, answers)
+            self._places[task] = (namespace, found.checkpoint["id"])
             loaded.append((task, RESUME, answers))
         return loaded
 
@@ -120,6 +158,37 @@ class Delivery(GraphCallbackHandler):
             raise not_supported("Muster cannot check the questions of this version of LangGraph", "upgrade Muster")
         rest = [write for write in writes if write[0] != RESUME]
         return [*rest, (RESUME, [[value, *seen] for value, seen in zip(values, answers.seen, strict=False)])]
+
+    @contextmanager
+    def running(self, task: PregelExecutableTask) -> Iterator[None]:
+        """Surrounds a node with all its retries."""
+        self._require_same_code(task)
+        try:
+            yield
+        except GraphInterrupt as stop:
+            if not all(map(is_about_tools, stop.args[0])):
+                self.code[task.id] = [self._deployment, fingerprint(task)]
+            raise
+        except GraphBubbleUp:
+            raise
+        except Exception as error:
+            answers = self.nodes.get(task.id)
+            if answers and answers.first and not all(seen.is_about_tools and seen.is_consent for seen in answers.seen):
+                questions = [seen.id for seen in answers.seen]
+                self.failed.append(FailedNode(error, task.id, *self._places[task.id], answers.first, questions))
+            raise
+
+    def _require_same_code(self, task: PregelExecutableTask) -> None:
+        answers, asked = self.nodes.get(task.id), self._saver.notes.get(CODE, {}).get(task.id)
+        if answers is None or asked is None or asked[0] == self._deployment:
+            return
+        refused = [seen for seen, answer in zip(answers.seen, answers, strict=True) if answer is False]
+        refused += [seen for seen in answers.open if seen.id in self._refused]
+        if refused and fingerprint(task) != asked[1]:
+            raise self._stop(
+                f"A person has refused '{refused[0].text[:200]}', but the code that leads to this question has changed "
+                "and might no longer ask, so the node was not run"
+            )
 
     def settle(self, seen: Seen) -> None:
         """After a crash, the node that has read the answer may have finished, and the node around it may not."""

@@ -6,9 +6,11 @@ invoked. Elsewhere, LangGraph's own method runs.
 
 import functools
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from langgraph.prebuilt import ToolNode
+from langgraph.pregel import _runner
 from langgraph.pregel._loop import PregelLoop
 from langgraph.pregel._runner import PregelRunner
 
@@ -41,10 +43,27 @@ def _create_runner(run: GraphRun, create: Any, runner: Any, **options: Any) -> N
         run.siblings.attach(runner)
 
 
+def _run_node(run: GraphRun, retrying: Any, task: Any, *args: Any, **options: Any) -> Any:
+    with _delivering(run, task):
+        return retrying(task, *args, **options)
+
+
+async def _arun_node(run: GraphRun, retrying: Any, task: Any, *args: Any, **options: Any) -> Any:
+    with _delivering(run, task):
+        return await retrying(task, *args, **options)
+
+
+def _delivering(run: GraphRun, task: Any) -> AbstractContextManager[None]:
+    delivery = run.saver and run.saver.delivery
+    return delivery.running(task) if delivery else nullcontext()
+
+
 _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
     (PregelLoop, "_first", _enter),
     (PregelLoop, "_put_checkpoint", _checkpoint),
     (PregelRunner, "__init__", _create_runner),
+    (_runner, "run_with_retry", _run_node),
+    (_runner, "arun_with_retry", _arun_node),
     (ToolNode, "invoke", _tool_calls.invoke),
     (ToolNode, "ainvoke", _tool_calls.ainvoke),
 ]

@@ -5,24 +5,31 @@ delivered only to the questions in the note 'questions', which is cleared before
 """
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Any
 
 from langgraph.types import Interrupt
 
+from .._failure import failure_of, is_outage
 from .._json import present
+from .._step_errors import causes_of
 from .._steps import Steps
 from .._transport import log
 from .._worker import Stopping
 from ..errors import NonRetryable, WaitTimeout
 from ._answers import Misfit, answer_of, data_schema_of, digest_of, is_about_tools, is_consent, key_of, text_of
-from ._delivery import Seen
+from ._delivery import FailedNode, Seen
 from ._task_saver import TaskSaver
 
 _QUESTIONS = "questions"
+_FAILED = "failed"
+"""A note: the nodes that have failed the latest attempt after reading answers."""
 _MAX_CHANGES = 3
 _GATHER = 0.1
 """How long to wait for further answers. Each delivery runs all interrupted nodes again."""
+
+Deaths = Callable[[], Awaitable[int]]
+"""Reads how often the task was dead-lettered."""
 
 
 class Questions:
@@ -50,6 +57,37 @@ class Questions:
                 what = f"The question '{key_of(question)}' has changed after each of {changes} answers"
                 raise NonRetryable(f"{what}. Next: {advice}, and replay the task.", code="GRAPH_CHANGED")
             log.warning("A question has changed, and is asked again: '%s'. If it recurs, %s.", key_of(question), advice)
+
+    async def on_failure(self, error: Exception, nodes: Sequence[FailedNode], deaths: Deaths) -> None:
+        """An answer may have caused the error, unless that is an outage."""
+        if is_outage(error) or failure_of(error).get("retry_after_seconds") is not None:
+            return
+        failed = [
+            [
+                node.task,
+                node.namespace,
+                node.checkpoint,
+                node.first,
+                {id: self._round_of(id) + 1 for id in node.questions},
+            ]
+            for node in nodes
+            if any(node.error is cause for cause in causes_of(error))
+        ]
+        if failed:
+            await asyncio.wrap_future(self._saver.note(_FAILED, [await deaths(), failed]))
+
+    async def reopen(self, deaths: Deaths) -> None:
+        """A retry keeps the answers of a failed node, and the replay of a dead letter asks for them again."""
+        if not self._saver.notes.get(_FAILED):
+            return
+        before, failed = self._saver.notes[_FAILED]
+        for task, namespace, checkpoint, first, rounds in failed if await deaths() > before else ():
+            for id, round in rounds.items():
+                await asyncio.wrap_future(self._saver.note(f"round {id}", round))
+            others = [each for each in self._saver.notes.get(_QUESTIONS, []) if each.id not in rounds]
+            await asyncio.wrap_future(self._saver.note(_QUESTIONS, [*others, first]))
+            await asyncio.wrap_future(self._saver.forget_answers(namespace, checkpoint, task))
+        await asyncio.wrap_future(self._saver.note(_FAILED, None))
 
     async def _forget(self) -> None:
         # A RetryPolicy would pass the answers to a subgraph again.
@@ -80,7 +118,7 @@ class Questions:
 
     def _begin(self, question: Interrupt) -> Any:
         position, text = f"#graph question:{question.id}/", text_of(question)
-        name = f"{position}{digest_of(question)}/{self._round_of(question)}"
+        name = f"{position}{digest_of(question)}/{self._round_of(question.id)}"
         requests = [step.command for step in self._steps.open_steps if step.command["name"].startswith(position)]
         if any(request["question"] != text for request in requests):
             # The next attempt withdraws the request with the earlier text.
@@ -114,10 +152,10 @@ class Questions:
 
     async def _ask_again(self, question: Interrupt, problem: Exception) -> None:
         key = key_of(question)
-        await asyncio.wrap_future(self._saver.note(f"round {question.id}", self._round_of(question) + 1))
+        await asyncio.wrap_future(self._saver.note(f"round {question.id}", self._round_of(question.id) + 1))
         if question.id in self._expired:
             raise WaitTimeout(f"Nobody has answered '{key}' in time. Next: replay the task.", retryable=False)
         log.warning("An answer does not fit the question '%s', which is asked again: %s", key, problem)
 
-    def _round_of(self, question: Interrupt) -> int:
-        return int(self._saver.notes.get(f"round {question.id}", 1))
+    def _round_of(self, id: str) -> int:
+        return int(self._saver.notes.get(f"round {id}", 1))

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import uuid
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from langgraph.errors import GraphDrained, GraphRecursionError, is_invalid_resume
@@ -22,7 +23,7 @@ from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
 from ._conversation import Conversation
-from ._delivery import Delivery
+from ._delivery import CODE, Delivery
 from ._limits import Limits
 from ._link import widen_executor
 from ._meter import Meter, current_meter
@@ -53,6 +54,7 @@ class Spec:
     prices: Prices | None
     approval_timeout: float | None
     thread: Callable[[Any], str] | None
+    deployment: str = field(default_factory=lambda: uuid.uuid4().hex)
 
 
 class _Draining(RunControl):
@@ -115,9 +117,12 @@ class GraphRun:
 
         steps.skip_replay(is_working)
         self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
+        await questions.reopen(self._deaths)
         while True:
             answers = await questions.answers()
-            saver.delivery = delivery = Delivery(self.spec.graph, saver, self.runs, questions.seen)
+            refused = {id for id, answer in answers.items() if answer is False}
+            delivery = Delivery(self.spec.graph, self.spec.deployment, saver, self.runs, questions.seen, refused)
+            saver.delivery = delivery
             exhausted = saver.notes.get(_EXHAUSTED, 0)
             self.limits = Limits(f"{sorted(answers)} {exhausted}" if answers or exhausted else "")
             try:
@@ -132,13 +137,19 @@ class GraphRun:
                 if not self.attempt.aborted.done():
                     if isinstance(error.__cause__, GraphRecursionError):
                         await asyncio.wrap_future(saver.note(_EXHAUSTED, exhausted + 1))
+                    await questions.on_failure(error, delivery.failed, self._deaths)
                     await self.asks.on_attempt_failed()
                 raise
             finally:
                 input = None
             if not (asked := [each for each in asked if each.id not in delivery.foreign]):
                 return state
+            if delivery.code:
+                await asyncio.wrap_future(saver.note(CODE, {**saver.notes.get(CODE, {}), **delivery.code}))
             await questions.ask(asked, delivery.changed)
+
+    async def _deaths(self) -> int:
+        return int((await self.context.client.task(self.attempt.id)).get("deaths", 0))
 
     async def _invoke(self, input: Any, *guards: Delivery) -> tuple[Any, Sequence[Interrupt]]:
         """The state is partial if there are questions."""

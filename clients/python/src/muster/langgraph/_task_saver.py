@@ -102,6 +102,9 @@ class TaskSaver(Saver):
         """Blocks."""
         result_of(self.note(key, value), self._attempt)
 
+    def forget_answers(self, namespace: str, checkpoint: str, task: str) -> Future[None]:
+        return self._start(super()._write(Place(self._root.thread, namespace, checkpoint), [(RESUME, [])], task, ""))
+
     def _start(self, call: Coroutine[Any, Any, T]) -> Future[T]:
         future = start(self._or_fail(call))
         self._pending.add(future)
