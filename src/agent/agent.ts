@@ -95,6 +95,7 @@ export class RunningAgent {
         agentId: id,
         instance: instance.id,
         tasks: ports.tasks,
+        outcomes: instance.outcomes,
         limitStore: ports.limits,
         taskCommands: instance.taskCommands,
         clock: ports.clock,

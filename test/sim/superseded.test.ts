@@ -4,6 +4,10 @@ import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
 import type { ReplayOptions } from '../../src/features/dead-letters/replay.js';
 import { Failures } from '../../src/features/overview/failures.js';
 import { storeReader } from '../../src/features/stores.js';
+import { Ancestry } from '../../src/features/tasks/replay/ancestry.js';
+import { positionIn } from '../../src/features/tasks/replay/position.js';
+import { replayIfWanted } from '../../src/features/tasks/replay/superseded.js';
+import { setPaused } from '../../src/features/tasks/views/queues.js';
 import { explain } from '../../src/features/tasks/views/why.js';
 import type { Context } from '../../src/index.js';
 import { agent, capability, workflow } from '../../src/index.js';
@@ -72,6 +76,7 @@ async function openShop() {
     worker,
     letters,
     paid,
+    setBankDown: (down: boolean) => void (isDown = down),
     /** Places an order during an outage. Resolves to the id of its dead card payment. */
     async fail(links: readonly Link[], options = {}): Promise<string> {
       isDown = true;
@@ -130,6 +135,77 @@ it.each<[string, Link[], string]>([
     expect(paid).toEqual([payment]);
   }),
 );
+
+it('skips a task whose failure a handler read through its client, beyond the retention period', () =>
+  withShop(async ({ world, letters, fail, replay, paid }) => {
+    const card = await fail([{ calls: 'client', does: 'falls back' }]);
+    const { parent } = (await world.client.task(card))!;
+    await world.advance(3 * DAY);
+    expect(await replay()).toMatchObject({ redriven: 0, superseded: 1 });
+    expect(paid).toEqual(['debit 10']);
+    await world.until(letters.discard({}, 'paid by debit'));
+    await world.advance(DAY / 8);
+    expect([await world.client.task(card), await world.client.task(parent!)]).toEqual([undefined, undefined]);
+  }));
+
+function latch() {
+  let resolve = (): void => undefined;
+  const promise = new Promise<void>((done) => {
+    resolve = done;
+  });
+  return { promise, resolve };
+}
+
+describe.each(['step', 'client'])('a parent that learns of a failure through its %s', (kind) => {
+  it.each(['between the check and the redrive', 'after the redrive'])('%s pays once', (when) =>
+    withShop(async ({ world, letters, paid, setBankDown }) => {
+      const { instance } = world.client;
+      const mayRead = latch();
+      const options = { ...ONCE, notBefore: new Date(instance.ports.clock.now() + 60_000) };
+      const pay = async (context: Context): Promise<unknown> => {
+        if (kind === 'step') return context.subtask('pay', 'card', { usd: 10 }, options);
+        const card = await context.client.submit('card', { usd: 10 }, options);
+        await mayRead.promise;
+        return context.client.result(card);
+      };
+      const late = capability('late').handle((_, context) =>
+        pay(context).catch((error) => {
+          if (error.code === 'SUSPENDED') throw error;
+          paid.push('debit 10');
+        }),
+      );
+      const worker = await agent('late', late).start(world.client);
+      const order = await world.client.submit('late', {}, ONCE);
+      await world.advance(50_000);
+      await setPaused(instance, 'late', true);
+      await world.advance(15_000);
+      setBankDown(false);
+      const resume = async (): Promise<void> => {
+        mayRead.resolve();
+        await setPaused(instance, 'late', false);
+        await world.advance(1000);
+      };
+      const id = (await world.until(letters.select({})))[0]!.task!;
+      const { tasks, clock } = instance.ports;
+      const checked = latch();
+      const mayRedrive = latch();
+      const deps = { ancestry: new Ancestry(instance.ports), clock };
+      const replay = replayIfWanted(deps, id, positionIn(id, await tasks.body(id)), async (premises) => {
+        checked.resolve();
+        await mayRedrive.promise;
+        return (await instance.taskCommands.redrive({ id, premises })).outcome;
+      });
+      await checked.promise;
+      if (when !== 'after the redrive') await resume();
+      mayRedrive.resolve();
+      await world.until(replay);
+      await resume();
+      await world.until(world.client.result(order));
+      expect(paid).toEqual([when === 'after the redrive' ? 'card 10' : 'debit 10']);
+      await world.until(worker.stop());
+    }),
+  );
+});
 
 it('replays a superseded task only by id and by force', () =>
   withShop(async ({ world, letters, fail, replay, paid }) => {

@@ -8,6 +8,7 @@ import { toPriority } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../../features/emitter.js';
+import type { Outcomes } from '../../features/tasks/outcomes.js';
 import { isIdOfKey } from '../../features/tasks/prepare.js';
 import { isFailure, recordFailedWait } from '../../features/tasks/replay/failed-waits.js';
 import type { TaskStore } from '../../features/tasks/store.js';
@@ -20,6 +21,7 @@ import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 export interface WaitDeps extends LimitLoanDeps {
   readonly agentId: string;
   readonly tasks: TaskStore;
+  readonly outcomes: Pick<Outcomes, 'invalidate'>;
   readonly clock: Clock;
   readonly emitter: Emitter;
   /** How many handlers of the agent may wait for other tasks concurrently. `waiting` returns the current number. */
@@ -58,9 +60,12 @@ export class AttemptWaits {
   async withClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#clientWaits += 1;
     try {
-      const outcome = await this.lend(id, this.#unlessBehind(id, wait), signal);
-      if (isFailure(propertyOf(outcome, 'status'))) await this.#recordFailure(id);
-      return outcome;
+      const read = () => this.lend(id, this.#unlessBehind(id, wait), signal);
+      const outcome = await read();
+      if (!isFailure(propertyOf(outcome, 'status'))) return outcome;
+      await this.#recordFailure(id);
+      this.#deps.outcomes.invalidate(id);
+      return await read();
     } finally {
       this.#clientWaits -= 1;
     }
@@ -89,7 +94,8 @@ export class AttemptWaits {
     const { tasks, clock, emitter } = this.#deps;
     const { grant } = this.#offered.task;
     const retrying = { what: 'record a failed wait', clock, emitter, isOver: () => this.#lifetime.signal.aborted };
-    await untilStored(retrying, () => recordFailedWait(tasks, grant, target, { isKeyed: isIdOfKey(target) }));
+    const wait = { isKeyed: isIdOfKey(target), attempt: grant.attempt };
+    await untilStored(retrying, () => recordFailedWait(tasks, grant, target, wait));
   }
 
   #unlessBehind<T>(target: string, wait: (signal: AbortSignal | undefined) => Promise<T>): typeof wait {

@@ -37,21 +37,27 @@ export const taskResult = route({
   async handle(call) {
     const { client, params, query } = call;
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
-    return ended === undefined ? currentState(call, params.task_id) : respond(call, params.task_id, ended);
+    return ended === undefined
+      ? currentState(call, params.task_id)
+      : respond(call, params.task_id, ended, currentState);
   },
 });
 
 type Reader = Pick<Call, 'client' | 'headers'>;
 
-async function respond<Ended extends { readonly status: string }>(
+/** If a handler is reading a failure, records that and responds with `current()`, since a replay may have come first. */
+async function respond(
   { client, headers }: Reader,
   id: string,
-  ended: Ended,
+  ended: { readonly status: string },
+  current: (reader: Reader, id: string) => Promise<RouteResponse>,
 ): Promise<RouteResponse> {
+  const { ports, outcomes } = client.instance;
   const agent = headers['muster-agent'];
-  if (isFailure(ended.status) && typeof agent === 'string')
-    await recordFailureReadOverHttp(client.instance.ports.tasks, id, agent);
-  return ok(ended);
+  if (!isFailure(ended.status) || typeof agent !== 'string') return ok(ended);
+  if (!(await recordFailureReadOverHttp(ports.tasks, id, agent))) return ok(ended);
+  outcomes.invalidate(id);
+  return current({ client, headers: {} }, id);
 }
 
 /** The response after a timeout: the task's state, or its outcome if it has just finished. */
@@ -61,7 +67,7 @@ async function currentState(call: Reader, id: string): Promise<RouteResponse> {
   if (task === undefined) throw TaskNotFound(id);
   // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
   if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
-  if (isFinal(task.status)) return respond(call, id, await client.outcome(id));
+  if (isFinal(task.status)) return respond(call, id, await client.outcome(id), currentState);
   return { status: 202, body: { id, status: task.status } };
 }
 
@@ -84,11 +90,15 @@ export const runResult = route({
     const { client, params, query } = call;
     const { run_id: id } = params;
     const ended = await longPoll(call, query.wait, (signal) => client.runOutcome(id, signal));
-    if (ended !== undefined) return respond(call, id, ended);
-    const found = await client.runState(id);
-    if (found === undefined) throw TaskNotFound(id);
-    const { status, done, total } = found;
-    if (status === 'completed' || status === 'failed') return respond(call, id, { run: id, status });
-    return { status: 202, body: { run: id, status, done, total } };
+    return ended === undefined ? currentRunState(call, id) : respond(call, id, ended, currentRunState);
   },
 });
+
+async function currentRunState(call: Reader, id: string): Promise<RouteResponse> {
+  const found = await call.client.runState(id);
+  if (found === undefined) throw TaskNotFound(id);
+  const { status, done, total } = found;
+  if (status !== 'completed' && status !== 'failed') return { status: 202, body: { run: id, status, done, total } };
+  const ended = { run: id, status };
+  return respond(call, id, ended, currentRunState);
+}

@@ -3,6 +3,7 @@
 import { toStoredBudget } from '../budgets/fields.js';
 import type { ExecutionState } from '../search/contract.js';
 import { isAlone } from '../tasks/records.js';
+import { FAILURE_READER } from '../tasks/rules/reserved-keys.js';
 import { divideOutput } from './output.js';
 import { pack, type TaskLine } from './record.js';
 import type { Claim, WholeTree } from './redis-trees.js';
@@ -82,11 +83,13 @@ function hasEndedInQueue({ fields: { state, ready_at = '0', due_at = '0', starte
 }
 
 /** The dead letters whose replay needs the record, by the rule of expiry.lua. */
-function lettersOf({ tasks }: WholeTree): string[] {
+function lettersOf({ tasks, runs }: WholeTree): string[] {
+  const hasReadFailure = runs.some(({ readers }) => readers?.some((reader) => reader.startsWith(FAILURE_READER)));
   return tasks.flatMap((line) => {
     if (line.fields.state !== 'dead') return [];
     const fields = fieldsOf(line);
-    const isNeeded = fields.deaths && !fields.retired_by && (fields.in_run || isAlone(line.id, fields));
+    const isNeeded =
+      fields.deaths && !fields.retired_by && (hasReadFailure || fields.in_run || isAlone(line.id, fields));
     return isNeeded ? [`${line.id}:${fields.deaths}`] : [];
   });
 }

@@ -164,8 +164,8 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
   };
 }
 
-/** Call it immediately before the replay: a workflow can continue while a planned batch waits for its rate. */
-export async function unlessSuperseded(
+/** Only for a dry run. A replay checks in replay-one.ts, since a workflow can continue while a batch waits for its rate. */
+async function unlessSuperseded(
   ancestry: Ancestry,
   planned: PlannedLetter,
   { forcesSuperseded = false }: PlanOptions,

@@ -14,16 +14,20 @@ import type { TaskMessage } from '../tasks/contract.js';
 import { decodeRun, decodeTask, eventHeaders, parseBody, translateTask } from '../tasks/dispatch/read-message.js';
 import { placeOf } from '../tasks/lineage.js';
 import { prepareForeign } from '../tasks/prepare.js';
+import type { Ancestry } from '../tasks/replay/ancestry.js';
+import { positionIn } from '../tasks/replay/position.js';
+import { replayIfWanted } from '../tasks/replay/superseded.js';
 import { retiredText } from '../tasks/rules/of-workflow.js';
 import { APPROVAL } from '../tasks/rules/reserved-keys.js';
-import type { RedriveAnswer, UniqueClaim } from '../tasks/store-types.js';
+import type { Redrive, RedriveAnswer, UniqueClaim } from '../tasks/store-types.js';
 import { claimOf } from '../tasks/unique.js';
 import { UNTRUSTED_APPROVAL } from '../tasks/untrusted/rules.js';
 import type { DeadLetter } from './contract.js';
 import type { LetterDeps } from './find.js';
 import { parametersOf } from './large-input.js';
 import { ownHeaders } from './letter.js';
-import { type Destination, holderText, type PlannedLetter } from './plan.js';
+import { type Destination, holderText, type PlannedLetter, type PlanOptions } from './plan.js';
+import { planSuperseded } from './rules/plan.js';
 
 /**
  * done: this call replayed the dead letter, and `task` is what to wait for. refused: nothing changed. `isObsolete`: the
@@ -41,13 +45,40 @@ const refused = (code: string, why: string, isObsolete = false): ReplayResult =>
 });
 
 /** Rejects only if the store or the broker is unavailable. The outcome is then unknown, and a retry is safe. */
-export async function replayOne(deps: LetterDeps, planned: PlannedLetter, to: Destination = {}): Promise<ReplayResult> {
+export async function replayOne(
+  deps: LetterDeps,
+  ancestry: Ancestry,
+  planned: PlannedLetter,
+  { to = {}, forcesSuperseded = false }: PlanOptions,
+): Promise<ReplayResult> {
+  const id = planned.letter.task ?? '';
+  const isChecked = id !== '' && !planned.isObsolete && !forcesSuperseded;
+  const position = isChecked ? positionIn(id, planned.body) : undefined;
+  const replay = await replayIfWanted({ ancestry, clock: deps.clock }, id, position, (premises) =>
+    carryOut(deps, planned, to, premises),
+  );
+  if (replay === 'undecided')
+    return refused('UNDECIDED', 'a task above it is running and may be handling the failure; retry in a minute');
+  return 'result' in replay
+    ? replay.result
+    : refused('SUPERSEDED', planSuperseded(planned, replay.superseded, false).says);
+}
+
+async function carryOut(
+  deps: LetterDeps,
+  planned: PlannedLetter,
+  to: Destination,
+  premises: Redrive['premises'],
+): Promise<ReplayResult | 'changed'> {
   const { deed, says, refusal } = planned;
   try {
     if (deed === 'refuse') return refused((refusal ?? 'refused').toUpperCase(), says, planned.isObsolete);
     const body = planned.body!;
     if (deed === 'resend') return await resend(deps, planned, body, to);
-    const result = await (deed === 'redrive' ? redrive(deps, planned, to) : resubmit(deps, planned, body, to));
+    const result = await (deed === 'redrive'
+      ? redrive(deps, planned, to, premises)
+      : resubmit(deps, planned, body, to));
+    if (result === 'changed') return result;
     const root = planned.letter.root ?? splitTaskId(planned.letter.task!).run;
     const schedule = scheduleOfTask(root);
     // The tree is unfinished again, so the overlap policy of its schedule applies to it.
@@ -62,7 +93,12 @@ export async function replayOne(deps: LetterDeps, planned: PlannedLetter, to: De
   }
 }
 
-async function redrive(deps: LetterDeps, planned: PlannedLetter, to: Destination): Promise<ReplayResult> {
+async function redrive(
+  deps: LetterDeps,
+  planned: PlannedLetter,
+  to: Destination,
+  premises: Redrive['premises'],
+): Promise<ReplayResult | 'changed'> {
   const { letter, body, isEdited, liftsDeadline, needsApproval } = planned;
   const task = letter.task!;
   const isMoved = to.capability !== undefined || to.agent !== undefined;
@@ -77,10 +113,12 @@ async function redrive(deps: LetterDeps, planned: PlannedLetter, to: Destination
     ...(changed === undefined ? {} : { body: changed.toString() }),
     capability: to.capability,
     needsApproval,
+    premises,
     ...(unique === undefined ? {} : { unique }),
     // A task that is moved to another capability is no longer bound to an agent of the old one.
     ...(to.agent !== undefined ? { assignedTo: to.agent } : to.capability !== undefined ? { assignedTo: null } : {}),
   });
+  if (answer.outcome === 'changed') return answer.outcome;
   if (answer.outcome === 'deduplicated') return deduplicated(await holderText(deps, letter, answer.id));
   return resultOfRedrive(answer, task);
 }
@@ -100,7 +138,7 @@ const orderFull = (): ReplayResult =>
 
 /** Maps the store's reply to a replay result. */
 export function resultOfRedrive(
-  answer: Exclude<RedriveAnswer, { outcome: 'more' | 'unknown' }>,
+  answer: Exclude<RedriveAnswer, { outcome: 'more' | 'changed' | 'unknown' }>,
   task: string,
 ): ReplayResult {
   if (answer.outcome === 'redriven') return { outcome: 'done', task };

@@ -19,8 +19,8 @@ import {
   removeMessages,
   selectLetters,
 } from './find.js';
-import { createPlanner, type Destination, type PlannedLetter, type PlanOptions, unlessSuperseded } from './plan.js';
-import { type ReplayResult, replayOne } from './replay-one.js';
+import { createPlanner, type Destination, type PlannedLetter, type PlanOptions } from './plan.js';
+import { replayOne } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
 import { keyOf } from './store.js';
 import { type Judged, withSuperseded } from './superseded.js';
@@ -178,7 +178,8 @@ export class Replay {
       }
       this.#step = 'replay';
       for (; from < chosen.length && !this.#aborted; from += PLAN_BATCH_SIZE) {
-        await this.#replayAll(await plan(chosen.slice(from, from + PLAN_BATCH_SIZE)));
+        const batch = await plan(chosen.slice(from, from + PLAN_BATCH_SIZE));
+        for (const generation of descendantsFirst(batch)) await this.#replayAll(generation);
       }
       if (this.#aborted) outcome = { ...outcome, stopped: 'aborted' };
     } catch (error) {
@@ -255,8 +256,7 @@ export class Replay {
         await this.#pace();
         if (this.#aborted) return;
         const { letter } = one;
-        const current = await unlessSuperseded(this.#ancestry, one, planning(this.#options));
-        const answer: ReplayResult = await replayOne(this.#deps, current, this.#options.to);
+        const answer = await replayOne(this.#deps, this.#ancestry, one, planning(this.#options));
         if (answer.outcome === 'done') {
           this.#done += 1;
           if (one.needsApproval) this.#awaitingApproval += 1;
@@ -311,6 +311,16 @@ export class Replay {
   #wake(): void {
     for (const wake of this.#sleepers) wake();
   }
+}
+
+/** Divides a batch so that a replayed parent finds its children running, instead of seeing their failures again. */
+function* descendantsFirst(batch: readonly PlannedLetter[]): Iterable<readonly PlannedLetter[]> {
+  const above = new Set(batch.flatMap(({ letter }) => letter.position?.ancestors ?? []));
+  const isAbove = ({ letter }: PlannedLetter): boolean => above.has(letter.task ?? '');
+  const [first, later] = [batch.filter((one) => !isAbove(one)), batch.filter(isAbove)];
+  // Any client can write a dead letter, so ancestors may form a cycle.
+  yield first.length > 0 ? first : later;
+  if (first.length > 0 && later.length > 0) yield* descendantsFirst(later);
 }
 
 export const namesTasks = ({ filter, isPreselected }: ReplayOptions): boolean =>

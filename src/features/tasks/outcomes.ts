@@ -121,6 +121,12 @@ export class Outcomes {
     this.#own.delete(id);
   }
 
+  /** Makes the next wait() query the store, since a failed task may have been replayed. */
+  invalidate(id: string): void {
+    this.#recent.take(id);
+    this.#own.delete(id);
+  }
+
   /**
    * Resolves to the outcome of a task once it has ended. Rejects with TASK_NOT_FOUND for an unknown id, with
    * INVALID_INPUT for the id of a run, and with the signal's reason once it aborts; the waiter is then removed.

@@ -543,8 +543,20 @@ export interface Redrive {
   readonly assignedTo?: string | null;
   /** The unique key that the task must acquire. Default: the one that it held until it started or finished. */
   readonly unique?: Omit<UniqueClaim, 'debounce'>;
+  /** The redrive takes place only if those of these tasks that are stored are still as described. */
+  readonly premises?: readonly Premise[] | undefined;
+}
+/** What the decision to replay has assumed about a task above the dead one. */
+export interface Premise {
+  readonly id: string;
+  readonly attempt: number;
+  readonly isRetired: boolean;
+  /** Values that are stored with the task, by key. '': none. */
+  readonly values: Readonly<Record<string, string>>;
 }
 export type RedriveAnswer =
+  /** A premise no longer holds. */
+  | { readonly outcome: 'changed' }
   | { readonly outcome: 'redriven'; readonly ready: readonly ReadyTask[] }
   /** Some dependents that ended with the task are not yet revived: call redrive() again. */
   | { readonly outcome: 'more' }

@@ -1,6 +1,7 @@
 // Contract tests for every DeadLetterStore: a dead letter is listed only while it is current, and is settled once.
 import type { DeadLetter } from '../../../src/features/dead-letters/contract.js';
 import { type DeadLetterStore, keyOf } from '../../../src/features/dead-letters/store.js';
+import { findFailedWait, recordFailedWait } from '../../../src/features/tasks/replay/failed-waits.js';
 import { aLetter } from '../../support/letter-of.js';
 import { aTask, DIE, RETENTION, Stage, type TaskStoreWorld } from '../../support/task-stage.js';
 
@@ -75,6 +76,22 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
       await letters.settle([keyOf(letter)], 'discarded');
       await expire();
       expect(await stage.statuses('r.a', 'r.b', 'r.c')).toEqual(['unknown', 'unknown', 'unknown']);
+    });
+
+    it.each(['s', 'r', 'r.b'])('keeps a handler that has read the failure of %s, until the discard', async (target) => {
+      const letter = target === 's' ? await dead('s') : await failRun();
+      await letters.keep([letter]);
+      await world.store.markDeadLettersPublished([{ id: letter.task!, death: 1 }]);
+      await stage.submit('p');
+      const wait = { isKeyed: false, attempt: 1 };
+      await recordFailedWait(world.store, await stage.claim('p'), target, wait);
+      await stage.finish('p');
+      await expire();
+      expect(await findFailedWait(world.store, 'p', letter.task!)).toMatchObject({ wait });
+      await letters.settle([keyOf(letter)], 'discarded');
+      await expire();
+      await expire();
+      expect(await stage.statuses('p', letter.task!)).toEqual(['unknown', 'unknown']);
     });
 
     it('keeps a standalone task only if its id looks like that of a task in a run', async () => {

@@ -126,6 +126,22 @@ function testBurying(stage: () => Stage): void {
 
 function testRedriving(stage: () => Stage): void {
   describe('a redrive', () => {
+    it('takes place only while its premises hold', async () => {
+      const { store } = stage();
+      for (const id of ['s', 'p']) await stage().submit(id);
+      await stage().run('s', DIE);
+      await store.once('p', (await stage().claim('p')).token, 'read', '1');
+      await stage().finish('p', DIE);
+      await store.retire('p', 'w');
+      const premise = { id: 'p', attempt: 1, isRetired: true, values: { read: '1', other: '' } };
+      for (const outdated of [{ attempt: 0 }, { isRetired: false }, { values: { read: '' } }])
+        expect(await store.redrive({ id: 's', premises: [{ ...premise, ...outdated }] })).toEqual({
+          outcome: 'changed',
+        });
+      const premises = [premise, { ...premise, id: 'deleted' }];
+      expect(await store.redrive({ id: 's', premises })).toMatchObject({ outcome: 'redriven' });
+    });
+
     it('makes a dead task ready with the same id, a reset attempt count and a greater token', async () => {
       const { store } = stage();
       await stage().submit('s', { maxAttempts: 2 });

@@ -16,7 +16,8 @@ import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
 import { TaskNotFound } from '../errors.js';
 import { Ancestry } from '../replay/ancestry.js';
-import { findSupersededTask } from '../replay/superseded.js';
+import { positionIn } from '../replay/position.js';
+import { replayIfWanted } from '../replay/superseded.js';
 
 export interface RaiseOptions {
   /** Also replay the tasks of the tree that died because the budget was spent. */
@@ -95,8 +96,12 @@ export class Budgets {
     const replayOne = async (id: string): Promise<boolean> => {
       const task = await ports.tasks.find(id);
       if (task?.error === undefined || !isCausedByBudget(task.error as ErrorRecord)) return false;
-      if ((await findSupersededTask(ancestry, id)) !== undefined) return false;
-      return (await taskCommands.redrive({ id, death: task.deaths })).outcome === 'redriven';
+      const position = positionIn(id, await ports.tasks.body(id));
+      const replay = await replayIfWanted({ ancestry, clock: ports.clock }, id, position, async (premises) => {
+        const { outcome } = await taskCommands.redrive({ id, death: task.deaths, premises });
+        return outcome;
+      });
+      return replay !== 'undecided' && 'result' in replay && replay.result === 'redriven';
     };
     let replayed = 0;
     for (const depth of [...new Set(dead.map(({ path }) => path.length))].sort((a, b) => b - a)) {

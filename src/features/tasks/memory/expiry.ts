@@ -67,7 +67,7 @@ export function review(model: TaskModel, { purge }: { purge?: Purge | undefined 
     if (purge === undefined || endedAt >= purge.before) continue;
     const keys = run?.members ?? [''];
     const readers = [...(model.kept.get(id)?.keys() ?? [])];
-    const isRead = readers.some((reader) => readsUntil(model, reader, purge.before - 1) !== undefined);
+    const isRead = readers.some((reader) => readsUntil(model, id, reader, purge.before - 1) !== undefined);
     const holder = keys.find((key) => withLetter(model, id, [key]) || isQueued(model, joinTaskId(id, key), purge));
     if (holder !== undefined) kept[withLetter(model, id, [holder]) ? 'replayable' : 'queued'] += 1;
     else if (isRead || isBelowUnfinished(model, id)) kept.needed += 1;

@@ -4,7 +4,7 @@
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL, WAIT_CYCLES } from '../rules/reserved-keys.js';
-import type { Redrive, RedriveAnswer, RetireAnswer, TaskDeath, UniqueClaim } from '../store-types.js';
+import type { Premise, Redrive, RedriveAnswer, RetireAnswer, TaskDeath, UniqueClaim } from '../store-types.js';
 import { exempt } from './cancel-marks.js';
 import { appendTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel, type TaskRecord } from './model.js';
 import { askIfLast, canReopen, isEndedByDependency, newChanges, reopen, runOf, unblock } from './moves.js';
@@ -22,6 +22,7 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   if (state !== 'dead') return { outcome: 'not_dead', state };
   if (record.retiredBy !== undefined) return { outcome: 'retired', workflow: record.retiredBy };
   if (isEndedByDependency(record) || record.failedDependencies > 0) return { outcome: 'fell' };
+  if (request.premises?.some((premise) => !holds(model, premise))) return { outcome: 'changed' };
   if (runOf(model, record)?.halfDeleted === true) return { outcome: 'not_dead', state: 'expired' };
   const unique = request.unique ?? recordedUnique(record);
   const holder = unique === undefined ? undefined : holderOf(model, unique.digest, model.now);
@@ -65,6 +66,13 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   if (record.open.size > 0) askIfLast(model, record);
   else unblock(model, record, changes);
   return { outcome: 'redriven', ready: changes.ready };
+}
+
+function holds(model: TaskModel, { id, attempt, isRetired, values }: Premise): boolean {
+  const above = model.tasks.get(id);
+  if (above === undefined) return true;
+  if (Object.entries(values).some(([key, value]) => (above.effects?.get(key) ?? '') !== value)) return false;
+  return above.attempt === attempt && (isRetired || above.retiredBy === undefined);
 }
 
 /** Redis records no key with a window. A debounce key only merges inputs, and a replayed task takes part in no merge. */

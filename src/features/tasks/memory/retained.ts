@@ -1,6 +1,7 @@
 // What keeps a finished run beyond its retention period. The model of those checks in expiry.lua.
 
 import type { DeadLetter } from '../../dead-letters/contract.js';
+import { FAILURE_READER } from '../rules/reserved-keys.js';
 import { earliest, type TaskModel } from './model.js';
 import { runOf } from './moves.js';
 
@@ -18,10 +19,10 @@ export const nextNeededCheck = ({ now, retentionMs }: TaskModel): number =>
   now + Math.min(retentionMs, NEEDED_CHECK_MS);
 
 /** See has_letter in expiry.lua. */
-export function isRetainedByLetter(model: TaskModel, id: string): boolean {
+export function isRetainedByLetter(model: TaskModel, id: string, wasRead = false): boolean {
   const record = model.tasks.get(id);
   if (record?.state !== 'dead' || record.retiredBy !== undefined) return false;
-  if (runOf(model, record) === undefined && record.key === '') return false;
+  if (!wasRead && runOf(model, record) === undefined && record.key === '') return false;
   const letter = letterIndexes.get(model)?.get(`${id}:${record.deaths}`);
   return letter !== undefined && Date.parse(letter.died_at) === record.finishedAt;
 }
@@ -30,8 +31,15 @@ export function isRetainedByLetter(model: TaskModel, id: string): boolean {
 export const endOfRun = (model: TaskModel, id: string): number | undefined =>
   (model.runs.get(id) ?? model.tasks.get(id))?.finishedAt;
 
+function isFailureReplayable(model: TaskModel, failed: string, run: string): boolean {
+  if (failed !== run && model.runs.get(failed)?.state === 'failed') return true;
+  return model.burying.has(failed) || isRetainedByLetter(model, failed, true);
+}
+
 /** The time of the next check, if a waiting handler still needs what it reads. See reads_until in expiry.lua. */
-export function readsUntil(model: TaskModel, reader: string, cutoff: number): number | undefined {
+export function readsUntil(model: TaskModel, run: string, reader: string, cutoff: number): number | undefined {
+  if (reader.startsWith(FAILURE_READER))
+    return isFailureReplayable(model, reader.slice(FAILURE_READER.length), run) ? nextNeededCheck(model) : undefined;
   const record = model.tasks.get(reader);
   if (record === undefined) return undefined;
   if (record.finishedAt === undefined) return nextNeededCheck(model);
@@ -44,7 +52,7 @@ export function neededUntil(model: TaskModel, run: string): number | undefined {
   const readers = model.kept.get(run);
   if (readers === undefined) return undefined;
   for (const reader of earliest(readers, Number.POSITIVE_INFINITY, 100)) {
-    const later = readsUntil(model, reader, model.now - model.retentionMs);
+    const later = readsUntil(model, run, reader, model.now - model.retentionMs);
     if (later !== undefined) return later;
     readers.delete(reader);
   }

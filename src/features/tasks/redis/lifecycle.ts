@@ -372,7 +372,8 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return { rescued: ready, ended, more };
     },
 
-    async redrive({ id, death, body, capability, assignedTo, unique, needsApproval }: Redrive): Promise<RedriveAnswer> {
+    async redrive(redrive: Redrive): Promise<RedriveAnswer> {
+      const { id, death, body, capability, assignedTo, unique, needsApproval, premises = [] } = redrive;
       const agent = assignedTo === null ? '-' : (assignedTo ?? '');
       const key = unique === undefined ? ['', ''] : [unique.digest, span(unique)];
       const reply = await call('redrive', [
@@ -383,6 +384,7 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
         agent,
         ...key,
         needsApproval ? 1 : '',
+        JSON.stringify(premises),
       ]);
       return redriveAnswer(unlessArchived(reply) as Reply[]);
     },

@@ -42,7 +42,9 @@ export class Ancestry {
 
   async #read(id: string): Promise<Member> {
     const { tasks, workflows, letters } = this.stores;
-    const [task, stored] = await Promise.all([tasks.find(id), workflows.find(id)]);
+    // In this order, so that the history is complete unless the task is running or has begun another attempt.
+    const task = await tasks.find(id);
+    const stored = await workflows.find(id);
     const letter = task ? undefined : await letters.find(deadLetterIdOf(id, stored?.ended?.death ?? 1));
     const statusOfHistory = stored && (ENDED_AS[stored.ended?.as ?? stored.status] ?? 'suspended');
     const status = task?.status ?? (letter ? 'dead' : statusOfHistory) ?? 'deleted';

@@ -3,15 +3,55 @@
 // Invariant: a dead task is superseded if it, or any task above it, has been given up: by the parent that waited for
 // it, or by its conversation. The search ends at a detached task and at compensation, which outlive their trees.
 //
-// Nothing is marked. The result follows from histories and turns, so it covers tasks that die later and data of earlier
-// releases, and a task is wanted again if its workflow returns to that step.
+// The dead task is not marked. The result follows from the tasks above it, so it covers tasks that die later and data of
+// earlier releases, and a task is wanted again if its workflow returns to that step. The store checks in the redrive
+// that none of those tasks has acted since it was read.
 
+import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Superseded, TreePosition } from '../../dead-letters/contract.js';
+import type { Awaited } from '../../workflows/history-summary.js';
 import { isIdOfKey } from '../prepare.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
+import type { Premise } from '../store-types.js';
 import type { Ancestry, Member } from './ancestry.js';
-import { findFailedWait } from './failed-waits.js';
+import { type FailedWait, findFailedWait, isFailure } from './failed-waits.js';
 import { positionIn } from './position.js';
+
+/** A running parent records the failure of a step within milliseconds, unless its agent is lost. */
+const MAX_TRIES = 10;
+const RETRY_MS = 200;
+
+interface Judgment {
+  readonly superseded?: Superseded | undefined;
+  /** A running task may have learned of the failure without having recorded it yet. */
+  readonly isUndecided?: boolean;
+  readonly premises?: readonly Premise[];
+}
+
+async function judge(ancestry: Ancestry, id: string, position: TreePosition | undefined): Promise<Judgment> {
+  if (position === undefined) return {};
+  const { ancestors, step, detached_at: detachedAt, conversation } = position;
+  const wanted = { isUndecided: false, premises: [] as Premise[] };
+  let child: Child = { id, isStep: step !== undefined, status: 'dead' };
+  for (const by of ancestors.toReversed()) {
+    if (hasUndoKey(child.id)) return wanted;
+    const parent = await ancestry.member(by);
+    const { task, history } = parent;
+    const ofStep = history?.tasks.get(child.id);
+    const mayHaveRead = ofStep === undefined && task !== undefined && child.status !== 'completed';
+    const { wait, values = {} } = mayHaveRead ? await findFailedWait(ancestry.stores.tasks, by, child.id) : {};
+    const awaited = ofStep ?? (wait && (await awaitedByClient(ancestry, parent, wait)));
+    const cause = causeAt(parent, child, awaited, child.id === detachedAt);
+    if (cause !== undefined) return { superseded: { by, cause, why: `${nameOf(parent)} ${CAUSES[cause]}` } };
+    wanted.isUndecided ||= ofStep === 'pending' && parent.status === 'running' && isFailure(child.status);
+    wanted.premises.push({ id: by, attempt: task?.attempt ?? 0, isRetired: task?.retired_by !== undefined, values });
+    if (child.id === detachedAt) return wanted;
+    child = childOf(parent);
+  }
+  if (conversation === undefined || hasUndoKey(child.id)) return wanted;
+  const why = await whyTurnIsClosed(ancestry, conversation, child);
+  return why === undefined ? wanted : { superseded: { by: child.id, cause: 'conversation', why } };
+}
 
 /** Rejects with STORE_UNAVAILABLE. */
 export async function findSuperseded(
@@ -19,20 +59,27 @@ export async function findSuperseded(
   id: string,
   position: TreePosition | undefined,
 ): Promise<Superseded | undefined> {
-  if (position === undefined) return undefined;
-  const { ancestors, step, detached_at: detachedAt, conversation } = position;
-  let child: Child = { id, isStep: step !== undefined, status: 'dead' };
-  for (const by of ancestors.toReversed()) {
-    if (hasUndoKey(child.id)) return undefined;
-    const parent = await ancestry.member(by);
-    const cause = await causeAt(ancestry, parent, child, child.id === detachedAt);
-    if (cause !== undefined) return { by, cause, why: `${nameOf(parent)} ${CAUSES[cause]}` };
-    if (child.id === detachedAt) return undefined;
-    child = childOf(parent);
+  return (await judge(ancestry, id, position)).superseded;
+}
+
+/**
+ * Calls `replay` if the work is wanted. `replay` must pass the premises to the store, and resolves to 'changed' if the
+ * store refuses them. Resolves to 'undecided' if the tasks above keep running or changing.
+ */
+export async function replayIfWanted<Result>(
+  { ancestry, clock }: { readonly ancestry: Ancestry; readonly clock: Clock },
+  id: string,
+  position: TreePosition | undefined,
+  replay: (premises: Judgment['premises']) => Promise<Result | 'changed'>,
+): Promise<{ readonly result: Result } | { readonly superseded: Superseded } | 'undecided'> {
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
+    if (tries > 0) await sleep(clock, RETRY_MS);
+    const { superseded, isUndecided, premises } = await judge(ancestry, id, position);
+    if (superseded !== undefined) return { superseded };
+    const result = isUndecided ? 'changed' : await replay(premises);
+    if (result !== 'changed') return { result };
   }
-  if (conversation === undefined || hasUndoKey(child.id)) return undefined;
-  const why = await whyTurnIsClosed(ancestry, conversation, child);
-  return why === undefined ? undefined : { by: child.id, cause: 'conversation', why };
+  return 'undecided';
 }
 
 /** Like findSuperseded, for a task that is still stored. */
@@ -63,13 +110,12 @@ const childOf = ({ id, status, task, letter }: Member): Child => ({
 });
 
 /** How a parent has given up its child. A child that was submitted without waiting for it remains wanted. */
-async function causeAt(
-  ancestry: Ancestry,
+function causeAt(
   parent: Member,
   child: Child,
+  awaited: Awaited | 'resubmits' | undefined,
   isDetached: boolean,
-): Promise<keyof typeof CAUSES | undefined> {
-  const awaited = parent.history?.tasks.get(child.id) ?? (await awaitedByClient(ancestry, parent, child));
+): keyof typeof CAUSES | undefined {
   if (child.isRetired || awaited === 'given up') return 'continued';
   if (awaited === 'resubmits') return awaited;
   if (isDetached || child.status === 'completed') return undefined;
@@ -81,12 +127,10 @@ async function causeAt(
 }
 
 /** A wait of `context.client` is not in the history. Another attempt gets the same child only by an idempotency key. */
-async function awaitedByClient({ stores }: Ancestry, { id, task }: Member, child: Child) {
-  if (task === undefined || child.status === 'completed') return undefined;
-  const wait = await findFailedWait(stores.tasks, id, child.id);
-  if (wait === undefined) return undefined;
-  const hasFailed = task.failed_attempts > 0 || (task.deaths ?? 0) > 0;
-  if (!hasFailed || task.status === 'completed') return 'given up';
+async function awaitedByClient({ stores }: Ancestry, { id, status }: Member, wait: FailedWait) {
+  if (status === 'completed') return 'given up';
+  const lastFailed = (await stores.tasks.history(id)).at(-1)?.attempt ?? 0;
+  if (status !== 'dead' && lastFailed < wait.attempt) return 'given up';
   return wait.isKeyed ? 'pending' : 'resubmits';
 }
 

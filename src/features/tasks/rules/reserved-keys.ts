@@ -5,6 +5,8 @@
 export const MAX_EFFECTS = 1000;
 /** The prefix of effects that record SDK calls. They have a separate limit and are counted under this key. */
 export const CALL = '#call:';
+/** The prefix of a reader that stands for the dead letters of a failed task or run; see replay/failed-waits.ts. */
+export const FAILURE_READER = '#failure:';
 export const MAX_CALL_RECORDS = 200_000;
 
 /** The prefix of the effects that record artifacts. A number from 1 follows it. */

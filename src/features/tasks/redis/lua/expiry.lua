@@ -15,10 +15,11 @@ local NEEDED_CHECK_MS = math.min(RETENTION, 3600000)
 
 -- Whether a task has a dead letter that retains it. A message holds neither dependencies nor dependents, so only a task
 -- that has never been part of a run can be replayed without its record. An id with a key does not prove that.
-local function has_letter(id)
+-- `was_read`: a handler has read its failure, so the record is needed in any case.
+local function has_letter(id, was_read)
   local task = HMGET(key_of('task', id), TASK.state, TASK.deaths, TASK.finished_at, TASK.retired_by, TASK.in_run)
   if task.state ~= 'dead' or not task.deaths or task.retired_by then return false end
-  if not task.in_run and split(id) == id then return false end
+  if not was_read and not task.in_run and split(id) == id then return false end
   return tonumber(redis.call('ZSCORE', PREFIX .. ':letters', id .. ':' .. task.deaths)) == tonumber(task.finished_at)
 end
 
@@ -48,10 +49,18 @@ local function waits_for_letter(id, run_key, members, may_have_letter, is_kept)
   return nil
 end
 
+-- Whether a failure that a handler has read retains the run `id`, which is that of the handler or of the failed work.
+local function is_failure_replayable(failed, id)
+  if failed ~= id and redis.call('HGET', key_of('run', failed), RUN.state) == 'failed' then return true end
+  return redis.call('ZSCORE', burying, failed) or has_letter(failed, true)
+end
+
 -- Waiting handlers reread this run's results on every attempt, including after a replay, so the run is retained as long
 -- as their tasks.
 -- -> the time of the next check | nil: this task does not need it
-local function reads_until(reader, cutoff)
+local function reads_until(id, reader, cutoff)
+  local failed = string.match(reader, '^#failure:(.*)')
+  if failed then return is_failure_replayable(failed, id) and now + NEEDED_CHECK_MS or nil end
   local task = HMGET(key_of('task', reader), TASK.state, TASK.finished_at)
   if not task.state then return nil end
   if not task.finished_at then return now + NEEDED_CHECK_MS end
@@ -65,7 +74,7 @@ local function needed_until(id)
   for _ = 1, 100 do
     local reader = redis.call('ZRANGE', readers, 0, 0)[1]
     if not reader then return nil end
-    local later = reads_until(reader, now - RETENTION)
+    local later = reads_until(id, reader, now - RETENTION)
     if later then return later end
     redis.call('ZREM', readers, reader)
   end

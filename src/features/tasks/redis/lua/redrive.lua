@@ -9,18 +9,20 @@
 --   agent: the only agent that may run it | '' unchanged | '-' any
 --   unique, span: as in accept.lua | '' the key in its record, if any
 --   needs_approval: 1 if it must be approved before it starts | ''
+--   premises: JSON, see Premise in store-types.ts
 -- Reply:
 --   {"redriven", {the task, if it is now ready}}
 --   {"more"}: call again, because some dependents are not revived yet
 --   {"superseded", state, deaths}: `death` is not the last death, or the task is no longer dead
 --   {"retired", workflow}: that workflow has retried its step
+--   {"changed"}: a premise no longer holds
 --   {"fell"}: it ended because of a dependency, which must be redriven instead
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"not_dead", state}
 --   {"archived", id}
 --   {"unknown"}
-local id, death, body, capability, agent, unique, span, needs_approval = unpack(ARGV, 4, 11)
+local id, death, body, capability, agent, unique, span, needs_approval, premises = unpack(ARGV, 4, 12)
 if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
@@ -36,6 +38,19 @@ if task.retired_by then return { 'retired', task.retired_by } end
 if ended_by_dependency(task.state, task.reason) or (tonumber(task.failed_dependencies) or 0) > 0 then
   return { 'fell' }
 end
+
+local function holds(premise)
+  local above = HMGET(key_of('task', premise.id), TASK.state, TASK.attempt, TASK.retired_by)
+  if not above.state then return true end
+  for name, value in pairs(premise.values) do
+    if (redis.call('HGET', key_of('once', premise.id), name) or '') ~= value then return false end
+  end
+  return (tonumber(above.attempt) or 0) == premise.attempt and (premise.isRetired or not above.retired_by)
+end
+for _, premise in ipairs(cjson.decode(premises)) do
+  if not holds(premise) then return { 'changed' } end
+end
+
 local run = split(id)
 local run_key = key_of('run', run)
 -- An expired run is deleted incrementally, so data that the task needs may be gone.

@@ -27,7 +27,7 @@ end
 
 local function is_read(id)
   for _, reader in ipairs(redis.call('ZRANGE', PREFIX .. ':kept:' .. id, 0, -1)) do
-    if reads_until(reader, before - 1) then return true end
+    if reads_until(id, reader, before - 1) then return true end
   end
 end
 
