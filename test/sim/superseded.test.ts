@@ -76,7 +76,9 @@ async function openShop() {
     worker,
     letters,
     paid,
-    setBankDown: (down: boolean) => void (isDown = down),
+    setBankDown(down: boolean): void {
+      isDown = down;
+    },
     /** Places an order during an outage. Resolves to the id of its dead card payment. */
     async fail(links: readonly Link[], options = {}): Promise<string> {
       isDown = true;
@@ -147,6 +149,62 @@ it('skips a task whose failure a handler read through its client, beyond the ret
     await world.advance(DAY / 8);
     expect([await world.client.task(card), await world.client.task(parent!)]).toEqual([undefined, undefined]);
   }));
+
+describe('a replay of all dead letters', () => {
+  const saga = (paid: string[]) =>
+    workflow('saga', async (_, flow) => {
+      const seat = await flow.step('book', () => paid.push('book'), { undo: () => void paid.push('release') });
+      await flow.task('pay', 'card', { usd: seat }, ONCE);
+    });
+
+  it('does not pay for a booking that was undone', () =>
+    withShop(async ({ world, replay, paid, setBankDown }) => {
+      const worker = await agent('travel', saga(paid)).start(world.client);
+      await world.client.submit('saga', {}, ONCE);
+      await world.advance(5000);
+      setBankDown(false);
+      await replay();
+      expect(paid).toEqual(['book', 'release', 'book', 'card 3']);
+      await world.until(worker.stop());
+    }));
+
+  it.each<[string, (context: Context, paid: string[]) => Promise<unknown>]>([
+    ['once', (context, paid) => context.once('debit', () => void paid.push('debit 10'))],
+    [
+      'its client',
+      async ({ client }) => client.result(await client.submit('debit', { usd: 10 }, { idempotencyKey: 'd' })),
+    ],
+  ])('skips a subtask that a handler replaced through %s before it failed', (_, fallBack) =>
+    withShop(async ({ world, replay, paid, setBankDown }) => {
+      const order = capability('order').handle(async (_, context) => {
+        await context.subtask('pay', 'card', { usd: 10 }, ONCE).catch((error) => {
+          if (error.code === 'SUSPENDED') throw error;
+          return fallBack(context, paid);
+        });
+        throw new Error('the mail server is down');
+      });
+      const worker = await agent('orders', order).start(world.client);
+      await world.client.submit('order', {}, ONCE);
+      await world.advance(5000);
+      setBankDown(false);
+      await replay();
+      expect(paid).toEqual(['debit 10']);
+      await world.until(worker.stop());
+    }),
+  );
+
+  it.each(['discarded', 'cancelled'])('skips the step of a dead workflow that was %s', (how) =>
+    withShop(async ({ world, letters, fail, replay, paid }) => {
+      const parent = (await world.client.task(await fail([THROWS])))!.parent!;
+      if (how === 'discarded') await world.until(letters.discard({ task: parent }, 'the customer has left'));
+      else await world.until(world.client.cancel(parent, { tree: true }));
+      const plan = await world.until(letters.plan({ filter: {} }));
+      expect(plan.filter(({ deed }) => deed !== 'refuse')).toEqual([]);
+      await replay();
+      expect(paid).toEqual([]);
+    }),
+  );
+});
 
 function latch() {
   let resolve = (): void => undefined;

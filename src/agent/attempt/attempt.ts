@@ -165,7 +165,10 @@ export class Attempt implements Context, Host {
   get client(): Client {
     this.#client ??= this.#deps.clientFor(
       withLiveMark(originBelow(this.id, this.#task), this),
-      (id, wait, signal) => this.#waits.withClient(id, wait, signal),
+      (id, wait, signal) => {
+        this.#resources.steps?.onEffect();
+        return this.#waits.withClient(id, wait, signal);
+      },
       this.lockHolder,
       this.calls,
     );
@@ -352,6 +355,7 @@ export class Attempt implements Context, Host {
     // Likewise if a library has swallowed the error that fails this attempt, and returned an incomplete result.
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
+    this.#resources.steps?.onEffect();
     const guard = this.workGuard;
     if (guard === undefined) return once(key);
     const guarded = async (idempotencyKey: string): Promise<T> => {

@@ -22,8 +22,9 @@ import {
 import { createPlanner, type Destination, type PlannedLetter, type PlanOptions } from './plan.js';
 import { replayOne } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
+import { planSuperseded } from './rules/plan.js';
 import { keyOf } from './store.js';
-import { type Judged, withSuperseded } from './superseded.js';
+import { type Judged, withCancelled, withSuperseded } from './superseded.js';
 
 export interface ReplayOptions {
   readonly filter: LetterFilter;
@@ -111,8 +112,11 @@ export class Replay {
     const planned: PlannedLetter[] = [];
     for (let from = 0; from < chosen.length; from += PLAN_BATCH_SIZE)
       // Drop the bodies, which together may not fit in memory.
-      for (const one of await plan(chosen.slice(from, from + PLAN_BATCH_SIZE)))
-        planned.push({ ...one, body: undefined, message: undefined });
+      for (const one of await plan(chosen.slice(from, from + PLAN_BATCH_SIZE))) {
+        const { superseded } = one.letter as Judged<DeadLetter>;
+        const skip = superseded && planSuperseded(one, superseded, false);
+        planned.push({ ...one, ...skip, body: undefined, message: undefined });
+      }
     return planned;
   }
 
@@ -342,7 +346,7 @@ async function selectForReplay(stores: AncestryStores, options: ReplayOptions): 
   const found: Judged<DeadLetter>[] = [];
   let left = options.limit ?? Number.POSITIVE_INFINITY;
   for await (const page of pagesOf(stores, options.filter))
-    for (const letter of await withSuperseded(stores, page)) {
+    for (const letter of await withCancelled(stores, await withSuperseded(stores, page))) {
       if (left <= 0) return found;
       found.push(letter);
       if (letter.superseded === undefined) left -= 1;

@@ -1,5 +1,6 @@
 // Finds the superseded ones among indexed dead letters, without reading their queues.
 import { errorRecord } from '../../base/errors/record.js';
+import { splitTaskId } from '../../base/names.js';
 import { Ancestry, type AncestryStores } from '../tasks/replay/ancestry.js';
 import { findSuperseded, findSupersededTask } from '../tasks/replay/superseded.js';
 import type { DeadLetter, Superseded } from './contract.js';
@@ -33,4 +34,19 @@ export async function withSuperseded<Letter extends Positioned>(
     if (errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
   }
   return [...judged, ...letters.slice(judged.length)];
+}
+
+/** Also marks the dead letters of cancelled trees and runs. A replay that names such a task needs no force. */
+export function withCancelled<Letter extends Positioned>(
+  { tasks }: AncestryStores,
+  letters: readonly Judged<Letter>[],
+): Promise<Judged<Letter>[]> {
+  const judge = async (letter: Judged<Letter>): Promise<Judged<Letter>> => {
+    const { task, root, superseded } = letter;
+    if (task === undefined || superseded !== undefined) return letter;
+    const [covered] = await tasks.covered(root ?? splitTaskId(task).run, [task]);
+    if (covered === undefined) return letter;
+    return { ...letter, superseded: { by: task, cause: 'cancelled', why: 'its tree or run was cancelled' } };
+  };
+  return Promise.all(letters.map(judge));
 }

@@ -61,10 +61,8 @@ describe('cancel', () => {
       ],
     });
     expect(await w.client.cancel(`${run.id}.middle`)).toMatchObject({ cancelled: true });
-    // The gate could otherwise run beside it, or after it.
-    expect((await w.client.task(`${run.id}.goes-on`))?.status).toBe('blocked');
-    await w.client.approve(`${run.id}.gate`);
     expect(await w.client.result(`${run.id}.goes-on`)).toBe('goes-on');
+    await w.client.approve(`${run.id}.gate`);
     expect(await w.client.runOutcome(run.id)).toMatchObject({ status: 'failed' });
     const states = Object.fromEntries(
       (await w.client.tasks({ run: run.id })).map((task) => [task.key, `${task.status} ${task.reason ?? ''}`.trim()]),

@@ -16,14 +16,17 @@ export function waitsUpstream(model: TaskModel, record: TaskRecord): boolean {
 
 function findUnfinished(model: TaskModel, record: TaskRecord): TaskRecord | undefined {
   const seen = new Set<TaskRecord>();
+  const waived = new Set<TaskRecord>();
   const pending = [record];
   while (pending.length > 0) {
-    for (const { key } of pending.pop()!.task.dependencies.toReversed()) {
+    const below = pending.pop()!;
+    for (const { key } of below.task.dependencies.toReversed()) {
       const above = model.tasks.get(joinTaskId(record.run, key));
       if (above === undefined || seen.has(above)) continue;
       seen.add(above);
-      const mayBeBehind = record.task.orderKey !== undefined && above.state === 'blocked';
-      if (above.finishedAt === undefined && !mayBeBehind) return above;
+      const isSkipped = above.state === 'blocked' && (record.task.orderKey !== undefined || waived.has(below));
+      if (above.finishedAt === undefined && !isSkipped) return above;
+      if (waived.has(below) || above.reason === 'cancelled_by_request') waived.add(above);
       if (above.startedAt === undefined) pending.push(above);
     }
   }

@@ -40,6 +40,16 @@ export class Ancestry {
     return reading;
   }
 
+  /** A dead task is on the list of unpublished dead letters or in their index, until it is replayed or discarded. */
+  async isDiscarded({ id, task }: Member): Promise<boolean> {
+    if (task?.status !== 'dead' || task.deaths === undefined || task.reason?.startsWith('dependency_')) return false;
+    const { tasks, letters } = this.stores;
+    if ((await tasks.unpublishedDeadLetters([id])).length > 0) return false;
+    if ((await letters.find(deadLetterIdOf(id, task.deaths))) !== undefined) return false;
+    const now = await tasks.find(id);
+    return now?.status === 'dead' && now.deaths === task.deaths && now.retired_by === undefined;
+  }
+
   async #read(id: string): Promise<Member> {
     const { tasks, workflows, letters } = this.stores;
     // In this order, so that the history is complete unless the task is running or has begun another attempt.

@@ -43,6 +43,8 @@ async function judge(ancestry: Ancestry, id: string, position: TreePosition | un
     const awaited = ofStep ?? (wait && (await awaitedByClient(ancestry, parent, wait)));
     const cause = causeAt(parent, child, awaited, child.id === detachedAt);
     if (cause !== undefined) return { superseded: { by, cause, why: `${nameOf(parent)} ${CAUSES[cause]}` } };
+    if (awaited === 'pending' && child.id !== detachedAt && (await ancestry.isDiscarded(parent)))
+      return { superseded: { by, cause: 'deleted', why: `the dead letter of ${nameOf(parent)} was discarded` } };
     wanted.isUndecided ||= ofStep === 'pending' && parent.status === 'running' && isFailure(child.status);
     wanted.premises.push({ id: by, attempt: task?.attempt ?? 0, isRetired: task?.retired_by !== undefined, values });
     if (child.id === detachedAt) return wanted;
@@ -117,7 +119,10 @@ function causeAt(
   isDetached: boolean,
 ): keyof typeof CAUSES | undefined {
   if (child.isRetired || awaited === 'given up') return 'continued';
-  if (awaited === 'resubmits') return awaited;
+  if (awaited === 'resubmits' || awaited === 'outdated') return 'resubmits';
+  // Its compensation has yet to run.
+  if (awaited === 'pending' && parent.status === 'dead' && parent.history?.followUndoable.has(child.id))
+    return 'resubmits';
   if (isDetached || child.status === 'completed') return undefined;
   // A task from `client.submit()` may have the name of a step too, but the engine always derives the id from a key.
   if (parent.status === 'deleted') return child.isStep && isIdOfKey(child.id) ? 'deleted' : undefined;
