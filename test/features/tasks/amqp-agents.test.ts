@@ -271,6 +271,36 @@ describe('an eager agent', () => {
     },
   );
 
+  it.each([1, 250])(
+    'with prefetch %i runs a task once whose submitter exited after publishing it',
+    async (prefetch) => {
+      const { fleet, client, ran, pass, submit, join, finish } = await open();
+      await join('ann', { asks: false, prefetch, ms: 3 * MINUTE });
+      const first = await submit();
+      await pass(10_000);
+      const traceparent = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`;
+      const task = prepareTask('a', { capability: 'work' }, traceparent, NO_LIMITS);
+      await client.instance.ports.tasks.submit(task, { owner: '', traceparent, root: 'a', hops: 0 }, '');
+      await fleet.publish({ messageId: 'a', appId: 'muster', body: Buffer.from(task.body) });
+      await pass(7 * MINUTE);
+      await finish();
+      expect(ran()).toEqual([first, 'a'].sort());
+    },
+  );
+
+  it('runs a task once whose lock passed to another holder before the agent joined', async () => {
+    const { fleet, client, ran, pass, submit, join, finish } = await open();
+    const id = await submit({ locks: ['file:a'] });
+    await pass(10_000);
+    const held = client.locks.acquire('file:a', () => sleep(fleet.clock, MINUTE));
+    await pass(5000, 250);
+    await join('ann', { asks: false });
+    await pass(MINUTE, 500);
+    await held;
+    await finish();
+    expect(ran()).toEqual([id]);
+  });
+
   it('repeats only the interrupted attempt after it was down for longer than its lease', async () => {
     const { fleet, ran, pass, submit, join, finish } = await open();
     const first = await join('ann', { asks: false, ms: MINUTE });

@@ -259,7 +259,7 @@ export class Reports {
     const nonce = this.#asks(report.agent_id) ? IMPLIED_NONCE : undefined;
     const by = { holder, redelivered, attempt: report.attempt, copy, nonce };
     let grant = over ? undefined : await claimReported(this.#deps, task, by);
-    if (grant === undefined && nonce === undefined && waitsForTurn(task)) {
+    if (grant === undefined && nonce === undefined && !over && waitsForTurn((await tasks.find(task.id)) ?? task)) {
       if (!awaitsResponse && (report.type === 'task.completed' || report.type === 'task.failed')) return 'early';
       // An agent that reads the response drops its message, as one that asks does.
       if (started && awaitsResponse) grant = await claimReported(this.#deps, task, { ...by, nonce: IMPLIED_NONCE });

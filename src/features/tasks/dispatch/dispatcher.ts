@@ -321,7 +321,7 @@ export class Dispatcher {
       const action = await relayAction(one, route.takers, () => route.queue.get());
       const { checks, copy, nextInMs } = recheck(one.checks);
       if (action === 'await confirm' && !this.#lossWatch.isConfirmOverdue(task)) continue;
-      if (action === 'watch') watch.push(one);
+      if (action === 'watch' || action === 'await confirm') watch.push(one);
       else if (action !== 'recheck') send.push(task);
       else if (copy) send.push({ ...task, checks });
       else this.#confirmations.add(messageOf(task, checks), nextInMs);

@@ -56,6 +56,7 @@ interface Sample {
   readonly isIncomplete: boolean;
   /** Its takers have changed to agents that claim, for which a spare message is safe. */
   readonly isClaimed: boolean;
+  readonly hasIdleAgent: boolean;
   /** The tasks that its eager agents are running. */
   readonly running: readonly Task[];
 }
@@ -85,9 +86,14 @@ export class LossWatch {
       (record) => record.event === 'task.stale' && this.#resetEvidence(record.capability),
       (event) => event === 'task.stale',
     );
-    await this.#judge(
-      due.map((one) => ({ ...one, sentBy: clock.now() - minAgeMs(one.checks), evidence: 0, bypassedMs: 0 })),
-    );
+    const suspectOf = (one: DueTask): Suspect => ({
+      ...one,
+      sentBy: clock.now() - minAgeMs(one.checks),
+      // A task without any sign of a message has already waited for its confirm.
+      evidence: isUnsent(one) ? FEW_SAMPLES - 1 : 0,
+      bypassedMs: 0,
+    });
+    await this.#judge(due.map(suspectOf));
     this.#schedule();
   }
 
@@ -152,7 +158,7 @@ export class LossWatch {
       this.#suspects.delete(task.id);
       if ((isMissing && suspect.evidence >= needed) || suspect.bypassedMs > MAX_PREFETCHED_MS) {
         await this.#onLost(task.id);
-      } else if (sample.messages > 0 && (suspect.evidence === 0 || sample.isClaimed)) {
+      } else if (sample.messages > 0 && (suspect.evidence === 0 || isUnsent(suspect) || sample.isClaimed)) {
         // An ordinary backlog, which may be too long to watch.
         this.#confirmations.add(messageOf(task, checks), nextInMs);
       } else {
@@ -175,6 +181,7 @@ export class LossWatch {
       ...own,
       isClaimed: kind === 'claiming',
       isIncomplete: unread.messages > 0 || (own.consumers > 0 && eager.some(({ status }) => status === 'offline')),
+      hasIdleAgent: eager.some(({ status }, i) => status !== 'offline' && held[i]!.length === 0),
       running: running.filter((other) => other !== undefined),
     };
   }
@@ -189,9 +196,14 @@ export class LossWatch {
   }
 }
 
+/** Its submitter has stopped, either before or just after it published the message. */
+const isUnsent = ({ task, confirmed }: DueTask): boolean => !confirmed && task.hasMessage !== true;
+
 /** Whether the agents would have started the task by now: they have nothing to do, or only tasks from behind it. */
-function indicatesLoss({ messages, consumers, isIncomplete, running }: Sample, suspect: Suspect): boolean {
+function indicatesLoss(sample: Sample, suspect: Suspect): boolean {
+  const { messages, consumers, isIncomplete, running } = sample;
   if (isIncomplete) return false;
+  if (messages === 0 && isUnsent(suspect) && sample.hasIdleAgent) return true;
   if (messages === 0 && (consumers === 0 || running.length === 0)) return true;
   return running.length > 0 && running.every((other) => wasQueuedBehind(other, suspect));
 }

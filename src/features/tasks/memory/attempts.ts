@@ -123,6 +123,8 @@ function start(model: TaskModel, record: TaskRecord, agent: Starter): Grant | un
     } else {
       record.withheldBy = undefined;
       moveTo(record, 'limited');
+      // An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
+      if (hasStarted(agent)) record.queuedFor = record.attempt + 1;
       model.ready[record.task.priority].delete(record.task.id);
       model.slotsFreed.push(record.task.id);
     }

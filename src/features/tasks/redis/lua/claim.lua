@@ -80,6 +80,8 @@ local function start(id, task, holder, level)
   task.state = 'limited'
   redis.call('HSET', key_of('task', id), TASK.state, 'limited')
   redis.call('ZREM', ready_key(task.priority), id)
+  -- An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
+  if has_started[task] then redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1) end
   if task.reserved_agent then
     redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
     redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
