@@ -22,6 +22,7 @@ const SINCE = {
   chargesLostReservations: '0.3',
   chargesAllModels: '0.3',
   streamsBudgetQuestions: '0.3',
+  cancelledKeepsSlots: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;
 
 export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;

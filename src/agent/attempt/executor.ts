@@ -9,6 +9,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { encodeResult } from '../../base/json/encode.js';
 import type { Cancel, Random } from '../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../features/admission/before-handler.js';
+import { keepsSlotsIfCancelled } from '../../features/admission/grace.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import { announceStart } from '../../features/tasks/attempts/claim.js';
 import { type EndedAttempt, failureOf, settleAttempt, unstarted } from '../../features/tasks/attempts/settle.js';
@@ -76,7 +77,9 @@ export class Executor {
     const end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
     this.#close(end);
     const slotFree = this.#cleanUp();
-    return { answer: await this.#settle(end), slotFree };
+    const answer = await this.#settle(end);
+    if (answer === 'abandoned' || answer.outcome === 'stale') this.#endGrace();
+    return { answer, slotFree };
   }
 
   /** The stages that a timeout, cancellation or shutdown may cut short. Never rejects. */
@@ -110,6 +113,15 @@ export class Executor {
   #announceGrace(ms: number): void {
     const { tasks, emitter } = this.#deps;
     inBackground(emitter, 'extend a timeout', tasks.extend(this.attempt.id, this.attempt.token, ms));
+  }
+
+  /** If the task was cancelled, the store counts its limit slots as used until it learns that the handler has returned. */
+  #endGrace(): void {
+    const { tasks, emitter, instance } = this.#deps;
+    const { grant, message } = this.#offered.task;
+    if ((grant.limits ?? message.limits) === undefined || !keepsSlotsIfCancelled(grant.defaults, instance)) return;
+    const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
+    inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
   }
 
   /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */

@@ -143,6 +143,11 @@ export class Lifetime {
     return why;
   }
 
+  /** Resolves when the handler has returned, which may be long after the end of the attempt. */
+  get returned(): Promise<void> {
+    return this.#handler!;
+  }
+
   /** A handler that outlives its attempt keeps its slot for up to LINGER_MS, so that the machine is not overloaded. */
   linger(): Promise<void> {
     return new Promise((resolve) => {

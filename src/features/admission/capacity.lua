@@ -42,7 +42,7 @@ local known = {}
 local function read_limit(key)
   if known[key] then return known[key] end
   local own = HMGET(limit_key(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst, LIMIT.spent_until,
-    LIMIT.spent_at, LIMIT.last_weight, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order)
+    LIMIT.spent_at, LIMIT.last_weight, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order, LIMIT.stopping)
   local limit = { is_defined = own.concurrency or own.tokens, spent_until = tonumber(own.spent_until) or 0,
     paused_until = tonumber(own.paused_until) or 0, class_order = own.class_order }
   local terms = own
@@ -61,6 +61,10 @@ local function read_limit(key)
   if own.kept then
     local id, weight, since, ends = string.match(own.kept, '^(%S+) (%S+) (%S+) (%S+)$')
     limit.kept = { id = id, weight = tonumber(weight), since = tonumber(since), ends = tonumber(ends) }
+  end
+  limit.stopping = {}
+  for id, ends in string.gmatch(own.stopping or '', '(%S+) (%d+)') do
+    if tonumber(ends) > now then limit.stopping[id] = tonumber(ends) end
   end
   known[key] = limit
   return limit
@@ -86,6 +90,7 @@ local function delete_if_idle(key)
   if limit.is_defined or has_waiting(key) then return end
   local needed_until = math.max(limit.paused_until, limit.tokens and math.ceil(limit.spent_until) or 0,
     limit.kept and limit.kept.ends or 0)
+  for _, ends in pairs(limit.stopping) do needed_until = math.max(needed_until, ends) end
   if needed_until > now then
     check_limit_at(key, needed_until)
   elseif not limit.pattern or redis.call('EXISTS', using_key(key)) == 0 then
@@ -96,17 +101,22 @@ local function delete_if_idle(key)
 end
 
 local function free_slots_of(key)
-  local concurrency = read_limit(key).concurrency
-  return concurrency and concurrency - redis.call('SCARD', using_key(key)) or math.huge
+  local limit = read_limit(key)
+  local free = limit.concurrency and limit.concurrency - redis.call('SCARD', using_key(key)) or math.huge
+  for _ in pairs(limit.stopping) do free = free - 1 end
+  return free
 end
 
--- -> nil: a slot is free | 0: all are in use | the ms until the pause ends. Then the number of free slots, if any.
+-- -> nil: a slot is free | 0: all are in use | the ms until a pause or a grace period ends. Then the number of free
+-- slots, if any.
 local function ms_until_slot(key)
   local paused_until = read_limit(key).paused_until
   if paused_until > now then return paused_until - now end
   local free = free_slots_of(key)
-  if free <= 0 then return 0 end
-  return nil, free
+  if free > 0 then return nil, free end
+  local first
+  for _, ends in pairs(read_limit(key).stopping) do first = math.min(first or ends, ends) end
+  return first and first - now or 0
 end
 
 -- The generic cell rate algorithm: see waitForToken in limits/rules.ts.
@@ -154,4 +164,18 @@ end
 local function check_soon(key)
   if not has_waiting(key) then return delete_if_idle(key) end
   if ms_until_slot(key) ~= 0 then check_limit_at(key, now) end
+end
+
+-- Counts a slot as used by the handler of a cancelled task until `ends`, or no longer if that is nil.
+local function set_stopping(key, id, ends)
+  local stopping, words = read_limit(key).stopping, {}
+  if stopping[id] == ends then return end
+  stopping[id] = ends
+  for other, at in pairs(stopping) do words[#words + 1] = other .. ' ' .. digits(at) end
+  if #words > 0 then
+    redis.call('HSET', limit_key(key), LIMIT.stopping, table.concat(words, ' '))
+  else
+    redis.call('HDEL', limit_key(key), LIMIT.stopping)
+  end
+  if not ends then check_soon(key) end
 end

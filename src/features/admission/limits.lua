@@ -110,6 +110,17 @@ local function leave_limit(id, limit, state, lender)
   end
 end
 
+-- Call before a running task is cancelled. Its slots stay in use until end_grace, or for `ms`.
+local function begin_grace(id, limit, ms)
+  for _, use in ipairs(uses_of(limit)) do
+    if read_limit(use.key).concurrency and holds_slot(id, use.key) then set_stopping(use.key, id, now + ms) end
+  end
+end
+
+local function end_grace(id, limit)
+  for _, use in ipairs(uses_of(limit)) do set_stopping(use.key, id, nil) end
+end
+
 -- Removes a limited task from its wait queue or lane, and from the queues of its locks. -> the task as it is then
 local function withdraw(id, task)
   stop_waiting(id, task)
@@ -304,6 +315,8 @@ return {
   free_slot = free_slot,
   free_slots = free_slots,
   leave_limit = leave_limit,
+  begin_grace = begin_grace,
+  end_grace = end_grace,
   ms_until_next = ms_until_next,
   check = check,
   next_class = next_class,

@@ -70,6 +70,7 @@ export const LIMIT = defineHash('LIMIT', {
   spent_until: number('su', 'ms until which its tokens are spent'),
   spent_at: number('sa', 'under a pattern: ms when tokens were last spent'),
   last_weight: number('sw', 'weight of the task that last spent tokens'),
+  stopping: text('sg', 'the slots of cancelled tasks whose handlers have not returned: id and expiry in ms of each'),
   kept: text('kp', 'capacity kept for an overtaken task: its id, weight, ms when it began waiting, and the expiry'),
   paused_until: number('pu', 'ms until which none of its tasks starts'),
   class_order: text(

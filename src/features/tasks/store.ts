@@ -95,7 +95,7 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   resetFailureCount(id: string, token: number): Promise<boolean>;
   /**
    * Extends an attempt's timeout to `ms` from now. Never shortens it or extends it past the task's deadline. Returns
-   * false if the token is stale.
+   * false if the token is stale. For a cancelled attempt, 0 ms frees the limit slots that it has kept.
    */
   extend(id: string, token: number, ms: number): Promise<boolean>;
   /**

@@ -31,7 +31,8 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
       for (const task of followUndoable) outdated.add(task);
       hasUndoableResult = false;
     }
-    hasUndoableResult ||= 'undo' in entry && (entry.output ?? entry.output_blob ?? entry.files ?? null) !== null;
+    if ('undo' in entry && entry.kind !== 'wait')
+      hasUndoableResult ||= (entry.output ?? entry.output_blob ?? entry.files ?? null) !== null;
     const [step, task] = awaitedIn(entry);
     if (step === undefined || task === undefined) return;
     if (entry.kind === 'wait') {

@@ -197,7 +197,8 @@ describe('a cancelled tree', () => {
       expect((await world.client.task(top.id))?.status).toBe('dead');
       await world.until(world.client.cancelRun(top.id));
       round += 1;
-      await world.until(letters.replay({ filter: { capability: 'part' } }));
+      const ids = (await world.until(letters.select({ capability: 'part' }))).map(({ id }) => id);
+      await world.until(letters.replay({ filter: { ids } }));
       await world.until(letters.replay({ filter: { task: top.id } }));
     }
     expect(await world.until(world.client.result(top))).toEqual([1, 3, 3]);

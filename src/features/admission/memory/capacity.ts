@@ -50,7 +50,7 @@ export function deleteIfIdle(model: TaskModel, key: string): void {
   if (limit === undefined || limit.definition !== undefined || hasWaiting(model, key)) return;
   const { rate, pattern } = termsOf(model, key);
   const spentUntil = rate === undefined ? 0 : Math.ceil(spentUntilOf(model, key));
-  const neededUntil = Math.max(limit.pausedUntil ?? 0, spentUntil, limit.kept?.ends ?? 0);
+  const neededUntil = Math.max(limit.pausedUntil ?? 0, spentUntil, limit.kept?.ends ?? 0, ...graceEnds(model, key));
   if (neededUntil > model.now) checkLimitAt(model, key, neededUntil);
   else if (pattern === undefined || !model.using.has(key)) model.limits.delete(key);
 }
@@ -59,13 +59,21 @@ export function pausedMs(model: TaskModel, key: string): number {
   return Math.max(0, (model.limits.get(key)?.pausedUntil ?? 0) - model.now);
 }
 
+const graceEnds = (model: TaskModel, key: string): number[] =>
+  [...(model.limits.get(key)?.stopping?.values() ?? [])].filter((ends) => ends > model.now);
+
 export function freeSlotsOf(model: TaskModel, key: string): number {
-  return (termsOf(model, key).concurrency ?? Number.POSITIVE_INFINITY) - (model.using.get(key)?.size ?? 0);
+  const used = (model.using.get(key)?.size ?? 0) + graceEnds(model, key).length;
+  return (termsOf(model, key).concurrency ?? Number.POSITIVE_INFINITY) - used;
 }
 
-/** undefined: a slot is free. 0: all are in use. Otherwise the ms until the pause ends. */
+/** undefined: a slot is free. 0: all are in use. Otherwise the ms until a pause or a grace period ends. */
 export function msUntilSlot(model: TaskModel, key: string): number | undefined {
-  return pausedMs(model, key) || (freeSlotsOf(model, key) <= 0 ? 0 : undefined);
+  const paused = pausedMs(model, key);
+  if (paused > 0) return paused;
+  if (freeSlotsOf(model, key) > 0) return undefined;
+  const ends = graceEnds(model, key);
+  return ends.length === 0 ? 0 : Math.min(...ends) - model.now;
 }
 
 export function msUntilTokens(model: TaskModel, key: string, weight: number): number | undefined {

@@ -4,11 +4,13 @@ import { LOCKS_PLACE } from '../../limits/uses.js';
 import { leaveLocks, takeLocksOrWait } from '../../tasks/memory/locks.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import type { StoredState } from '../../tasks/rules/states.js';
+import { GRACE_MS, keepsSlotsIfCancelled } from '../grace.js';
 import {
   checkSoon,
   freeSlot,
   holdsSlot,
   keysOf,
+  limitOf,
   msUntilSlot,
   msUntilTokens,
   pausedMs,
@@ -139,4 +141,20 @@ export function leaveLimit(model: TaskModel, record: TaskRecord): void {
   else if (state === 'ready' || state === 'running') freeSlots(model, record);
   if (state === 'running') keepForLender(model, record);
   leaveLocks(model, record);
+}
+
+/** Call before a task is cancelled. If it is running, its slots stay in use until endGrace(), or for GRACE_MS. */
+export function beginGrace(model: TaskModel, record: TaskRecord): void {
+  const { id, defaults } = record.task;
+  if (record.state !== 'running' || !keepsSlotsIfCancelled(defaults, record.holder!)) return;
+  for (const key of keysOf(record)) {
+    if (termsOf(model, key).concurrency === undefined || !holdsSlot(model, key, id)) continue;
+    const limit = limitOf(model, key);
+    const others = [...(limit.stopping ?? [])].filter(([, ends]) => ends > model.now);
+    limit.stopping = new Map([...others, [id, model.now + GRACE_MS]]);
+  }
+}
+
+export function endGrace(model: TaskModel, record: TaskRecord): void {
+  for (const key of keysOf(record)) if (model.limits.get(key)?.stopping?.delete(record.task.id)) checkSoon(model, key);
 }

@@ -181,6 +181,8 @@ export interface LimitRecord {
   spentAt?: number;
   lastWeight?: number;
   pausedUntil?: number;
+  /** By cancelled task whose handler has not returned: until when it uses a slot. */
+  stopping?: Map<string, number>;
   /** A slot and tokens kept for a task that others keep overtaking. */
   kept?: { readonly id: string; readonly weight: number; readonly since: number; readonly ends: number };
   /** The waiting tasks, by priority. */

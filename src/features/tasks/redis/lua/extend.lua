@@ -1,11 +1,15 @@
 #!lua flags=allow-oom
--- Extends a running attempt's timeout. The task's deadline is unchanged.
+-- Extends a running attempt's timeout. The task's deadline is unchanged. For a cancelled attempt, 0 ms ends its grace
+-- period.
 --
 -- ARGV[4..]: id, token, ms from now
 -- Reply: 1 | 0 if the token is stale
 local id, token, ms = unpack(ARGV, 4, 6)
-local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.timeout, TASK.deadline_at)
-if task.state ~= 'running' or task.token ~= token then return 0 end
+local task = HMGET(key_of('task', id), TASK.state, TASK.token, TASK.timeout, TASK.deadline_at, TASK.limit)
+if task.state ~= 'running' or task.token ~= token then
+  if ms == '0' and task.limit then limits().end_grace(id, task.limit) end
+  return 0
+end
 if task.timeout then
   local ends = now + tonumber(ms)
   if task.deadline_at then ends = math.min(ends, tonumber(task.deadline_at)) end
