@@ -193,6 +193,22 @@ describe('a replay of all dead letters', () => {
     }),
   );
 
+  it('skips a task that died after its handler had stopped waiting', () =>
+    withShop(async ({ world, replay, paid, setBankDown }) => {
+      const order = capability('order').handle(async (_, { client }) => {
+        const notBefore = new Date(world.clock.now() + 3000);
+        const card = await client.submit('card', { usd: 10 }, { ...ONCE, notBefore });
+        await client.result(card, { timeoutMs: 1000 }).catch(() => paid.push('debit 10'));
+      });
+      const worker = await agent('orders', order).start(world.client);
+      await world.client.submit('order', {}, ONCE);
+      await world.advance(6000);
+      setBankDown(false);
+      expect(await replay()).toMatchObject({ superseded: 1 });
+      expect(paid).toEqual(['debit 10']);
+      await world.until(worker.stop());
+    }));
+
   it.each(['discarded', 'cancelled'])('skips the step of a dead workflow that was %s', (how) =>
     withShop(async ({ world, letters, fail, replay, paid }) => {
       const parent = (await world.client.task(await fail([THROWS])))!.parent!;

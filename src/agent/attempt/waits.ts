@@ -66,6 +66,11 @@ export class AttemptWaits {
       await this.#recordFailure(id);
       this.#deps.outcomes.invalidate(id);
       return await read();
+    } catch (error) {
+      // A handler that stops waiting may do the work in another way too.
+      const hasGivenUp = signal?.aborted === true || propertyOf(error, 'code') === 'WAIT_TIMEOUT';
+      if (hasGivenUp && !this.#lifetime.isAborted) await this.#recordFailure(id);
+      throw error;
     } finally {
       this.#clientWaits -= 1;
     }

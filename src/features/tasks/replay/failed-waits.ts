@@ -1,5 +1,5 @@
-// Records that a handler has learned of a failure outside its steps, through a client. It may then do the work in another
-// way, and its history would not show that.
+// Records that a handler has learned of a failure, or has stopped waiting, through a client. It may then do the work in
+// another way, and its history would not show that.
 //
 // The reader records the failure, and then reads the outcome again. A redrive requires that the record is unchanged, so
 // either the replay is refused or the handler waits for it.
@@ -35,7 +35,8 @@ export async function recordFailedWait(
     await tasks.once(id, token, key, text);
   }
   // Both tasks are retained while the failure has a dead letter, which may outlast the retention period.
-  await tasks.taskTimes([id, target], { id: FAILURE_READER + target, instance: '' });
+  const isStored = (await tasks.missing([target])).length === 0 || (await tasks.findRun(target)) !== undefined;
+  if (isStored) await tasks.taskTimes([id, target], { id: FAILURE_READER + target, instance: '' });
 }
 
 /**
