@@ -5,6 +5,7 @@ import { type HistorySummary, summarizeHistory } from '../../workflows/history-s
 import { deadLetterIdOf } from '../attempts/dead-letter.js';
 import type { Task } from '../contract.js';
 
+export type { Awaited } from '../../workflows/history-summary.js';
 export type AncestryStores = Pick<Stores, 'tasks' | 'workflows' | 'letters' | 'conversations'>;
 
 export interface Member {

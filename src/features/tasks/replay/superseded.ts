@@ -9,11 +9,10 @@
 
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Superseded, TreePosition } from '../../dead-letters/contract.js';
-import type { Awaited } from '../../workflows/history-summary.js';
 import { isIdOfKey } from '../prepare.js';
 import { hasUndoKey } from '../rules/of-workflow.js';
 import type { Premise } from '../store-types.js';
-import type { Ancestry, Member } from './ancestry.js';
+import type { Ancestry, Awaited, Member } from './ancestry.js';
 import { type FailedWait, findFailedWait, isFailure } from './failed-waits.js';
 import { positionIn } from './position.js';
 
