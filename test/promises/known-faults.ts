@@ -26,13 +26,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
     witness: 'chat cancel@credit',
   },
-  'graph-turn-forgotten': {
-    description: "A Python graph's conversation forgets the effects of a turn that did not complete.",
-    ways: ['python-langgraph'],
-    under: ['outage', 'replay', 'cancel', 'timeouts', 'redis-lost'],
-    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
-    witness: 'python-langgraph outage@answer',
-  },
   'sibling-of-failed-tool': {
     description:
       'When a tool fails, the attempt ends without recording a tool that runs beside it, which then repeats.',

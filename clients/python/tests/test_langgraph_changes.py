@@ -14,12 +14,16 @@ from langchain.agents.middleware import HumanInTheLoopMiddleware
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, ToolMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
+from langchain_core.runnables import RunnableConfig
+from langgraph import func
+from langgraph.channels.delta import DeltaChannel
+from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.func import entrypoint
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 
-from muster import Agent, MusterError, Retry, TaskFailed
-from muster.langgraph import MusterSaver, graph_capability
+from muster import Agent, MusterError, Retry, TaskCancelled, TaskFailed
+from muster.langgraph import MusterSaver, graph_capability, sync_task_context
 from muster.testing import World
 
 did: list[str] = []
@@ -235,6 +239,35 @@ def test_a_pending_node_that_was_renamed_stops_the_task(muster_world: World, is_
         fails(muster_world, task)
 
 
+def test_a_task_that_displaces_a_finished_one_stops_an_entrypoint(muster_world: World) -> None:
+    @func.task
+    def charge() -> None:
+        did.append("charge")
+
+    @func.task
+    def audit() -> None:
+        did.append("audit")
+
+    def before(given: Any) -> Any:
+        charge().result()
+        return interrupt("Ship?")
+
+    def after(given: Any) -> Any:
+        audit().result()
+        charge().result()
+        return interrupt("Ship?")
+
+    after.__name__ = before.__name__
+    task = waiting(muster_world, entrypoint()(before))
+    did.remove("charge")
+    with deployed(entrypoint()(after)):
+        muster_world.client.approve(task)
+        fails(muster_world, task)
+    with deployed(entrypoint()(before)):
+        muster_world.client.retry(task)
+        assert (muster_world.result(task), did) == (True, [])
+
+
 class Refunder(BaseChatModel):
     @property
     def _llm_type(self) -> str:
@@ -307,11 +340,11 @@ def say(world: World, word: str, user: str = "ann", **options: Any) -> str:
     return world.client.submit("graph", {"user": user, "log": [word]}, **options)
 
 
-def test_a_conversation_has_each_finished_turn_once(muster_world: World) -> None:
+def test_a_conversation_has_each_turn_once(muster_world: World) -> None:
     with chat():
         tasks = [say(muster_world, word, order_key="ann") for word in ["a", "flaky", "broken", "ok?", "b"]]
         approve(muster_world, tasks[3], "ok?")
-        log = ["a", "A", "flaky", "FLAKY", "ok?", True, "b", "B"]
+        log = ["a", "A", "flaky", "FLAKY", "broken", "ok?", True, "b", "B"]
         assert muster_world.result(tasks[-1]) == {"log": log}
         for other in [say(muster_world, "c", "bob"), say(muster_world, "c", tenant="acme")]:
             assert muster_world.result(other) == {"log": ["c", "C"]}
@@ -330,17 +363,122 @@ def test_a_turn_that_was_added_before_a_failure_is_not_added_again(muster_world:
         assert muster_world.result(say(muster_world, "c"))["log"][::2] == ["a", "b", "c"]
 
 
-def test_concurrent_turns_never_replace_each_other(muster_world: World) -> None:
+def test_concurrent_turns_take_turns_even_while_one_waits_for_a_retry(muster_world: World) -> None:
     with chat():
-        tasks = {word: say(muster_world, word) for word in "abcdef"}
-        finished = []
-        for word, task in tasks.items():
-            try:
-                muster_world.result(task)
-                finished.append(word)
-            except TaskFailed:
-                assert muster_world.client.task(task)["error"]["code"] == "GRAPH_CHANGED"
-        assert sorted(muster_world.result(say(muster_world, "z"))["log"][::2]) == [*finished, "z"]
+        words = ["flaky", *"abc"]
+        for task in [say(muster_world, word) for word in words]:
+            muster_world.result(task)
+        log = muster_world.result(say(muster_world, "z"))["log"]
+        assert sorted(zip(log[::2], log[1::2], strict=True)) == sorted((it, it.upper()) for it in [*words, "z"])
+
+
+def test_a_turn_cannot_continue_after_a_later_one(muster_world: World) -> None:
+    with chat():
+        muster_world.approval(task := say(muster_world, "ok?"))
+        assert muster_world.result(say(muster_world, "a")) == {"log": ["ok?", "a", "A"]}
+        did.clear()
+        muster_world.client.approve(task)
+        fails(muster_world, task)
+
+
+def test_a_waiting_turn_outlasts_its_thread(muster_world: World) -> None:
+    with chat():
+        muster_world.result(say(muster_world, "a"))
+        muster_world.approval(task := say(muster_world, "ok?"))
+        MusterSaver().delete_thread("ann")
+        muster_world.client.approve(task)
+        muster_world.result(task)
+        assert muster_world.result(say(muster_world, "b")) == {"log": ["a", "A", "ok?", True, "b", "B"]}
+
+
+def extend(log: list[Any], writes: Any) -> list[Any]:
+    return [*log, *itertools.chain(*writes)]
+
+
+class DeltaLog(TypedDict):
+    log: Annotated[list[Any], DeltaChannel(extend, snapshot_frequency=3)]
+
+
+class Notebook(TypedDict):
+    notes: Annotated[list[Any], operator.add]
+
+
+@pytest.mark.parametrize("state", [Log, DeltaLog])
+def test_turns_equal_those_of_a_checkpointer_of_langgraph(muster_world: World, state: Any) -> None:
+    notebook = StateGraph(Notebook).add_node("note", lambda _: None).add_edge(START, "note").compile(checkpointer=True)
+
+    def note(state: Any, config: RunnableConfig, runtime: Any) -> Any:
+        notes = notebook.invoke({"notes": [runtime.context]})["notes"]
+        return {"log": [[*notes, config["configurable"]["thread_id"], config["configurable"]["word"]]]}
+
+    def answer(state: Any, runtime: Any) -> Any:
+        if runtime.context == "BROKEN":
+            raise ValueError("rejected")
+        return {"log": ["answer"]}
+
+    nodes: Any = [note, answer]
+    graph = StateGraph(state).add_sequence(nodes).add_edge(START, "note")
+    oracle, own = graph.compile(checkpointer=InMemorySaver()), graph.compile(checkpointer=MusterSaver())
+
+    def invoked(compiled: Any, word: str) -> Any:
+        config = {"configurable": {"thread_id": "ann", "word": word}}
+        return compiled.invoke({"log": [word]}, config, context=word.upper())
+
+    # The program has begun the thread itself.
+    assert invoked(own, "first") == invoked(oracle, "first")
+    options = {
+        "config": lambda input: {"configurable": {"word": input["log"][0]}},
+        "context": lambda input: input["log"][0].upper(),
+    }
+    with deployed(graph, thread=lambda input: input["user"], **options):
+        for word in ["broken", "a", "broken", "b"]:
+            if word == "broken":
+                fails(muster_world, say(muster_world, word), "ValueError")
+                with pytest.raises(ValueError, match="rejected"):
+                    invoked(oracle, word)
+            else:
+                assert muster_world.result(say(muster_world, word)) == invoked(oracle, word)
+
+
+@pytest.mark.parametrize("ending", ["failure", "cancellation"])
+def test_the_next_turn_learns_the_results_of_an_unfinished_step(muster_world: World, ending: str) -> None:
+    def pays() -> str:
+        """Pays."""
+        if ending == "cancellation":
+            context = sync_task_context()
+            muster_world.client.cancel(context.id)
+            assert context._attempt.stopped.wait(30)
+        return "paid"
+
+    def breaks() -> None:
+        """Fails."""
+        raise ValueError("broken")
+
+    def turn(text: str) -> str:
+        return muster_world.client.submit("graph", {"messages": [["user", text]]})
+
+    def results() -> Any:
+        found = MusterSaver().get_tuple({"configurable": {"thread_id": "ann"}})
+        return found and found.pending_writes
+
+    class Caller(Refunder):
+        def _generate(self, messages: Any, *_: Any, **__: Any) -> ChatResult:
+            return super()._generate(messages[-1:])
+
+    with deployed(create_agent(Caller(), [pays, breaks]), thread=lambda _: "ann"):
+        with pytest.raises((TaskFailed, TaskCancelled)):
+            muster_world.result(turn("pays breaks"))
+        muster_world.until(results)
+        messages = muster_world.result(turn(" "))["messages"]
+    assert [(it["name"], it["status"]) for it in messages[2:4]] == [("pays", "success"), ("breaks", "error")]
+
+
+def test_a_checkpointer_is_not_replaced_silently(caplog: pytest.LogCaptureFixture) -> None:
+    graph = sequence(pay=pay).compile(checkpointer=InMemorySaver())
+    graph_capability(Agent("shop", defaults="0.2"), "graph", graph)
+    assert "has its own checkpointer" in caplog.text
+    with pytest.raises(MusterError, match="has its own checkpointer"):
+        graph_capability(Agent("shop", defaults="0.3"), "graph", graph)
 
 
 def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> None:

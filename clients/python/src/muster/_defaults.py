@@ -19,6 +19,7 @@ _SINCE = {
     "records_whole_runs": "0.3",
     "refuses_unrecorded_limits": "0.3",
     "refuses_unused_approval_data": "0.3",
+    "refuses_own_checkpointer": "0.3",
     "strict_workflows": "0.3",
     "tenant_outlives_handler": "0.3",
 }

@@ -1,23 +1,28 @@
 """Offers a graph as a capability of an agent."""
 
+import dataclasses
+import functools
+import inspect
 from collections.abc import Callable, Sequence
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.channels import UntrackedValue
-from langgraph.channels.delta import DeltaChannel
 from langgraph.channels.transcript import TranscriptChannel
+from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.graph import StateGraph
 from langgraph.pregel import Pregel
 
 from .._agent import Agent
 from .._classes import fields_of
 from .._context import Context
+from .._defaults import is_default, level_of_agent
 from .._json import plain
 from .._model_calls import Prices
 from .._schema import schema_of
 from .._step_code import not_supported
 from .._time import Duration
+from .._transport import log
 from .._waits import optional_seconds
 from ..errors import InvalidInput
 from ._hooks import install
@@ -34,7 +39,7 @@ def graph_capability(
     output: Any = Any,
     version: str = "1",
     thread: Callable[[Any], str] | None = None,
-    config: RunnableConfig | None = None,
+    config: RunnableConfig | Callable[[Any], RunnableConfig] | None = None,
     context: Any = None,
     stream: bool = False,
     approval_timeout: Duration | None = None,
@@ -47,11 +52,13 @@ def graph_capability(
 
     The task's input, as the type `input`, is the graph's. The result is what invoke() returns, as JSON, or the fields
     that the type `output` names. interrupt() waits for a person without holding a slot, for at most `approval_timeout`.
-    With `stream`, the text of models goes to the task's stream. `config` and `context` apply to every run. Change
-    `version` if the graph cannot resume from older checkpoints. `thread` takes the input, and names a conversation that
-    the task continues. Other options are those of Agent.capability().
+    With `stream`, the text of models goes to the task's stream. `config` and `context` are those of invoke(), or
+    functions of the input. Change `version` if the graph cannot resume from older checkpoints. `thread` takes the
+    input, and names a conversation that the task continues. Other options are those of Agent.capability().
     """
-    compiled = (graph.compile() if isinstance(graph, StateGraph) else graph).with_config(config)
+    compiled = (graph.compile() if isinstance(graph, StateGraph) else graph).with_config(
+        None if callable(config) else config
+    )
     if compiled.interrupt_before_nodes or compiled.interrupt_after_nodes:
         raise not_supported(
             f"Graph '{name}' has interrupt_before or interrupt_after, but a task would continue without an approval",
@@ -59,13 +66,13 @@ def graph_capability(
         )
     if any(isinstance(channel, TranscriptChannel) for channel in compiled.channels.values()):
         raise not_supported(f"Graph '{name}' has a TranscriptChannel", "use add_messages")
-    if "thread_id" in (compiled.config or {}).get("configurable", {}):
-        raise not_supported(
-            f"Graph '{name}' has a thread_id in its config, but each task has its own thread",
-            "remove it, and name a conversation with `thread=lambda input: ...`",
-        )
-    if thread and any(isinstance(channel, DeltaChannel) for channel in compiled.channels.values()):
-        raise not_supported(f"Graph '{name}' has a DeltaChannel, which `thread` cannot continue", "use a reducer")
+    _require_no_thread(name, compiled)
+    if isinstance(compiled.checkpointer, BaseCheckpointSaver):
+        what = f"Graph '{name}' has its own checkpointer, which a task neither reads nor writes"
+        advice = "compile it without one, and name a conversation with `thread=lambda input: ...`"
+        if is_default("refuses_own_checkpointer", level_of_agent(agent._defaults)):
+            raise not_supported(what, advice)
+        log.warning("%s. Next: %s.", what, advice)
     values = Values([input, output, *_roots_of(compiled)])
     timeout = optional_seconds(approval_timeout)
     spec = Spec(
@@ -74,10 +81,26 @@ def graph_capability(
     install()
 
     async def handle(given: Any, /, context: Context) -> Any:
-        return _result_of(spec, await GraphRun.run(spec, context, given), output)
+        return _result_of(spec, await GraphRun.run(_spec_for(given, spec, config), context, given), output)
 
     handle.__annotations__ = {"given": input, "context": Context, "return": output}
     agent.capability(name, description=description, tags=[*tags, "langgraph"], **options)(handle)
+
+
+def _spec_for(input: Any, spec: Spec, config: object) -> Spec:
+    graph = spec.graph.with_config(config(input)) if callable(config) else spec.graph
+    _require_no_thread(spec.name, graph)
+    # Other callable objects, such as models, can be the context themselves.
+    is_function = inspect.isroutine(spec.context) or isinstance(spec.context, functools.partial)
+    return dataclasses.replace(spec, graph=graph, context=spec.context(input) if is_function else spec.context)
+
+
+def _require_no_thread(name: str, graph: Pregel[Any, Any, Any, Any]) -> None:
+    if "thread_id" in (graph.config or {}).get("configurable", {}):
+        raise not_supported(
+            f"Graph '{name}' has a thread_id in its config, but each task has its own thread",
+            "remove it, and name a conversation with `thread=lambda input: ...`",
+        )
 
 
 def _fields_of(output: Any) -> set[str]:

@@ -13,11 +13,13 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 from uuid import UUID
 
+from langgraph._internal._constants import CONFIG_KEY_RUNTIME
 from langgraph.callbacks import GraphCallbackHandler, GraphInterruptEvent, GraphResumeEvent
 from langgraph.checkpoint.base import CheckpointTuple, PendingWrite
 from langgraph.checkpoint.serde.types import INTERRUPT, RESUME, TASKS
 from langgraph.errors import GraphBubbleUp, GraphInterrupt, ParentCommand
 from langgraph.pregel import Pregel
+from langgraph.pregel._algo import task_path_str
 from langgraph.types import Interrupt, PregelExecutableTask, Send, interrupt
 from pydantic import TypeAdapter
 
@@ -25,7 +27,7 @@ from .._step_code import not_supported
 from ..errors import NonRetryable
 from ._answers import is_about_tools, text_of
 from ._fingerprint import fingerprint
-from ._runs import Runs
+from ._runs import TOOL_CALL, Runs
 
 if TYPE_CHECKING:
     from ._task_saver import TaskSaver
@@ -129,6 +131,7 @@ class Delivery(GraphCallbackHandler):
         self._given = given
         self._refused = refused
         self._deployment = deployment
+        self._has_other_code = False
         self._places: dict[str, tuple[str, str]] = {}
         self._unresumed: set[str] = set()
 
@@ -180,11 +183,17 @@ class Delivery(GraphCallbackHandler):
 
     def _require_same_code(self, task: PregelExecutableTask) -> None:
         answers, asked = self.nodes.get(task.id), self._saver.notes.get(CODE, {}).get(task.id)
-        if answers is None or asked is None or asked[0] == self._deployment:
+        if self._has_other_code and TOOL_CALL not in task.name:
+            checkpoint = task.config["configurable"][CONFIG_KEY_RUNTIME].execution_info.checkpoint_id
+            # LangGraph finds the result of a task by its position, so it would run the displaced task again.
+            if (checkpoint, task_path_str(task.path)) in self._saver.returned:
+                raise self._stop(f"The code now calls '{task.name}' where another task has already finished")
+        if answers is None or asked is None or asked[0] == self._deployment or fingerprint(task) == asked[1]:
             return
+        self._has_other_code = True
         refused = [seen for seen, answer in zip(answers.seen, answers, strict=True) if answer is False]
         refused += [seen for seen in answers.open if seen.id in self._refused]
-        if refused and fingerprint(task) != asked[1]:
+        if refused:
             raise self._stop(
                 f"A person has refused '{refused[0].text[:200]}', but the code that leads to this question has changed "
                 "and might no longer ask, so the node was not run"

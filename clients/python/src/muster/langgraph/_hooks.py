@@ -16,6 +16,7 @@ from langgraph.pregel._runner import PregelRunner
 
 from .._step_code import not_supported
 from . import _tool_calls
+from ._conversation import TurnSaver
 from ._run import GraphRun, current_graph
 from ._threaded import threaded
 
@@ -26,6 +27,8 @@ def _enter(run: GraphRun, first: Any, loop: Any, **options: Any) -> Any:
     if run.saver is None or loop.checkpointer is not run.saver:
         return first(loop, **options)
     run.tool_calls.enter(loop)
+    if isinstance(run.saver, TurnSaver):
+        run.saver.enter(loop)
     updated = first(loop, **options)
     run.limits.restore(loop)
     return updated
@@ -34,6 +37,8 @@ def _enter(run: GraphRun, first: Any, loop: Any, **options: Any) -> Any:
 def _checkpoint(run: GraphRun, put: Any, loop: Any, metadata: Any) -> Any:
     if run.saver is not None and loop.checkpointer is run.saver:
         run.limits.store(loop, metadata)
+        if isinstance(run.saver, TurnSaver):
+            run.saver.before_checkpoint(loop)
     return put(loop, metadata)
 
 
@@ -66,6 +71,8 @@ _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
     (_runner, "arun_with_retry", _arun_node),
     (ToolNode, "invoke", _tool_calls.invoke),
     (ToolNode, "ainvoke", _tool_calls.ainvoke),
+    (ToolNode, "_run_one", _tool_calls.run_one),
+    (ToolNode, "_arun_one", _tool_calls.arun_one),
 ]
 
 

@@ -60,6 +60,8 @@ class Observer(GraphCallbackHandler):
             self._run.runs.end(id)
 
     def on_tool_start(self, serialized: Any, input_str: str, *, run_id: UUID, **given: Any) -> None:
+        # A middleware may retry a call that has outlasted its attempt.
+        self._run.attempt.check()
         self._run.runs.begin(run_id, given.get("parent_run_id"))
 
     def on_retriever_start(self, serialized: Any, query: str, *, run_id: UUID, **given: Any) -> None:

@@ -22,7 +22,7 @@ from .._step_code import not_supported
 from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
-from ._conversation import Conversation
+from ._conversation import TurnSaver
 from ._delivery import CODE, Delivery
 from ._limits import Limits
 from ._link import widen_executor
@@ -88,15 +88,15 @@ class GraphRun:
     async def run(cls, spec: Spec, context: Context, input: Any) -> Any:
         widen_executor()
         if context.requester is None:
-            saver = TaskSaver(context._attempt, spec.values)
-            has_begun, emitted = await saver.open(spec.name, spec.version)
-            conversation = spec.thread and Conversation(spec.thread(input), context, saver, spec.values)
-            if conversation:
-                has_begun = await conversation.join()
-            state = await cls(spec, context, saver, emitted)._run_task(saver, None if has_begun else input)
-            if conversation:
-                await conversation.add_turn()
-            return state
+            saver = (
+                TurnSaver(context, spec.values, spec.graph, spec.thread(input))
+                if spec.thread
+                else TaskSaver(context._attempt, spec.values)
+            )
+            emitted = await saver.open(spec.name, spec.version)
+            context._steps.skip_replay(lambda: False)
+            async with saver.turn() as has_begun:
+                return await cls(spec, context, saver, emitted)._run_task(saver, None if has_begun else input)
         if spec.thread:
             raise not_supported(f"Graph '{spec.name}' continues a thread, which a request cannot do", "submit a task")
         state, asked = await cls(spec, context, None, ())._invoke(input)
@@ -160,7 +160,8 @@ class GraphRun:
         # Steps that are numbered in the order of their calls would get the results of nodes that do not run again.
         current.set(None)
         # A copy, because the same graph may run for several tasks concurrently.
-        graph = spec.graph.with_config(callbacks=[*guards, observer], configurable={"thread_id": self.attempt.id})
+        thread = self.attempt.id if self.saver is None else self.saver.thread
+        graph = spec.graph.with_config(callbacks=[*guards, observer], configurable={"thread_id": thread})
         graph.checkpointer = self.saver
         control = None if self.saver is None else _Draining(self.attempt.session)
         state = None

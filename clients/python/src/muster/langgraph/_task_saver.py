@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import math
 import threading
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from concurrent.futures import Future
+from contextlib import asynccontextmanager
 from typing import Any, TypeVar
 
 from langchain_core.runnables import RunnableConfig
+from langgraph._internal._constants import RETURN
 from langgraph.checkpoint.base import ChannelVersions, Checkpoint, CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
@@ -31,8 +34,12 @@ _PATIENCE = 2
 class TaskSaver(Saver):
     def __init__(self, attempt: Attempt, values: Values) -> None:
         super().__init__(values)
+        self.thread = attempt.id
+        """The thread_id that the graph sees."""
         self.namespaces = {""}
         """Those of the graph, and of its subgraphs that use this checkpointer."""
+        self.returned: set[tuple[str, str]] = set()
+        """The checkpoints and positions at which tasks of the functional API have finished in earlier runs."""
         self.notes: dict[str, Any] = {}
         """Muster's own data about the current step of the root graph. LangGraph does not see it."""
         self.before_next_question: Callable[[], Coroutine[Any, Any, None]] | None = None
@@ -52,13 +59,18 @@ class TaskSaver(Saver):
         self._stepped = threading.Condition()
         self._requests = asyncio.Semaphore(_MAX_REQUESTS)
 
-    async def open(self, name: str, version: str) -> tuple[bool, list[str]]:
-        """Takes over the thread. Returns whether it has a checkpoint, and the runs of nodes that have chunks."""
+    async def open(self, name: str, version: str) -> list[str]:
+        """Takes over the thread. Returns the runs of nodes that have chunks."""
         # The graphs of the two languages cannot read each other's state.
         graph = {"name": name, "version": f"{version} (Python)"}
         opened = await asyncio.wrap_future(start(supported(self._attempt.call("graph", graph))))
         self._prefix = opened["prefix"]
-        return await self.aget_tuple(self._root.config) is not None, opened["emitted"]
+        return list(opened["emitted"])
+
+    @asynccontextmanager
+    async def turn(self) -> AsyncIterator[bool]:
+        """Surrounds the run of the graph. Yields whether the graph has received the task's input."""
+        yield await self.aget_tuple(self._root.config) is not None
 
     @property
     def is_busy(self) -> bool:
@@ -143,6 +155,9 @@ class TaskSaver(Saver):
         return found._replace(pending_writes=[write for write in writes if write[1] != _NOTE])
 
     def _tuple_of(self, thread: str, found: Json) -> CheckpointTuple:
+        for row in found["writes"]:
+            if not row["task"].startswith("#") and (write := json.loads(row["text"]))[0] == RETURN:
+                self.returned.add((found["id"], write[1]))
         return super()._tuple_of(thread, {**found, "namespace": found["namespace"].removeprefix(self._prefix)})
 
     async def _put(
