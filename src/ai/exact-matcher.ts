@@ -10,11 +10,13 @@ import { show } from '../base/names.js';
 import { PromptChanged } from '../features/models/errors.js';
 import { requestDifference } from './difference.js';
 import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests } from './identity.js';
-import { digestsIn, type PastConversation } from './past.js';
+import { digestsIn, messagesIn, type PastConversation } from './past.js';
 import type { ModelRequest } from './protocol.js';
 import { CLAIM_MS, type Identity, type Matcher, type Records } from './records.js';
 import type { Series } from './series.js';
 import type { Steps } from './steps.js';
+import { hasOtherSubject } from './subject.js';
+import { newMessages, type ShownMessage } from './transcript.js';
 import { modelStep, positionOf, type Turn } from './turn.js';
 
 /** The first call of a conversation. */
@@ -26,16 +28,18 @@ interface Call {
   readonly identity: string;
   /** The code declares that the call is the recorded one at its position. */
   readonly reuses: boolean;
+  readonly key: string | undefined;
 }
 
 const MAX_LABEL = 80;
 const POLL_MS = 20;
 const REORDERED = "the order of the conversations has changed, so 'reuse' gave this record to another one";
+const OTHER_SUBJECT = "'reuse' does not apply, because the new conversation seems to have another subject";
 
 export class ExactMatcher implements Matcher {
   readonly #steps: Steps;
   readonly #records: Records;
-  /** By series and key: the conversation that has used it last. */
+  /** By series and key, or else request: the conversation that has used it last. */
   readonly #latest = new Map<string, string>();
   /** By series and recorded prompt: the conversations that another prompt has taken by their position. */
   readonly #reused = new Map<string, string>();
@@ -58,12 +62,13 @@ export class ExactMatcher implements Matcher {
       name,
       ...(keyed !== undefined && { keyed, label: clip(key!, MAX_LABEL), uses: count(keyed) }),
     };
+    const own = series.prefix + (keyed ?? digests.request);
     // Only their order would tell such conversations apart. The code may repeat a prompt, or try again after an error.
     if (
       keyed !== undefined &&
       count(`${keyed} ${digests.all}`) === 0 &&
       prompt.uses! > 0 &&
-      !this.#hasFailed(this.#latest.get(series.prefix + keyed))
+      !this.#hasFailed(this.#latest.get(own))
     )
       return steps.abort(
         InvalidInput(
@@ -71,10 +76,18 @@ export class ExactMatcher implements Matcher {
           'another conversation has the same key. Call ai.model() for each conversation, with a key that names its subject, such as the customer',
         ),
       );
+    // Their tools may act on different subjects, which the request does not show.
+    if (keyed === undefined && prompt.copies! > 0 && request.tools?.length && !this.#hasFailed(this.#latest.get(own)))
+      return steps.abort(
+        InvalidInput(
+          'The conversation',
+          'another one with tools began with the same request. Call ai.model() for each conversation, with a key that names its subject, such as the customer',
+        ),
+      );
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
-    const call = { series, request, prompt, identity, reuses: changedPrompt === 'reuse' };
+    const call = { series, request, prompt, identity, key, reuses: changedPrompt === 'reuse' };
     const conversation = this.#resume(call) ?? (await this.#find(call));
-    if (keyed !== undefined) this.#latest.set(series.prefix + keyed, conversation);
+    this.#latest.set(own, conversation);
     return { conversation, round: 1, prompt, identity };
   }
 
@@ -104,13 +117,27 @@ export class ExactMatcher implements Matcher {
     const taken = isOwn ? undefined : this.#reused.get(series.prefix + prompt.all);
     if (taken !== undefined) return this.#hold(modelStep(taken), REORDERED);
     if (past === undefined) return this.#add(call, ordinal);
-    if (reuses && !isOwn && past.digests) this.#reused.set(series.prefix + past.digests.all, past.name);
+    if (reuses && !isOwn && past.digests) {
+      const step = modelStep(past.name);
+      if (past.isAnswered && !past.followsUndone && this.#hasOtherSubject(call, past))
+        return this.#hold(step, `${this.#difference(step, call)}. ${OTHER_SUBJECT}`);
+      this.#reused.set(series.prefix + past.digests.all, past.name);
+      // The conversation that owns the record may still follow.
+      this.#records.verify(step);
+    }
     series.claim(past);
     if (reuses || !past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
     // Its answer rests on a result that has been undone.
     if (past.hasActed) return this.#records.stop(modelStep(past.name));
     await this.#steps.discard(modelStep(past.name), past.isLast ? undefined : true);
     return past.name;
+  }
+
+  #hasOtherSubject({ series, request, key = '' }: Call, past: PastConversation): boolean {
+    const textOf = ({ name, instructions = '' }: PastConversation): string =>
+      `${instructions}\n${joined(messagesIn(this.#steps.ended(modelStep(name))))}`;
+    const others = [...series.recorded.values()].flat().filter((each) => each !== past && each.isAnswered);
+    return hasOtherSubject(joined(newMessages(request.prompt, true)), key, textOf(past), others.map(textOf));
   }
 
   #withOtherIdentity({ series, prompt, reuses }: Call, ordinal: number): PastConversation | undefined {
@@ -198,6 +225,8 @@ export class ExactMatcher implements Matcher {
     return requestDifference(entry, request.prompt, prompt) ?? 'their order differs';
   }
 }
+
+const joined = (messages: readonly ShownMessage[]): string => messages.map(({ text }) => text).join('\n');
 
 /** Nothing but their keys can make two such conversations the same. */
 const haveKeys = (a: PromptDigests, b: PromptDigests): boolean => a.keyed !== undefined && b.keyed !== undefined;

@@ -16,6 +16,7 @@ import {
 } from '../agent/durable/waits.js';
 import type { RetryPolicy } from '../base/async/retry.js';
 import { errorMessage } from '../base/errors/record.js';
+import { digestOf } from '../base/json/digest.js';
 import { afterWait, inRound, type Round } from './aborts.js';
 import { Chunks, linkSubtask, streamIdOf, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
@@ -199,21 +200,26 @@ export class ToolRun {
     return this.step(`input${index === 0 ? '' : index + 1}`);
   }
 
-  /** A schema may generate values, such as an id. They are recorded, and hold until a deployment changes the fields. */
+  /** A schema may generate values, such as an id. They are recorded, and hold until a deployment changes the fields, or their meaning. */
   async #input(tool: Tool, parsed: unknown): Promise<unknown> {
     const [steps, { part }] = [this.#steps, this.#call];
     if (part === undefined) return parsed;
     const names = this.#inputSteps();
-    let earlier: Recorded;
-    for (const name of names) earlier = fromExact(decodeValue(await steps.recall(name)) as Exact<{ input: unknown }>);
+    let earlier: ConvertedInput | undefined;
+    for (const name of names) earlier = fromExact(decodeValue(await steps.recall(name)) as Exact<ConvertedInput>);
+    const code = digestOf(String(tool.execute)).slice(0, 8);
+    // A call that a crash has interrupted keeps its input.
+    const holds = (recorded: ConvertedInput): boolean =>
+      fieldsOf(recorded.input) === fieldsOf(parsed) &&
+      (steps.hasBegun(this.step('tool')) ||
+        !isConvertedDifferently(parsedInput(part), parsed, recorded.input, (recorded.code ?? code) !== code));
     let input = parsed;
     if (this.hasEnded) input = (this.recordedInput() ?? { input }).input;
-    else if (earlier !== undefined && fieldsOf(earlier.input) === fieldsOf(parsed))
-      input = restored(parsed, earlier.input);
+    else if (earlier !== undefined && holds(earlier)) input = restored(parsed, earlier.input);
     else if (earlier !== undefined || fingerprintOf(parsed) !== fingerprintOf(parsedInput(part)))
       await steps.code(this.#inputStep(names.length), async () => {
         await this.#showRepaired(tool, part, input);
-        return toExact({ input });
+        return toExact({ input, code });
       });
     if (input !== parsed) this.#corrections.addInput(part.toolCallId, parsed, input);
     return input;
@@ -423,6 +429,22 @@ function fieldsOf(value: unknown): string {
   return names
     .flatMap((name) => (Object(value)[name] === undefined ? [] : `${name}(${fieldsOf(Object(value)[name])})`))
     .join();
+}
+
+/** What a schema has made of a model's input. `code`: a checksum of the tool for which it did. */
+interface ConvertedInput {
+  readonly input: unknown;
+  readonly code?: string;
+}
+
+/** Whether a value that the model wrote has lost its conversion, or has another one for other code. */
+function isConvertedDifferently(written: unknown, today: unknown, recorded: unknown, hasNewCode: boolean): boolean {
+  if (written === undefined || fingerprintOf(today) === fingerprintOf(recorded)) return false;
+  if (![written, today].every((each) => isPlain(each) || Array.isArray(each)))
+    return hasNewCode || fingerprintOf(today) === fingerprintOf(written);
+  return Object.entries(Object(written)).some(([name, item]) =>
+    isConvertedDifferently(item, Object(today)[name], Object(recorded)[name], hasNewCode),
+  );
 }
 
 /** The recorded value, with those parts of today's that equal it: a record does not keep the class of an object. */

@@ -25,7 +25,8 @@ const TITLES: Readonly<Record<FindingKind, string>> = {
 };
 const LABELS = { workflow: 'Workflows', task: 'Tasks', schedule: 'Schedules' };
 const MAX_MESSAGE = 600;
-const NOT_COMPARED = 'Not compared: what steps and tools do, the values passed to them, and the code after open steps.';
+const NOT_COMPARED =
+  'Not compared: what steps and tools do, the values passed to their functions, the code after open steps, and triggers.';
 const PARTIAL_SOURCE =
   'Not checked: the source does not list all other tasks, schedules and agents. Read the stores, or an export of all unfinished workflows that this release has written with credentials without a scope.';
 

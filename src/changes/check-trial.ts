@@ -4,7 +4,7 @@
 
 import type { Execution } from '../agent/durable/execution.js';
 import { recordedPauseMs } from '../agent/durable/frontier.js';
-import type { Step, StepEnd } from '../agent/durable/step.js';
+import type { Step, StepEnd, TaskStep } from '../agent/durable/step.js';
 import { type Price, pricingOf } from '../ai/prices.js';
 import type { Model } from '../ai/protocol.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
@@ -16,6 +16,7 @@ import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { CheckedWorkflow, Finding, FindingKind } from './contract.js';
 import { endOf, never, shortened } from './entries.js';
 import type { Case } from './sandbox.js';
+import { taskDifference } from './task-difference.js';
 import { watched } from './watched-result.js';
 
 /** How long the code may await something that is not a step: beside an open step, and otherwise. */
@@ -25,6 +26,7 @@ const MAX_PAUSE_MS = 30_000;
 const MAX_PLACEHOLDERS = 100;
 const KINDS: Readonly<Record<string, FindingKind>> = {
   WORKFLOW_CHANGED: 'kind',
+  WORKFLOW_HELD: 'approval',
   PROMPT_CHANGED: 'prompt',
   WORKFLOW_VERSION_UNAVAILABLE: 'version',
 };
@@ -87,8 +89,12 @@ export class CheckTrial implements Case {
     this.#onActivity();
   }
 
-  onAsked({ name }: Step): void {
-    if (!this.#asked.has(name) && this.#execution!.progress.knows(name)) this.#placeholders = 0;
+  onAsked(step: Step): void {
+    const { name } = step;
+    if (!this.#asked.has(name) && this.#execution!.progress.knows(name)) {
+      this.#placeholders = 0;
+      if (step.kind === 'task') this.#compareTask(step);
+    }
     this.#asked.add(name);
     this.#onActivity();
   }
@@ -103,16 +109,24 @@ export class CheckTrial implements Case {
       roles.of(name) === 'application' &&
       progress.roleOf(name) === 'application';
     if (!isOwn || this.#isRemote || recorded === undefined || this.isPlaceholder(recorded)) return value;
-    const report = (message: string): void => this.#addGap({ kind: 'result', step: name, message });
     if (kind === 'step' && entry.checksum !== undefined && entry.checksum !== step.checksum?.()) {
       const fields = shortened(Object.keys(Object([value].flat()[0])).join(', '), 200);
-      report(
-        `the function of step '${shownStep(name)}' has changed, and the code would receive its earlier result${fields && `, with the fields ${fields}`}`,
-      );
+      const message = `the function of step '${shownStep(name)}' has changed, and the code would receive its earlier result${fields && `, with the fields ${fields}`}`;
+      this.#addGap({ kind: 'result', step: name, message });
     }
-    const onMissing = (field: string): void =>
-      report(`the code reads the field '${field}', which the recorded result of step '${shownStep(name)}' lacks`);
-    return this.#watchesReads ? watched(value, onMissing) : value;
+    const onRead = (field: string | undefined): void => this.onRead(name, field);
+    return this.#watchesReads ? watched(value, onRead) : value;
+  }
+
+  onRead(step: string, field: string | undefined): void {
+    const recorded = this.#execution?.progress.steps.get(step);
+    if (recorded === undefined || this.isPlaceholder(recorded)) return;
+    const result = `the recorded result of step '${shownStep(step)}'`;
+    const message =
+      field === undefined
+        ? `the code copies ${result}, so the fields that it reads were not compared`
+        : `the code reads the field '${field}', which ${result} lacks`;
+    this.#addGap({ kind: 'result', step, message });
   }
 
   onReused(step: string, difference: string): void {
@@ -174,6 +188,20 @@ export class CheckTrial implements Case {
   onEnded(failure?: { readonly error: unknown }): void {
     if (failure !== undefined) this.#threw(failure.error);
     this.#end();
+  }
+
+  /** A step keeps its task, whatever the code passes now. The input of a tool's task comes from a recorded answer. */
+  #compareTask({ name, submits }: TaskStep<unknown>): void {
+    const { progress } = this.#execution!;
+    const id = progress.steps.get(name)?.task ?? progress.waits.get(name)?.target;
+    if (submits === undefined || id === undefined || progress.roleOf(name) !== 'application') return;
+    const difference = taskDifference(this.record.subtasks?.[id], submits);
+    if (difference !== undefined)
+      this.#addGap({
+        kind: 'reused',
+        step: name,
+        message: `step '${shownStep(name)}' would keep its task, ${difference}`,
+      });
   }
 
   /** Returns the placeholder of a step, if the check must continue beyond it. */

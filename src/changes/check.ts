@@ -47,9 +47,7 @@ export async function checkCode(
   const phases = query.phases ?? (query.ids === undefined ? UNFINISHED : [...UNFINISHED, 'failed' as const]);
   const isWhole = coversUnfinished(query);
   const surveys: Survey[] = [];
-  const records = source({ ...query, ...(!isWhole && { types }), phases, subtasks: false }, (survey) =>
-    surveys.push(survey),
-  );
+  const records = source({ ...query, ...(!isWhole && { types }), phases }, (survey) => surveys.push(survey));
   const missing = new Set(query.ids);
   const others = new Map<string, Items>();
   let checked = 0;

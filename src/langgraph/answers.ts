@@ -1,4 +1,5 @@
 // Converts the questions of interrupt() to approvals, and decisions to the values that interrupt() returns.
+import { types as is } from 'node:util';
 import type { Interrupt } from '@langchain/langgraph';
 import { z } from 'zod';
 import type { Decision } from '../agent/durable/waits.js';
@@ -17,7 +18,10 @@ export function keyOf(question: Interrupt): string {
 }
 
 export const textOf = ({ value }: Interrupt): string =>
-  typeof value === 'string' ? value : (JSON.stringify(value) ?? '');
+  typeof value === 'string' ? value : (JSON.stringify(value, withEntries) ?? '');
+
+/** JSON shows every Map and Set as {}. */
+const withEntries = (_: string, value: unknown): unknown => (is.isMap(value) || is.isSet(value) ? [...value] : value);
 
 /** The value for interrupt(), or why the decision does not provide one that fits the question's `responseSchema`. */
 export type Answer = { readonly value: unknown } | { readonly problem: string };
@@ -29,12 +33,24 @@ export function dataSchemaOf(question: Interrupt): z.ZodType | undefined {
 }
 
 export function answerOf(question: Interrupt, decision: Decision): Answer {
+  const calls = reviewedCalls(question);
+  if (calls !== undefined && !(decision.approved && decision.data !== undefined)) {
+    const { approved, comment } = decision;
+    const verdict = approved ? { type: 'approve' } : { type: 'reject', ...(comment && { message: comment }) };
+    return { value: { decisions: calls.map(() => verdict) } };
+  }
   const schema = jsonSchemaOf(question);
   const candidates = candidatesOf(decision, schema?.type === 'boolean');
   if (schema === undefined) return { value: candidates[0] };
   const problemsOf = compileSchema(JSON.stringify(schema));
   const fitting = candidates.findIndex((value) => problemsOf(value).length === 0);
   return fitting < 0 ? { problem: problemsOf(candidates[0]).join('; ') } : { value: candidates[fitting] };
+}
+
+/** The tool calls of a question of LangChain's humanInTheLoopMiddleware, which needs a decision for each. */
+function reviewedCalls({ value }: Interrupt): unknown[] | undefined {
+  const { actionRequests, reviewConfigs } = Object(value);
+  return Array.isArray(actionRequests) && Array.isArray(reviewConfigs) ? actionRequests : undefined;
 }
 
 /** The possible interpretations of a decision, most direct first. */

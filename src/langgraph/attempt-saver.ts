@@ -5,13 +5,16 @@ import { type CheckpointTuple, ERROR, INTERRUPT, type PendingWrite, RESUME } fro
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { openGraphThread } from '../agent/durable/graph-thread.js';
 import { untilStored } from '../base/async/retry-call.js';
+import { NonRetryableError } from '../base/errors/retry-errors.js';
 import type { GraphSpec } from './invoke.js';
 import type { RecordedAsks } from './recorded-asks.js';
+import { removedNode } from './removed-nodes.js';
 import { MusterSaver } from './saver.js';
 import type { Takeover } from './takeovers.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
 const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
+const NO_WRITES = '__no_writes__';
 
 const namespaceOf = ({ configurable }: RunnableConfig): string => configurable?.checkpoint_ns ?? '';
 const inNamespace = ({ configurable }: RunnableConfig, checkpoint_ns: string): RunnableConfig => ({
@@ -21,6 +24,7 @@ const inNamespace = ({ configurable }: RunnableConfig, checkpoint_ns: string): R
 export class AttemptSaver extends MusterSaver {
   readonly #context: Attempt;
   readonly #asks: RecordedAsks;
+  #graph: object = {};
   #hasProgressed = false;
   #takeover: Takeover | undefined;
   /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
@@ -37,6 +41,7 @@ export class AttemptSaver extends MusterSaver {
 
   /** Takes over the thread from earlier attempts. */
   async open(spec: GraphSpec): Promise<void> {
+    this.#graph = spec.graph;
     this.#prefix = await openGraphThread(this.#context, spec, (call) => this.#untilStored(call));
   }
 
@@ -48,6 +53,12 @@ export class AttemptSaver extends MusterSaver {
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
     this.namespaces.add(namespaceOf(config));
     const found = await super.getTuple(this.#toStored(config));
+    const removed = found && removedNode(this.#graph, namespaceOf(config), found);
+    if (removed !== undefined)
+      throw new NonRetryableError(
+        `Node '${removed}' has yet to run, but the graph no longer has it. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
+        { code: 'GRAPH_CHANGED' },
+      );
     if (this.#takeover?.has(namespaceOf(config)) === false) {
       if (found !== undefined) await this.#discardAnswersOf(found);
       this.#takeover.add(namespaceOf(config));
@@ -74,7 +85,10 @@ export class AttemptSaver extends MusterSaver {
     // A node may fail or be aborted after it has written its state and before it has triggered its successors.
     // With those writes stored, LangGraph would take the node as finished and never run the successors.
     const kept = end === 'failed' ? writes.filter(([channel]) => FAILURE_CHANNELS.has(channel)) : writes;
-    await this.#untilStored(() => super.putWrites(this.#toStored(config), kept, taskId, path));
+    // LangGraph would run a node again that has read an answer and updated nothing. Only nodes have a path.
+    const isSilent = end === 'completed' && Boolean(path) && writes.every(([channel]) => channel === RESUME);
+    const stored: PendingWrite[] = isSilent ? [...kept, [NO_WRITES, null]] : kept;
+    await this.#untilStored(() => super.putWrites(this.#toStored(config), stored, taskId, path));
   }
 
   /** The questions go first: a stored question without the answers before it would pass its answer to one of those. */

@@ -57,7 +57,7 @@ export function graphCapability<
     const attempt = context as Attempt;
     // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
     return attempt.calls.within(`graph ${attempt.token}`, () =>
-      new GraphRun(run, attempt, takeovers.of(attempt)).run(input),
+      takeovers.during(attempt, (custody) => new GraphRun(run, attempt, custody).run(input)),
     );
   };
   const offer = capability(name, rest as object).handle((input, context) => {

@@ -3,7 +3,9 @@ import * as commonContext from '@langchain/core/context';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { GraphCallbackHandler, type Interrupt, isGraphInterrupt } from '@langchain/langgraph';
 import { NotSupported } from '../base/errors/errors.js';
+import { DRAW_LISTENER, type DrawListener, watchDraws } from './branches.js';
 import type { GraphMeter } from './meter.js';
+import { concurrentQuestions, OUT_OF_ORDER } from './question-order.js';
 import type { MusterSaver } from './saver.js';
 
 const METER = 'muster_meter';
@@ -74,7 +76,9 @@ export async function invokeGraph(
   input: unknown,
   config: object,
   callbacks: readonly object[] = [],
+  onDraw?: DrawListener,
 ): Promise<Invocation> {
+  watchDraws();
   const observer = new StopObserver();
   // A copy, because the same graph may run for several tasks concurrently.
   const graph = spec.graph.withConfig({ callbacks: [observer, spec.meter, ...callbacks] } as never) as RunnableGraph;
@@ -86,6 +90,7 @@ export async function invokeGraph(
   const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () => {
     // A call with callbacks of its own inherits none, but still gets those of a hook.
     commonContext.setContextVariable(METER, spec.meter);
+    commonContext.setContextVariable(DRAW_LISTENER, onDraw);
     for (const each of contexts) each.registerConfigureHook({ contextVar: METER });
     return graph.invoke(input, options);
   });
@@ -99,6 +104,7 @@ export async function invokeGraph(
       'Call interrupt() in a node instead. Replaying this task continues past the breakpoint',
     );
   const { interrupts } = observer;
+  if (interrupts.some(({ value }) => value === OUT_OF_ORDER)) throw concurrentQuestions();
   if (!interrupts.every(isQuestion))
     throw NotSupported(
       `A node of graph '${spec.name}' threw NodeInterrupt, which cannot receive an answer`,

@@ -10,11 +10,12 @@ import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
 import { NodeLog } from './node-log.js';
 import { GraphOutput } from './output.js';
+import { concurrentQuestions, type QuestionOrder } from './question-order.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
+import { RunningNodes } from './running-nodes.js';
 import { GraphSteps } from './steps.js';
-import type { Takeover } from './takeovers.js';
-import { ToolQuestions } from './tool-questions.js';
+import type { Custody, Takeover } from './takeovers.js';
 
 export class GraphRun {
   readonly #spec: GraphSpec;
@@ -24,6 +25,7 @@ export class GraphRun {
   readonly #log: NodeLog;
   readonly #output: GraphOutput;
   readonly #takeover: Takeover | undefined;
+  readonly #order: QuestionOrder;
   readonly #control = new RunControl();
   /**
    * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
@@ -32,11 +34,12 @@ export class GraphRun {
    */
   readonly #delivered = new Set<string>();
 
-  constructor(spec: GraphSpec, context: Attempt, takeover: Takeover | undefined) {
+  constructor(spec: GraphSpec, context: Attempt, { takeover, order }: Custody) {
     const steps = new GraphSteps(context);
     const asks = new RecordedAsks(context, steps);
     this.#spec = spec;
     this.#takeover = takeover;
+    this.#order = order;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context);
@@ -141,9 +144,10 @@ export class GraphRun {
         control: this.#control,
         ...(this.#spec.stream && { writer: this.#context.emit }),
       };
-      const tools = new ToolQuestions();
-      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, [this.#output, tools]);
-      if (this.#context.client.marks.defaults.exactQuestions) await tools.requireUnambiguous(invocation.questions);
+      const { nodesOutlastFailure } = this.#context.client.marks.defaults;
+      const callbacks = [this.#output, ...(nodesOutlastFailure ? [new RunningNodes(this.#context)] : [])];
+      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, this.#order.onDraw);
+      if (this.#order.isViolated) throw concurrentQuestions();
       return invocation;
     } catch (error) {
       // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.

@@ -7,23 +7,41 @@
 // also change with the data that its node reads.
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { Cache } from '../base/cache.js';
+import { errorRecord } from '../base/errors/record.js';
+import { QuestionOrder } from './question-order.js';
 
 /** The namespaces of a graph whose stored answers have been discarded since the takeover. */
 export type Takeover = Set<string>;
+
+/** What this process knows about the questions of a task. */
+export interface Custody {
+  /** Undefined if this code has run every attempt. */
+  readonly takeover: Takeover | undefined;
+  readonly order: QuestionOrder;
+}
 
 const LIMITS = { maxBytes: 4_000_000, maxAgeMs: 30 * 86_400_000 };
 const NAMESPACE_BYTES = 256;
 
 export class Takeovers {
-  #latest: Cache<{ readonly attempt: number; readonly takeover: Takeover | undefined }> | undefined;
+  #latest: Cache<Custody & { readonly attempt: number }> | undefined;
 
-  /** Call it once per attempt. Undefined if this code has run every attempt. A forgotten task counts as taken over. */
-  of({ id, attempt, client }: Attempt): Takeover | undefined {
-    if (client.marks.defaults.exactQuestions) return attempt === 1 ? undefined : new Set();
+  /** Runs an attempt. A forgotten task counts as taken over. */
+  async during<T>({ id, attempt, client }: Attempt, run: (custody: Custody) => Promise<T>): Promise<T> {
+    const { exactQuestions } = client.marks.defaults;
     this.#latest ??= new Cache(client.instance.ports.clock, LIMITS);
-    const latest = this.#latest.get(id);
-    const takeover = latest?.attempt === attempt - 1 ? latest.takeover : attempt === 1 ? undefined : new Set<string>();
-    this.#latest.set(id, { attempt, takeover }, (takeover?.size ?? 0) * NAMESPACE_BYTES);
-    return takeover;
+    const found = this.#latest.get(id);
+    const latest = found?.attempt === attempt - 1 ? found : undefined;
+    const order = latest?.order ?? new QuestionOrder(exactQuestions);
+    const takeover = attempt === 1 ? undefined : latest && !exactQuestions ? latest.takeover : new Set<string>();
+    const custody = { attempt, takeover, order };
+    this.#latest.set(id, custody, ((takeover?.size ?? 0) + order.size) * NAMESPACE_BYTES);
+    try {
+      return await run(custody);
+    } catch (error) {
+      // A replay then asks every question from the start.
+      if (errorRecord(error).code === 'NOT_SUPPORTED') this.#latest.take(id);
+      throw error;
+    }
   }
 }

@@ -1,10 +1,12 @@
 // The identity of conversations in retries and chats, the remedy for a held task, and what checks and rehearsals claim.
 import { generateText, stepCountIs, streamText } from 'ai';
+import fc from 'fast-check';
 import { agent, type Context, capability, type Offer, workflow } from 'muster';
 import { durable, type ModelOptions } from 'muster/ai';
 import { chat, chatHandler } from 'muster/chat';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import { offerAt, outcome, result, start, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
+import { caseCount } from '../support/seeds.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();
@@ -111,16 +113,68 @@ it('holds an interrupted call after a rollback, if other code has taken its plac
   expect([(await settled(await start('desk'))).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann']]);
 });
 
-it("repeats no tool if 'reuse' is applied to reordered conversations", async () => {
-  const release = (customers: string[], options?: Loop) =>
-    workflow('desk', async (_, { context }) => {
-      for (const customer of customers) await serve(context, customer, { ...options, asks: customer === 'bob' });
+it("gives no customer the record of another under 'reuse', and continues if their order is the same", async () => {
+  const order = fc.shuffledSubarray(['ann', 'bob', 'cy'], { minLength: 2 });
+  const keys = fc.constantFrom('names', 'other', 'none');
+  const property = fc.asyncProperty(order, fc.option(order, { freq: 3 }), keys, async (before, changed, keys) => {
+    const after = changed ?? before;
+    const mails: string[] = [];
+    paid = [];
+    const release = (customers: string[], options: (customer: string) => Loop) =>
+      workflow('desk', async (_, flow) => {
+        for (const [i, customer] of customers.entries()) {
+          const answer = await serve(flow.context, customer, { asks: i === 1, ...options(customer) });
+          await flow.step(`mail ${i}`, () => mails.push(`${customer}/${answer}`));
+          if (answer !== customer) mails.push(`${customer}/${answer}`);
+        }
+      });
+    await deploy(release(before, () => ({ note: now() })));
+    const id = await start('desk');
+    const keyOf = (customer: string) =>
+      ({ names: `refund ${customer}`, other: `#${customer.charCodeAt(0)}`, none: undefined })[keys];
+    await deploy(
+      release(after, (customer) => ({ note: `Be kind. ${now()}`, key: keyOf(customer), changedPrompt: 'reuse' })),
+    );
+    await world.until(world.client.approve(id));
+    const { error } = await settled(id);
+    await world.until(world.client.cancel(id));
+    expect([...paid, ...mails].filter((each) => !/^(\w+)\/\1$/.test(each))).toEqual([]);
+    expect(paid).toEqual([...new Set(paid)]);
+    expect(error?.code).toBe(after[0] === before[0] && after[1] === before[1] ? undefined : 'PROMPT_CHANGED');
+  });
+  await fc.assert(property, { numRuns: caseCount(20) });
+});
+
+it('refuses a second conversation with tools that nothing tells from the first', async () => {
+  await deploy(workflow('desk', (_, { context }) => serve(context, 'ann').then(() => serve(context, 'ann'))));
+  expect((await outcome(await start('desk'))).error?.message).toContain('began with the same request');
+  expect(paid).toEqual(['ann/ann']);
+});
+
+it.each([true, false])('holds a reworded question only if the code has acted on its decision: %s', async (acts) => {
+  const release = (question: string) =>
+    workflow('desk', async (_, flow) => {
+      const what = (await flow.approval('ship', { question })) ? 'ship' : 'refund';
+      if (!acts) await flow.sleep('first', 3_600_000);
+      await flow.step(`do ${what}`, () => paid.push(what));
+      await flow.sleep('close', 3_600_000);
     });
-  await deploy(release(['ann', 'bob', 'cy']));
+  await deploy(release('Ship?'));
   const id = await start('desk');
-  await deploy(release(['cy', 'bob', 'ann'], { changedPrompt: 'reuse' }));
-  await world.until(world.client.approve(id));
-  expect([(await settled(id)).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann', 'bob/bob']]);
+  await world.until(world.client.refuse(id, { reason: 'Broken' }));
+  await settled(id);
+  expect((await checkWorkflows(release('Ship it?'), { from: world.client })).findings).toMatchObject([
+    { kind: 'approval' },
+  ]);
+  await deploy(release('Ship it?'));
+  await world.advance(3_600_000);
+  expect((await settled(id)).error?.message).toEqual(
+    acts ? expect.stringContaining('asks another question') : undefined,
+  );
+  expect(await world.until(world.client.approve(id))).toBe(!acts);
+  if (acts) await deploy(release('Ship?'));
+  await result(id);
+  expect(paid).toEqual([acts ? 'refund' : 'ship']);
 });
 
 it('lets the code try a key again after an error, with another prompt', async () => {

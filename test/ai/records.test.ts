@@ -66,6 +66,30 @@ it('calls a tool with the generated value that its approver saw', async () => {
   expect(Object.values(questions)).toEqual([`Call refund with {"usd":5,"id":${await result(id)}}?`]);
 });
 
+it.each([
+  ['removed', z.number(), 5],
+  ['changed', z.number().transform((usd) => usd * 1000), 5000],
+])('asks again if a deployment has %s the conversion of a value', async (_, converted, amount) => {
+  const amounts: number[] = [];
+  const inCents = z.object({ usd: z.number().transform((usd) => usd * 100) });
+  let refund = tool({ inputSchema: inCents, execute: ({ usd: cents }) => amounts.push(cents) });
+  await offer(
+    workflow('support', async (_, flow) => {
+      const tools = durable(flow).tools({ refund }, { approve: ['refund'] });
+      await generateText({ model: durable(flow).model(refunder()), tools, prompt: 'go' });
+    }),
+  );
+  const id = await start('support');
+  refund = tool({ inputSchema: z.object({ usd: converted }), execute: ({ usd }) => amounts.push(usd) }) as never;
+  await world.until(world.client.approve(id));
+  await world.advance(10_000);
+  const [{ questions }] = Object(await world.until(world.client.approvals()));
+  expect([amounts, Object.values(questions)]).toEqual([[], [`Call refund with {"usd":${amount}}?`]]);
+  await world.until(world.client.approve(id));
+  await result(id);
+  expect(amounts).toEqual([amount]);
+});
+
 it('shows an approver what a schema has put into a set', async () => {
   const inputSchema = z.object({ usd: z.number().transform((usd) => new Set([usd])) });
   await offer(

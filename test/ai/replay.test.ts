@@ -63,7 +63,9 @@ it('gives every call its own result and repeats none, in any order of concurrent
           context.signal.throwIfAborted();
           finished.push(what);
         };
-        const model = ai.model(scripted((asked) => work('model').then(() => research(asked))));
+        const answers = scripted((asked) => work('model').then(() => research(asked)));
+        const needsKey = (question: string) =>
+          defaults === '0.3' && loops.filter((each) => each.question === question).length > 1;
         // All conversations make calls with the same ids and inputs.
         const look = toolOf(async (input, options) => {
           await work('tool');
@@ -73,7 +75,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
         const loop = async ({ question, streams }: (typeof loops)[number]) => {
           await pause();
           const settings = {
-            model,
+            model: ai.model(answers, { key: needsKey(question) ? question : undefined }),
             tools,
             stopWhen,
             prompt: question,

@@ -54,19 +54,54 @@ it('says where a recorded result may lack a field', async () => {
   type Quote = { items: { usd?: number; cents?: number }[] };
   const release = (read: (quote: Quote) => unknown, quote = (): Quote => ({ items: [{ usd: 5 }] })) =>
     order(async (flow) => read(await flow.step('quote', quote)));
-  await offer(release(JSON.stringify));
+  await offer(release(Boolean));
   await start('order');
   const gapsOf = async (code: Offer) => {
     const { findings, gaps } = await check(code);
     expect(findings).toEqual([]);
     return gaps.map(({ message }) => message).join();
   };
-  expect(await gapsOf(release(JSON.stringify))).toBe('');
+  expect(await gapsOf(release(({ items }) => items[0]!.usd))).toBe('');
+  for (const copy of [
+    (item: object) => ({ ...item }),
+    (item: object) => Object.assign({}, item),
+    (item: object) => Object.fromEntries(Object.entries(item)),
+    (item: object) => JSON.parse(JSON.stringify(item)),
+  ])
+    expect(await gapsOf(release(({ items }) => copy(items[0]!).cents))).toContain('the code copies');
   expect(await gapsOf(release(({ items }) => items[0]!.cents))).toContain("reads the field 'items[].cents'");
   expect(await gapsOf(release(Boolean, () => ({ items: [{ cents: 500 }] })))).toContain(
     "function of step 'quote' has changed",
   );
   expect(await gapsOf(release((quote) => structuredClone(quote)))).toContain('structuredClone()');
+});
+
+it.each<[string, (flow: Flow, to: string, input: object) => Promise<unknown>]>([
+  ['task()', (flow, to, input) => flow.task('pay', to, input)],
+  ['all()', (flow, to, input) => flow.all('pay', [[to, input]])],
+  ['subtask()', (flow, to, input) => flow.context.subtask('pay', to, input)],
+])('compares the finished and the open tasks of %s with those that the code would submit', async (_, submit) => {
+  const release = (name: string, to: string, more = {}) =>
+    order(async (flow) => {
+      const account = await flow.step('load', () => ({ id: 7, since: new Date(0) }));
+      await submit(flow, to, { account, ...more });
+    }, name);
+  await offer(
+    release('done', 'bank'),
+    release('open', 'closed'),
+    capability('bank').handle(() => null),
+  );
+  for (const [name, to] of [
+    ['done', 'bank'],
+    ['open', 'closed'],
+  ] as const) {
+    await start(name);
+    const textOf = async (code: Offer) =>
+      (await checkWorkflows(code, { from: world.client, types: [name] })).text.replace(/\s+/g, ' ');
+    expect(await textOf(release(name, to))).toContain('Safe to deploy');
+    expect(await textOf(release(name, to, { usd: 5 }))).toMatch(/its input was .* and is now .*"usd":5.*incomplete/);
+    expect(await textOf(release(name, 'other'))).toMatch(/is now 'other'.*incomplete/);
+  }
 });
 
 it('does not claim to have compared the steps inside a step', async () => {

@@ -55,7 +55,7 @@ describe('a check', () => {
       '',
       '3 more findings did not fit into this report.',
       '',
-      'Not compared: what steps and tools do, the values passed to them, and the code after open steps.',
+      'Not compared: what steps and tools do, the values passed to their functions, the code after open steps, and triggers.',
       'Not safe to deploy: 1,200 of 10,000 unfinished workflows have a finding.',
     ]);
   });

@@ -1,9 +1,8 @@
 // After a deployment, a decision applies only to the question that the person saw.
-import { tool } from '@langchain/core/tools';
-import { entrypoint, interrupt, task } from '@langchain/langgraph';
+import { entrypoint, interrupt, Send, START, StateGraph, task } from '@langchain/langgraph';
 import type { RunningAgent } from '../../src/agent/agent.js';
 import { graphCapability } from '../../src/langgraph/index.js';
-import { parallel, Stage } from './stage.js';
+import { parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
 
@@ -92,15 +91,30 @@ it('asks again without a deployment under defaults 0.3, until the question has c
   expect(await stage.client.outcome(task.id)).toMatchObject({ error: { code: 'GRAPH_CHANGED' } });
 });
 
-it('refuses concurrent tools that could receive the answers of each other, under defaults 0.3', async () => {
-  await stage.close();
-  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
-  const pay = tool(async (who: string) => interrupt(`Pay ${who}?`), { name: 'pay' });
-  await stage.start(
-    graphCapability('desk', parallel({ tools: () => Promise.all(['ann', 'bob'].map((who) => pay.invoke(who))) })),
-  );
-  const { id } = await stage.client.submit('desk', {});
-  expect(await stage.client.outcome(id)).toMatchObject({
-    error: { message: expect.stringContaining('Concurrent tools') },
-  });
+const asks = () => ({ log: [interrupt('Pay?')] });
+it.each([
+  ['a node', (name: string) => parallel({ [name]: asks })],
+  ['a node of a subgraph', (name: string) => parallel({ inner: parallel({ [name]: asks }) })],
+  [
+    'the target of a Send',
+    (name: string) =>
+      new StateGraph(State)
+        .addNode(name, asks)
+        .addConditionalEdges(START, () => [new Send(name, {})])
+        .compile(),
+  ],
+])('fails if a deployment renames %s that waits, and continues after a rollback', async (_, graphOf) => {
+  const deploy = async (name: string) => {
+    await running?.stop();
+    running = await stage.start(graphCapability('desk', graphOf(name)));
+  };
+  await deploy('review');
+  const task = await stage.client.submit('desk', {});
+  await stage.asked(task, 'Pay?');
+  await deploy('approve');
+  await stage.answer(task, 'Pay?', 'yes');
+  expect(await stage.client.outcome(task.id)).toMatchObject({ error: { code: 'GRAPH_CHANGED' } });
+  await deploy('review');
+  await stage.replay(task);
+  expect(await stage.client.result(task)).toEqual({ log: ['yes'] });
 });

@@ -2,6 +2,7 @@
 import { entrypoint, interrupt, NodeInterrupt, Send, START, StateGraph, task } from '@langchain/langgraph';
 import { z } from 'zod';
 import { graphCapability } from '../../src/langgraph/index.js';
+import { eventually } from '../support/eventually.js';
 import { FAST_RETRY, parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -229,4 +230,17 @@ it('runs a node again whose conditional edge failed, instead of ending the graph
   expect(await stage.client.result(await stage.client.submit('graph', { log: [] }))).toEqual({
     log: ['plan', 'report'],
   });
+});
+
+it('does not repeat a node that has its answer and updates nothing, while a parallel one still waits', async () => {
+  const paid: string[] = [];
+  const pays = (who: string) => () => void (interrupt(`Pay ${who}?`) && paid.push(who));
+  await stage.start(graphCapability('graph', parallel({ ann: pays('ann'), bob: pays('bob'), cy: pays('cy') })));
+  const submitted = await stage.client.submit('graph', { log: [] });
+  for (const who of ['ann', 'bob', 'cy']) {
+    await stage.answer(submitted, `Pay ${who}?`, 'yes');
+    await eventually(() => paid.includes(who), Boolean);
+  }
+  await stage.client.result(submitted);
+  expect(paid).toEqual(['ann', 'bob', 'cy']);
 });

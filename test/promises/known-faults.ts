@@ -26,13 +26,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
     witness: 'chat cancel@credit',
   },
-  'sibling-of-failed-tool': {
-    description:
-      'When a tool fails, the attempt ends without recording a tool that runs beside it, which then repeats.',
-    ways: ['handler', 'langgraph-js'],
-    under: ['failing-tool'],
-    symptoms: ['finished effect repeated'],
-    witness: 'handler failing-tool@credit',
   },
 };
 

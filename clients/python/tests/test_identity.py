@@ -121,6 +121,73 @@ def test_a_key_allows_new_instructions_which_a_check_reports(
     assert paid == ["ann", "fee"]
 
 
+@pytest.mark.parametrize(
+    ("level", "options", "after"),
+    [
+        ("0.2", {}, ["cy", "bob"]),
+        ("0.2", {}, ["bob", "ann"]),
+        *(
+            ("0.3", {"key": name_of, "changed_prompt": "reuse"}, after)
+            for after in (["bob", "ann"], ["cy", "bob"], ["ann", "bob"])
+        ),
+    ],
+)
+def test_a_deployment_gives_no_customer_the_record_of_another(
+    muster_world: World, level: Any, options: Any, after: list[str]
+) -> None:
+    paid: list[str] = []
+
+    def version(names: list[str], wording: str, **given: Any) -> Agent:
+        agent = Agent("desk", defaults=level)
+
+        @agent.workflow
+        async def refund(flow: Flow) -> None:
+            for name in names:
+                await serve(name, paid, f"{wording} {name}." if level == "0.3" else wording, **given)
+            await flow.sleep("close", 3600)
+
+        return agent
+
+    task = begin(muster_world, version(["ann", "bob"], "Help"))
+    with version(after, "Serve" if options else "Help", **options):
+        if after == ["ann", "bob"] or (after == ["bob", "ann"] and not options):
+            muster_world.result(task)
+        else:
+            held(muster_world, task)
+    assert paid == ["ann", "bob"]
+
+
+def test_a_check_reports_other_inputs_and_missing_fields(
+    muster_world: World, muster_server: Server, tmp_path: Path
+) -> None:
+    def version(read: Callable[[Any], object]) -> Agent:
+        agent = Agent("desk")
+
+        @agent.workflow
+        async def refund(flow: Flow) -> None:
+            quote = await flow.step("quote", lambda: {"items": [{"usd": 5}]})
+            await flow.update("note", quote=quote)
+            await flow.task("pay", "bank", {"quote": quote, "amount": read(quote["items"][0])})
+
+        return agent
+
+    begin(muster_world, version(lambda item: item["usd"]))
+    export = tmp_path / "export.jsonl"
+    export.write_bytes(httpx.get(f"{muster_world.url}/api/v1/workflow-export", trust_env=False).content)
+    reads: list[tuple[Callable[[Any], object], list[str]]] = [
+        (lambda item: item.get("usd"), []),
+        (lambda item: 100 * item["usd"], ["its input was"]),
+        (lambda item: item.get("cents", 5), ["reads the field 'items[].cents'"]),
+        (lambda item: {**item}.get("cents", 5), ["the code copies"]),
+    ]
+    for read, expected in reads:
+        report = check_workflows(version(read), export, server=muster_server)
+        gaps = [gap.message for gap in report.gaps if gap.kind != "stranded"]
+        assert not report.findings
+        assert len(gaps) == len(expected)
+        assert all(part in gap for part, gap in zip(expected, gaps, strict=True))
+
+
 def test_deps_differ_wherever_they_hold_the_customer() -> None:
     holders: list[Callable[[Any], object]] = [
         Customer,

@@ -98,7 +98,6 @@ export class Attempt implements Context, Host {
   readonly #lifetime: Lifetime;
   readonly #resources: Resources;
   #client: Client | undefined;
-  #effects: Effects | undefined;
   #log: Log | undefined;
   #calls: RecordedCalls | undefined;
   #watchers: Set<RunWatcher> | undefined;
@@ -390,7 +389,7 @@ export class Attempt implements Context, Host {
 
   get effects(): Effects {
     const { tasks, values, clock, emitter } = this.#deps;
-    this.#effects ??= new Effects({
+    this.#resources.effects ??= new Effects({
       root: this.root,
       values,
       id: this.id,
@@ -403,7 +402,7 @@ export class Attempt implements Context, Host {
       overrun: () => this.#lifetime.overrun,
       onLost: (why) => this.abandon(why),
     });
-    return this.#effects;
+    return this.#resources.effects;
   }
 
   /** The steps that are recorded in the history of the task. */

@@ -16,6 +16,7 @@ import type { Values } from '../../features/values/values.js';
 import type { SavedFiles } from '../../features/workflows/saved-files.js';
 import { decodeValue, encodeValue, type Stored } from '../durable/values.js';
 import type { Workspace } from '../workspace/workspace.js';
+import { awaitSiblings } from './siblings.js';
 
 /** The maximum size of one result in the task store, as JSON. A larger one goes to the blob store. */
 const MAX_BYTES = 64 * 1024;
@@ -46,6 +47,7 @@ export class Effects {
   /** The calls in progress in this attempt. Concurrent calls with the same key share one execution. */
   readonly #running = new Map<string, Promise<unknown>>();
   readonly #abandoned = new Set<string>();
+  #isClosed = false;
 
   constructor(deps: EffectsDeps) {
     this.#deps = deps;
@@ -53,8 +55,19 @@ export class Effects {
 
   /** Whether an effect is in progress that the attempt has to finish. */
   get isBusy(): boolean {
-    for (const key of this.#running.keys()) if (!this.#abandoned.has(`${this.#deps.id}/${key}`)) return true;
-    return false;
+    return this.#running.size > 0 && this.#unfinished().length > 0;
+  }
+
+  /** The handler has failed. Resolves when the effects in progress are recorded. Only they may begin further ones. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return awaitSiblings(this.#unfinished(), this.#deps.clock, this.#deps.signal());
+  }
+
+  #unfinished(): Promise<unknown>[] {
+    return [...this.#running].flatMap(([key, effect]) =>
+      this.#abandoned.has(`${this.#deps.id}/${key}`) ? [] : effect,
+    );
   }
 
   /** The calling code waits for the end of the attempt, so the attempt must not wait for the effects around that code. */
@@ -85,6 +98,7 @@ export class Effects {
     if (typeof key !== 'string' || key === '' || key.length > MAX_KEY)
       throw InvalidInput('The key of once()', `it is not a string of 1 to ${MAX_KEY} characters`);
     const { id } = this.#deps;
+    if (this.#isClosed && !enclosing.getStore()?.some((each) => each.startsWith(`${id}/`))) throw LeaseLost(id);
     const before = await this.#callStore(key);
     if (before.outcome === 'kept') {
       const files = filesOf(before.result);

@@ -183,11 +183,14 @@ export class Executor {
 
   async #threw(thrown: unknown): Promise<AttemptEnd> {
     const resources = this.#resources;
+    // In a workflow, effects are steps, for which the engine waits.
+    const recorded = this.isWorkflow ? undefined : resources.effects?.close();
     const deferral = isOutage(thrown) ? this.#deps.backup?.deferral() : undefined;
     if (deferral !== undefined) await this.#awaitDatabase();
     const error = deferral ?? resources.files?.explain(thrown) ?? thrown;
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
+    if (recorded !== undefined) await recorded;
     this.attempt.explain?.(failure);
     return failureOf(failure, this.#deps.clock.now());
   }

@@ -7,6 +7,7 @@ import type { Directory } from '../workspace/directory.js';
 import type { Workspace } from '../workspace/workspace.js';
 import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
+import type { Effects } from './effects.js';
 import type { AttemptLogs } from './logs.js';
 import type { AttemptWaits } from './waits.js';
 
@@ -16,6 +17,7 @@ export class Resources {
   /** The chunks of earlier attempts count after a suspension, although this attempt has not repeated them. */
   keepsChunks = false;
   directory: Directory | undefined;
+  effects: Effects | undefined;
   files: Workspace | undefined;
   log: AttemptLogs | undefined;
   /** Set if the task was marked as untrusted during this attempt. */

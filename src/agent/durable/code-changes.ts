@@ -72,6 +72,18 @@ export class CodeChanges {
     this.fit.onAsked(name);
   }
 
+  /** The code asks another question under a decided approval. Another decision would run the other branch as well. */
+  onAskedAgain({ name, at = 0, number }: Numbered<StepEntry>): void {
+    const { host, isStrict, fail } = this.#deps;
+    if (!isStrict || !host.client.marks.defaults.exactQuestions) return;
+    const acted = this.fit.unreached.find(
+      (each) => (each.kind === 'step' || each.kind === 'task') && each.number > number && each.beganAt >= at,
+    );
+    if (acted === undefined) return;
+    this.#isHeld = true;
+    fail(this.#mismatches.hold([{ kind: 'behind', step: name }], acted.name));
+  }
+
   /** A library drops a step. It withdraws an open approval only because the code can no longer make that call. */
   onDropped(name: string): void {
     this.onAsked(name);

@@ -540,14 +540,15 @@ export class Execution implements Engine {
     this.#code.onAsked(step.name);
     this.#trial?.onAsked(step);
     this.#changes?.onAsked(step.name);
+    const isCurrent =
+      step.kind !== 'approval' || isSameRequest((recorded ?? wait)?.asked, this.#registrar.askedBy(step));
+    if (!isCurrent && recorded !== undefined) this.#changes?.onAskedAgain(recorded);
     if (this.#changes !== undefined && this.#isOver) return this.#halt();
     if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures(within);
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const delivered = this.#deliveries.ask(step.name);
     const ended = within === undefined ? delivered : this.#nested.add(step, within, delivered);
     this.#asked.set(step.name, { step, ended });
-    const isCurrent =
-      step.kind !== 'approval' || isSameRequest((recorded ?? wait)?.asked, this.#registrar.askedBy(step));
     if (recorded === undefined || !isCurrent) this.probation.onReached(step.name);
     if (recorded !== undefined && isCurrent) this.#deliveries.offer(recorded);
     else if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update')

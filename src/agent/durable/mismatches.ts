@@ -51,7 +51,8 @@ export class Mismatches {
   hold(found: readonly Mismatch[], next: string | undefined): Error {
     const { host, history, warn, onError } = this.#deps;
     const { step } = found[0]!;
-    const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next));
+    const isApproval = history.progress.steps.get(step)?.kind === 'approval';
+    const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next), isApproval);
     if (history.progress.heldAt !== step) {
       history.append([{ kind: 'final', steps: [], heldAt: step }]).catch(onError);
       warn(error.message);

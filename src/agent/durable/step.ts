@@ -94,8 +94,8 @@ export interface TaskStep<T> extends TimedStep<T> {
   readonly target: Target;
   /** Steps of one group are awaited together, so the code cannot react between two of them. */
   readonly group?: object | undefined;
-  /** For a rehearsal. */
-  readonly submits?: { readonly capability: string; readonly input: unknown };
+  /** For a check or a rehearsal. `isDeferred`: an HTTP agent has not sent the input. */
+  readonly submits?: { readonly capability: string; readonly input: unknown; readonly isDeferred?: boolean };
   end(outcome: TaskOutcome): StepEnd;
 }
 

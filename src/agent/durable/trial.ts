@@ -22,6 +22,8 @@ export interface Trial {
   answer(step: Step, isResumed: boolean): Promise<StepEnd> | undefined;
   /** Takes the place of Step.read(). */
   watch?<T>(step: Step<T>, entry: StepEntry): T;
+  /** The code has read a field that the result of this step lacks. undefined: it has copied the result. */
+  onRead?(step: string, field: string | undefined): void;
   /** A conversation receives the record of this step, although its prompt differs. */
   onReused?(step: string, difference: string): void;
   /** The code may call this model. `prices`: its option of that name. */

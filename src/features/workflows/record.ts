@@ -73,7 +73,7 @@ export interface RecordQuery {
   readonly ids?: readonly string[] | undefined;
   /** At most this many, over all types. Default: no limit. */
   readonly last?: number | undefined;
-  /** Whether to read `subtasks`, which only a rehearsal needs. Default: true. */
+  /** Whether to read `subtasks`. Default: true. */
   readonly subtasks?: boolean | undefined;
 }
 

@@ -28,6 +28,8 @@ class Changes:
     def __init__(self, begun: Container[str]) -> None:
         self.conversations: list[Json] = []
         """What a check has yet to learn about the conversations with models."""
+        self.reads: list[Json] = []
+        """What a check has yet to learn about the fields that the code has read."""
         self._begun = begun
         self._fit: str | None = None
         """The API's state of the comparison. None once the code has reached the whole history."""
@@ -53,12 +55,15 @@ class Changes:
         fields: Json = {} if self._fit is None else {"fit": self._fit, "trace": list(self._trace)}
         if self.conversations:
             fields["conversations"] = list(self.conversations)
+        if self.reads:
+            fields["reads"] = list(self.reads)
         return {**fields, "patches": list(self._unrecorded)} if self._unrecorded else fields
 
     def accept(self, report: Json, answer: Json) -> None:
         """The API has served a turn with the fields of report(). The code may have continued meanwhile."""
         del self._unrecorded[: len(report.get("patches", ()))]
         del self.conversations[: len(report.get("conversations", ()))]
+        del self.reads[: len(report.get("reads", ()))]
         self._fit = answer.get("fit")
         del self._trace[: None if self._fit is None else len(report.get("trace", ()))]
         if patches := answer.get("patches"):

@@ -101,7 +101,7 @@ class Durable:
         """Submits a task, and returns its result as the type `returns`. Raises TaskFailed or TaskCancelled."""
         read = reader(returns, key)
         command = task_command(f"#task:{_checked(key)}", key, capability, input, options)
-        return read(self._steps.output_of(await self._steps.begin(command)))
+        return self._steps.watch(command["name"], read(self._steps.output_of(await self._steps.begin(command))))
 
     async def subtasks(
         self, key: str, capability: str, inputs: Iterable[object], *, returns: Any = Any, **options: Unpack[TaskOptions]

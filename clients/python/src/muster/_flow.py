@@ -88,7 +88,8 @@ class Flow:
             raise TypeError(f"Step '{name}' needs a function. Next: write flow.step(name, function, *args).")
         code = Code(name, function, args, optional_seconds(timeout))
         command = present(kind="step", name=self._unique(name), retry=retry and retry.to_json())
-        return code.read(self._steps.output_of(await self._steps.begin(command, code, undo_of(name, undo, code.read))))
+        completion = await self._steps.begin(command, code, undo_of(name, undo, code.read))
+        return self._steps.watch(name, code.read(self._steps.output_of(completion)))
 
     async def task(
         self,
@@ -103,7 +104,8 @@ class Flow:
         """Submits a task, and returns its result as the type `returns`. Raises StepFailed."""
         read = reader(returns, name)
         command = task_command(self._unique(name), name, capability, input, options)
-        return read(self._steps.output_of(await self._steps.begin(command, None, undo_of(name, undo, read))))
+        completion = await self._steps.begin(command, None, undo_of(name, undo, read))
+        return self._steps.watch(name, read(self._steps.output_of(completion)))
 
     async def map(
         self,

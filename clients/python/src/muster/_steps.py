@@ -28,6 +28,7 @@ from ._step_errors import causes_of, rebuilt_error
 from ._timers import Timers
 from ._transport import log
 from ._turns import Turns
+from ._watched import watched
 from .errors import MusterError, Suspended
 
 T = TypeVar("T")
@@ -184,6 +185,15 @@ class Steps:
         self._errors.append((name, error))
         self._raised_in.append((name, asyncio.current_task()))
         raise error.with_traceback(None if step.raised is None else step.raised.__traceback__)
+
+    def watch(self, name: str, result: Any) -> Any:
+        """In a check, the result notices how the code reads it."""
+
+        def on_read(field: str | None) -> None:
+            if (read := present(step=name, field=field)) not in self.changes.reads:
+                self.changes.reads.append(read)
+
+        return watched(result, on_read) if self.attempt.is_checked else result
 
     def _finalize_failures(self) -> None:
         """The code may be reacting to the failures that it has seen, so their steps must never run again."""

@@ -78,7 +78,7 @@ async def run_tasks(steps: Steps, commands: Iterable[Json], group: str, returns:
             completions[index] = await steps.begin({**command, "group": group})
 
     await asyncio.gather(*(work() for _ in listed[:concurrency]))
-    return [read(steps.output_of(completions[index])) for index in range(len(listed))]
+    return [steps.watch(each["name"], read(steps.output_of(completions[i]))) for i, each in enumerate(listed)]
 
 
 async def sleep(steps: Steps, name: str, until: Duration | datetime) -> None:

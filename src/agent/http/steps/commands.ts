@@ -144,7 +144,15 @@ export class Commands {
     const create = async (idempotencyKey: string) =>
       deferred ? this.#deps.onNeeded(name) : submitTask(client.instance, task, origin, { idempotencyKey });
     if (group !== undefined && !this.#groups.has(group)) this.#groups.set(group, {});
-    const step = { kind: 'task', name, read, group: this.#groups.get(group ?? ''), ...undoOf(command) } as const;
+    const submits = { capability: task.capability, input: task.parameters, isDeferred: deferred === true };
+    const step = {
+      kind: 'task',
+      name,
+      read,
+      submits,
+      group: this.#groups.get(group ?? ''),
+      ...undoOf(command),
+    } as const;
     // As context.subtask(): the step keeps its task when the handler is retried.
     if (isInternal(name))
       return {

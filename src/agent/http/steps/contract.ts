@@ -218,6 +218,13 @@ export const turnFields = {
     )
     .optional()
     .meta({ description: 'Only in a check: the conversations with models that have begun since the last turn.' }),
+  reads: z
+    .array(z.strictObject({ step: stepName, field: z.string().max(1000).optional() }))
+    .optional()
+    .meta({
+      description:
+        'Only in a check: the fields that the code has read since the last turn, and that the result of the step lacks. Without `field`, the code has copied the result.',
+    }),
   reports_interrupted: z.boolean().optional().meta({
     description: "True if the agent sends the end 'interrupted'. Compensation then waits for its running steps.",
   }),

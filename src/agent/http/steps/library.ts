@@ -7,6 +7,7 @@ import type { TurnRequest } from './contract.js';
 export function declareLibrarySteps(request: TurnRequest, roles: Roles, trial: Trial | undefined): void {
   for (const [name, role] of request.roles ? Object.entries(request.roles) : impliedRoles(request))
     roles.declare(name, role);
+  for (const { step, field } of request.reads ?? []) trial?.onRead?.(step, field);
   for (const { step, difference, models } of request.conversations ?? []) {
     if (difference !== undefined) trial?.onReused?.(step, difference);
     for (const { provider, name, url } of models)

@@ -35,14 +35,13 @@ class Conversations:
         self._unresolved: dict[Start, str | None] = {}
         """The runs without a conversation, and the digests of their first requests once these are known."""
 
-    def start(self, series: str, messages: str, *, deps: str, keyed: str | None, prompt: str) -> Start:
+    def start(self, series: str, messages: str, *, deps: str, keyed: str | None, key: str, prompt: str) -> Start:
         is_past = self._loading is not None and self._loading.done() and not self._is_behind()
         ended = (name for name, step in self.steps.begun.items() if step.completion.done() or self._waits(name))
         reached = None if is_past else frozenset(ended)
         uses = self._count(series, keyed) if keyed else self._count(series, messages, deps)
-        start = Start(
-            series, messages, deps, keyed, prompt, uses, self._count(series, messages), self._count(series), reached
-        )
+        repeats, ordinal = self._count(series, messages), self._count(series)
+        start = Start(series, messages, deps, keyed, key, prompt, uses, repeats, ordinal, reached)
         self._unresolved[start] = None
         return start
 
@@ -74,7 +73,7 @@ class Conversations:
         if self._is_exact(start):
             self.end(start)
             self._require_unique_key(start, identity["instructions"])
-            past = _exact.find(self._records, start.series, identity, reuses=reuses)
+            past = _exact.find(self._records, start.series, identity, start.key, reuses=reuses)
         else:
             past = await guess(self._records, self._unresolved, start, request, reuses=reuses)
         if past is None:
@@ -93,9 +92,7 @@ class Conversations:
     def label(self, start: Start, what: str) -> str:
         """Identifies a run in the name of a step that may precede its first request."""
         same = (past.identity for past in self._records.own if past.identity["messages"] == start.messages)
-        is_taken = self._records.is_handler_retry and any(
-            each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same
-        )
+        is_taken = any(each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same)
         if self._is_exact(start) or is_taken:
             return (
                 f"{digest_of([start.series, start.keyed or [start.messages, start.deps], what])[:8]} {start.uses + 1}"

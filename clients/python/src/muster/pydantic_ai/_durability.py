@@ -228,11 +228,13 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         if ctx.run_id in state.runs:
             raise InvalidInput(f"Two concurrent runs have the id '{ctx.run_id}'. Next: omit `run_id`.")
         conversations = state.conversations
+        key = self._key_of(ctx)
         start = conversations.start(
             self._series,
             digest_of([self._agent_name, essence_of(ctx.messages), ctx.prompt]),
             deps=deps_digest(ctx.deps),
-            keyed=self._key_digest(ctx),
+            keyed=None if key is None else digest_of([self._agent_name, key]),
+            key=key or "",
             prompt=ctx.prompt if isinstance(ctx.prompt, str) else "",
         )
         capabilities: list[AbstractCapability[Any]] = []
@@ -251,13 +253,13 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             del state.runs[ctx.run_id]
             conversations.end(start)
 
-    def _key_digest(self, ctx: RunContext[Any]) -> str | None:
+    def _key_of(self, ctx: RunContext[Any]) -> str | None:
         if self._key is None:
             return None
         key: object = self._key if isinstance(self._key, str) else self._key(ctx)
         if not isinstance(key, str):
             raise InvalidInput(f"The function `key` must return a string, but has returned {key!r}.")
-        return digest_of([self._agent_name, key])
+        return key
 
     def get_wrapper_model(self, model: Model) -> Model | None:
         attempt = current_attempt.get()

@@ -10,6 +10,7 @@ from typing import Any
 
 from ._history import prompt_changed
 from ._records import Past, Records, identity_step
+from ._subject import has_other_subject
 
 Identity = Mapping[str, Any]
 
@@ -17,9 +18,9 @@ _CONTEXT = 6
 """How many words are shown on each side of the first difference."""
 
 
-def find(records: Records, series: str, identity: Identity, *, reuses: bool) -> Past | None:
+def find(records: Records, series: str, identity: Identity, key: str, *, reuses: bool) -> Past | None:
     """None: the run is new, and starts only once the code has reached the recorded ones."""
-    past = _recorded(records, series, identity, reuses)
+    past = _recorded(records, series, identity, key, reuses)
     # Other code may have taken the place of a run that has no answer yet.
     if past is None or not (past.is_answered or past.has_acted):
         for other in sorted(records.unclaimed, key=lambda each: each.series != series):
@@ -31,7 +32,7 @@ def find(records: Records, series: str, identity: Identity, *, reuses: bool) -> 
     return past
 
 
-def _recorded(records: Records, series: str, identity: Identity, reuses: bool) -> Past | None:
+def _recorded(records: Records, series: str, identity: Identity, key: str, reuses: bool) -> Past | None:
     def equal(among: list[Past], *fields: str) -> list[Past]:
         return [
             past for past in among if all(past.identity.get(name, identity[name]) == identity[name] for name in fields)
@@ -46,10 +47,32 @@ def _recorded(records: Records, series: str, identity: Identity, reuses: bool) -
         for past in equal([each for each in records.reused if each.series == series], "all", "deps"):
             reordered = "the order of the runs has changed, so 'reuse' gave this record to another one"
             records.stop(prompt_changed(f"model {past.name}", reordered))
-        needs_deps = records.is_handler_retry and "keyed" not in identity
-        found = equal(equal(others, "deps") if needs_deps else others, "ordinal")
+        found = equal(others if "keyed" in identity else equal(others, "deps"), "ordinal")
+        for past in found:
+            _verify_reuse(records, past, identity, key)
         records.reused.extend(found)
     return min(found, key=lambda past: abs(past.identity["repeats"] - identity["repeats"]), default=None)
+
+
+def _verify_reuse(records: Records, past: Past, identity: Identity, key: str) -> None:
+    step = f"model {past.name}"
+    others = [each.identity for each in records.own if each is not past and each.series == past.series]
+    deps = identity["deps"]
+    has_foreign_deps = past.identity.get("deps", deps) != deps and any(each.get("deps") == deps for each in others)
+    texts = [_text_of(each) for each in others if "shown" in each]
+    # Release 0.2 recorded no text.
+    is_comparable = "shown" in past.identity and not past.follows_undone
+    if has_foreign_deps or (
+        is_comparable and has_other_subject(_text_of(identity), key, _text_of(past.identity), texts)
+    ):
+        other = "'reuse' does not apply, because the new run seems to have another subject"
+        records.stop(prompt_changed(step, f"{difference(past.identity, identity)}. {other}"))
+    # The run that owns the record may still follow.
+    records.history.assume(prompt_changed(step), [records.last or past.last])
+
+
+def _text_of(identity: Identity) -> str:
+    return " ".join(identity["shown"].values())
 
 
 def _may_skip(records: Records, past: Past, identity: Identity) -> bool:

@@ -33,6 +33,8 @@ class Start:
     """A digest of the data in `deps`."""
     keyed: str | None
     """A digest of the agent's name and the run's key."""
+    key: str
+    """Empty if the run has none."""
     prompt: str
     uses: int
     """How many runs of the series have started with the same key, or else with the same messages and `deps`."""
