@@ -26,7 +26,6 @@ export const KNOWN_FAULTS: Record<string, KnownFault> = {
     symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
     witness: 'chat cancel@credit',
   },
-  },
 };
 
 /** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */

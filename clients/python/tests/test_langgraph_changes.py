@@ -1,5 +1,6 @@
 """Decisions and conversations of graphs, across deployments and retries."""
 
+import asyncio
 import itertools
 import operator
 import os
@@ -19,6 +20,7 @@ from langgraph import func
 from langgraph.channels.delta import DeltaChannel
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.func import entrypoint
+from langgraph.func import task as graph_task
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 
@@ -493,3 +495,48 @@ def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> N
             task = muster_world.client.submit("graph", {"user": "bob", "messages": [["user", "refund"]]})
             state = muster_world.result(task)
         assert [message["type"] for message in state["messages"]] == ["human", "ai", "tool", "ai"] * 2
+
+
+@pytest.mark.parametrize("asks_in", ["node", "task", "subgraph"])
+def test_branches_that_change_their_order_keep_their_answers(muster_world: World, asks_in: str) -> None:
+    def confirm(who: str) -> Any:
+        return interrupt(f"Pay {who}?")
+
+    inner = sequence(confirm=lambda state: {"log": [confirm(state["log"][0])]}).compile()
+    orders = itertools.chain([["ann", "bob"]] * 2, itertools.repeat(["bob", "ann"]))
+
+    @graph_task
+    async def confirming(who: str) -> Any:
+        return confirm(who)
+
+    async def serve(who: str, earlier: asyncio.Event | None, done: asyncio.Event) -> None:
+        if earlier:
+            await earlier.wait()
+        try:
+            if asks_in == "subgraph":
+                answer = (await inner.ainvoke({"log": [who]}))["log"][-1]
+            else:
+                answer = await confirming(who) if asks_in == "task" else confirm(who)
+            if answer is True:
+                did.append(who)
+        finally:
+            done.set()
+
+    @entrypoint()
+    async def main(input: Any) -> None:
+        first, second = next(orders)
+        turn = asyncio.Event()
+        await asyncio.gather(serve(first, None, turn), serve(second, turn, asyncio.Event()))
+
+    def decide() -> bool:
+        for approval in muster_world.client.approvals():
+            if approval.question == "Pay ann?":
+                muster_world.client.approve(id, key=approval.key)
+            else:
+                muster_world.client.refuse(id, "No", key=approval.key)
+        return bool(muster_world.client.task(id)["status"] == "completed")
+
+    with deployed(main):
+        id = muster_world.client.submit("graph", {})
+        muster_world.until(decide)
+    assert set(did) == {"ann"}

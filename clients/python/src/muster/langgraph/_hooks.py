@@ -15,7 +15,7 @@ from langgraph.pregel._loop import PregelLoop
 from langgraph.pregel._runner import PregelRunner
 
 from .._step_code import not_supported
-from . import _tool_calls
+from . import _callers, _tool_calls
 from ._conversation import TurnSaver
 from ._run import GraphRun, current_graph
 from ._threaded import threaded
@@ -64,6 +64,8 @@ def _delivering(run: GraphRun, task: Any) -> AbstractContextManager[None]:
 
 
 _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
+    (PregelLoop, "__init__", _callers.create_loop),
+    (PregelLoop, "accept_push", _callers.accept_push),
     (PregelLoop, "_first", _enter),
     (PregelLoop, "_put_checkpoint", _checkpoint),
     (PregelRunner, "__init__", _create_runner),

@@ -22,6 +22,7 @@ from .._step_code import not_supported
 from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
+from ._callers import Callers
 from ._conversation import TurnSaver
 from ._delivery import CODE, Delivery
 from ._limits import Limits
@@ -83,6 +84,7 @@ class GraphRun:
         self.siblings = Siblings()
         self.tool_calls = ToolCalls(spec.values)
         self.limits = Limits()
+        self.callers: Callers | None = None
 
     @classmethod
     async def run(cls, spec: Spec, context: Context, input: Any) -> Any:
@@ -123,6 +125,7 @@ class GraphRun:
             refused = {id for id, answer in answers.items() if answer is False}
             delivery = Delivery(self.spec.graph, self.spec.deployment, saver, self.runs, questions.seen, refused)
             saver.delivery = delivery
+            self.callers = Callers(saver)
             exhausted = saver.notes.get(_EXHAUSTED, 0)
             self.limits = Limits(f"{sorted(answers)} {exhausted}" if answers or exhausted else "")
             try:
@@ -146,6 +149,7 @@ class GraphRun:
                 return state
             if delivery.code:
                 await asyncio.wrap_future(saver.note(CODE, {**saver.notes.get(CODE, {}), **delivery.code}))
+            await self.callers.store()
             await questions.ask(asked, delivery.changed)
 
     async def _deaths(self) -> int:
