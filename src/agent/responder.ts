@@ -152,6 +152,8 @@ export class Responder {
     } catch (error) {
       const record = { ...withoutStack(redactError(errorRecord(error))) };
       return { status: context.aborted ? 'timeout' : 'error', error: record };
+    } finally {
+      context.work.hasReturned = true;
     }
   }
 
@@ -219,6 +221,7 @@ export class Responder {
 class RequestWork implements Work {
   readonly tasks = [];
   isOver = false;
+  hasReturned = false;
   readonly #context: RequestContext;
 
   constructor(context: RequestContext) {
@@ -229,8 +232,8 @@ class RequestWork implements Work {
     return this.#context.untrusted;
   }
 
-  get hasReturned(): boolean {
-    return this.isOver && !this.#context.aborted;
+  get context(): RequestContext {
+    return this.#context;
   }
 
   get tenant(): string | undefined {

@@ -87,10 +87,6 @@ export class Account {
     return this.#payer.spender.tenant;
   }
 
-  get isUsedByHandler(): boolean {
-    return this.#payer.openBudget().isUsedByHandler;
-  }
-
   /** The budgets of the tree and the tenant, as one. */
   async budget(): Promise<StoredBudget> {
     return tightest(await this.#budgets());

@@ -19,7 +19,7 @@ const SINCE = {
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',
   namesPerTenant: '0.3',
-  tenantOutlivesHandler: '0.3',
+  refusesLateCalls: '0.3',
   chargesLostReservations: '0.3',
   chargesAllModels: '0.3',
   streamsBudgetQuestions: '0.3',

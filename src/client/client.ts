@@ -392,7 +392,7 @@ export class Client {
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
     const submit = async (): Promise<TaskHandle> => {
-      const how = { idempotencyKey, after: after?.map(String), parent, ...this.marks.carried };
+      const how = { idempotencyKey, after: after?.map(String), parent, ...this.marks.carriedTo(spec.tenant) };
       const task = await submitTask(this.#instance, spec, this.#origin, how);
       if (!task.deduplicated) this.marks.recordStarted([task.id]);
       return task;

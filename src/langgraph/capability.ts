@@ -13,7 +13,7 @@ import type { CapabilityOptions } from '../client/contract.js';
 import { GRAPH_TAG } from '../features/tasks/rules/of-workflow.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
-import { GraphMeter } from './meter.js';
+import { ModelMeter } from './meter.js';
 import { GraphRun } from './run.js';
 import { Takeovers } from './takeovers.js';
 
@@ -61,8 +61,8 @@ export function graphCapability<
     );
   };
   const offer = capability(name, rest as object).handle((input, context) => {
-    const meter = new GraphMeter(context, prices);
-    return start({ name, version, graph, config, stream, meter }, input, context).finally(() => meter.close());
+    const meter = new ModelMeter(context, prices);
+    return start({ name, version, graph, config, stream, meter }, input, context);
   });
   return { ...offer, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
 }

@@ -2,5 +2,6 @@
 export { type AskOptions, ask } from './ask.js';
 export { type GraphOptions, graphCapability } from './capability.js';
 export { contextOf, type NodeRuntime } from './contexts.js';
+export { type Embedder, MeteredEmbeddings } from './embeddings.js';
 export type { Graph } from './invoke.js';
 export { MusterSaver } from './saver.js';

@@ -1,16 +1,12 @@
 // Invokes a graph once, and distinguishes a graph that finished from one that stopped part-way.
-import * as commonContext from '@langchain/core/context';
+import { setContextVariable } from '@langchain/core/context';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { GraphCallbackHandler, type Interrupt, isGraphInterrupt } from '@langchain/langgraph';
 import { NotSupported } from '../base/errors/errors.js';
 import { DRAW_LISTENER, type DrawListener, watchDraws } from './branches.js';
-import type { GraphMeter } from './meter.js';
+import { type ModelMeter, modelsHooked } from './meter.js';
 import { concurrentQuestions, OUT_OF_ORDER } from './question-order.js';
 import type { MusterSaver } from './saver.js';
-
-const METER = 'muster_meter';
-/** The CommonJS and ES module builds of LangChain have separate hooks, and a program may use either. */
-const moduleContext = import('@langchain/core/context');
 
 /** What `compile()` returns. */
 export interface Graph {
@@ -30,7 +26,7 @@ export interface GraphSpec {
   readonly graph: Graph;
   readonly config: Readonly<Record<string, unknown>>;
   readonly stream: boolean;
-  readonly meter: GraphMeter;
+  readonly meter: ModelMeter;
 }
 
 /** A call of interrupt(). LangGraph derives the id from the node's run and the number of questions before it. */
@@ -85,13 +81,10 @@ export async function invokeGraph(
   graph.checkpointer = checkpointer;
   // With other stream options, invoke() returns the chunks of the last invocation instead of the final state.
   const options = { ...spec.config, ...config, streamMode: 'values', subgraphs: false };
-  const contexts = [commonContext, await moduleContext];
+  await modelsHooked;
   // The attempt may have begun in the async context of another graph's node. LangGraph would run it as a subgraph.
   const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () => {
-    // A call with callbacks of its own inherits none, but still gets those of a hook.
-    commonContext.setContextVariable(METER, spec.meter);
-    commonContext.setContextVariable(DRAW_LISTENER, onDraw);
-    for (const each of contexts) each.registerConfigureHook({ contextVar: METER });
+    setContextVariable(DRAW_LISTENER, onDraw);
     return graph.invoke(input, options);
   });
   const state = await invoked.catch((error: unknown) => {

@@ -1,7 +1,7 @@
-// Reserves and charges the calls of LangChain models in a graph.
+// Reserves and charges the calls of LangChain models that a handler makes, in a graph or elsewhere.
 //
-// At level 0.2, a graph may report this usage itself. Its calls are therefore not reserved, and are charged only when
-// the attempt ends without a report of its own.
+// At level 0.2, a program may report this usage itself, in any task of the tree and at any time. No report says which
+// calls it covers, so none is charged.
 import { BaseCallbackHandler, type HandleLLMNewTokenCallbackFields } from '@langchain/core/callbacks/base';
 import { type AIMessageChunk, type BaseMessage, HumanMessage } from '@langchain/core/messages';
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
@@ -11,20 +11,22 @@ import { Account, type Bill, isMetered } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
-import type { Interruption, Measured, Meter } from '../ai/quote.js';
+import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import { propertyOf } from '../base/errors/record.js';
 import { causesOf } from '../base/errors/retry-advice.js';
-import { isSpent } from '../features/budgets/rules.js';
-import { addAmounts } from '../features/costs/rules.js';
+import { warnOnce } from '../base/errors/warn-once.js';
+import { currentWork } from '../features/tasks/untrusted/work.js';
 import { describeCall, type Fields, usageOf } from './model-calls.js';
+import { asOneCall, type CallMeter, hookModels, watchCall } from './model-hooks.js';
 
 interface Call extends Omit<Bill, 'cost'> {
   readonly account: Account;
   readonly meter: Meter;
   /** LangChain's id of the run that makes the call. */
   readonly parent: string | undefined;
-  readonly reservation?: CallReservation;
+  /** Unset between two tries. */
+  readonly reservation?: CallReservation | undefined;
   readonly cap?: number | undefined;
   receivedBytes: number;
   hasReasoned?: boolean;
@@ -36,22 +38,38 @@ type Start = [id: string, parent?: string, extra?: Fields, tags?: string[], meta
 const hasClass = (error: unknown, pattern: RegExp): boolean =>
   causesOf(error).some((each) => [each, Object(each).constructor].some((one) => pattern.test(Object(one).name)));
 
-export class GraphMeter extends BaseCallbackHandler {
-  override name = 'MusterGraphMeter';
+const meters = new WeakMap<Context, ModelMeter>();
+
+/** The meter of the handler whose code is calling. A handler that has returned pays for nothing that it left running. */
+export function currentMeter(): ModelMeter | undefined {
+  const work = currentWork();
+  const context = work?.context as Context | undefined;
+  if (context === undefined || (work!.hasReturned && !context.signal.aborted)) return undefined;
+  return meters.get(context) ?? new ModelMeter(context);
+}
+
+export const modelsHooked = hookModels(currentMeter);
+
+export class ModelMeter extends BaseCallbackHandler implements CallMeter {
+  override name = 'MusterModelMeter';
   // A spent budget must stop the call.
   override awaitHandlers = true;
   override raiseError = true;
   readonly #context: Context;
   readonly #prices: Description['prices'];
   readonly #calls = new Map<string, Call>();
-  /** Unset if calls are charged immediately. */
-  #deferred: (Bill & Measured)[] | undefined;
+  #hasCheckedBudget = false;
 
-  constructor(context: Context, prices: Description['prices']) {
+  /** It becomes the meter of this handler. */
+  constructor(context: Context, prices?: Description['prices']) {
     super();
+    meters.set(context, this);
     this.#context = context;
     this.#prices = prices;
-    this.#deferred = context.client.marks.defaults.chargesAllModels ? undefined : [];
+  }
+
+  get chargesModels(): boolean {
+    return this.#context.client.marks.defaults.chargesAllModels;
   }
 
   override handleLLMStart(model: unknown, prompts: string[], ...start: Start): Promise<void> {
@@ -63,13 +81,10 @@ export class GraphMeter extends BaseCallbackHandler {
     [messages = []]: BaseMessage[][],
     ...[id, parent, extra, , metadata = {}]: Start
   ): Promise<void> {
-    if (!isMetered(this.#context)) return;
-    const account = await Account.of(this.#context);
-    const described = describeCall(serialized, messages, Object(extra?.invocation_params), metadata);
-    const meter = meterOf(this.#context.client.instance, account.root, { ...described, prices: this.#prices });
-    const step = metadata.langgraph_node as string | undefined;
-    const call = { account, meter, parent, step, model: nameOf(modelOf(described)), receivedBytes: 0 };
-    this.#calls.set(id, (await this.#mayDefer(account)) ? call : await reserved(call));
+    if (!this.chargesModels) return this.#warnIfBudgeted();
+    const prices = metadata.muster_prices as Description['prices'];
+    const described = { ...describeCall(serialized, messages, Object(extra?.invocation_params), metadata), prices };
+    await this.#begin(id, described, metadata.langgraph_node as string | undefined, parent);
   }
 
   override handleLLMNewToken(
@@ -95,62 +110,107 @@ export class GraphMeter extends BaseCallbackHandler {
 
   override async handleLLMError(error: unknown, id: string): Promise<void> {
     const call = this.#calls.get(id);
-    if (call === undefined) return;
-    const isSilent = meaningOf(error) === 'timeout' || hasClass(error, /^APIConnectionTimeoutError$/);
-    const isAborted = this.#context.signal.aborted || hasClass(error, /AbortError$/);
-    const isBilled = isSilent || isAborted || call.receivedBytes > 0 || receivedBefore(error) !== undefined;
-    await (isBilled ? this.#interrupt(id, call, isSilent) : this.#end(id, undefined));
+    const [usage, cut] = (call && this.#billedAfter(call, error)) ?? [];
+    await this.#end(id, usage, cut);
   }
 
-  /** LangChain does not report the end of a stream that its reader has left. */
+  /** A node may also abandon a stream without closing it. */
   override async handleChainEnd(_output: unknown, run: string): Promise<void> {
-    for (const [id, call] of this.#calls)
-      if (call.parent === run && call.receivedBytes > 0) await this.#interrupt(id, call, false);
+    for (const [id, call] of this.#calls) if (call.parent === run && call.receivedBytes > 0) await this.#leave(id);
   }
 
   override handleChainError(error: unknown, run: string): Promise<void> {
     return this.handleChainEnd(error, run);
   }
 
-  /** Call when the graph has stopped. */
-  async close(): Promise<void> {
-    if (this.#deferred === undefined || this.#deferred.length + this.#calls.size === 0) return;
+  /** Meters a call that reaches no callback, and whose usage is unknown. */
+  async around<T>(described: Description, step: string | undefined, send: () => Promise<T>): Promise<T> {
+    if (!isMetered(this.#context)) return send();
+    await modelsHooked;
+    const id = this.#context.client.instance.ports.names.name(12);
+    return asOneCall(async () => {
+      await this.#begin(id, described, step);
+      const result = await send().catch(async (error) => {
+        await this.handleLLMError(error, id);
+        throw error;
+      });
+      await this.#end(id, { received_bytes: 0 });
+      return result;
+    });
+  }
+
+  async #warnIfBudgeted(): Promise<void> {
+    if (this.#hasCheckedBudget) return;
+    this.#hasCheckedBudget = true;
+    const { limits } = await (await Account.of(this.#context)).budget();
+    if (Object.keys(limits).length === 0) return;
+    warnOnce(
+      'a handler calls a LangChain model under a budget, but defaults 0.2 do not charge such calls. Unless you report their usage with spend(), set MUSTER_DEFAULTS=0.3',
+    );
+  }
+
+  async #begin(id: string, described: Description, step: string | undefined, parent?: string): Promise<void> {
     const account = await Account.of(this.#context);
-    if (!account.isUsedByHandler) await this.#chargeDeferred(account);
+    const prices = { ...this.#prices, ...described.prices };
+    const meter = meterOf(this.#context.client.instance, account.root, { ...described, prices });
+    const model = nameOf(modelOf(described));
+    this.#calls.set(id, await reserved({ account, meter, parent, step, model, receivedBytes: 0 }));
+    watchCall(
+      (error) => this.#beforeRetry(id, error),
+      () => this.#leave(id),
+    );
   }
 
-  /** A graph that reports nothing is metered as at level 0.3 once it has used up its budget. */
-  async #mayDefer(account: Account): Promise<boolean> {
-    if (this.#deferred === undefined) return false;
-    if (account.isUsedByHandler) return true;
-    const budget = await account.budget();
-    const spent = this.#deferred?.map(({ cost }) => cost).reduce(addAmounts, budget.spent);
-    if (spent !== undefined && !isSpent({ ...budget, spent })) return true;
-    await this.#chargeDeferred(account);
-    return false;
+  async #leave(id: string): Promise<void> {
+    const call = this.#calls.get(id);
+    if (call !== undefined) await this.#end(id, ...interrupted(call, false));
   }
 
-  async #chargeDeferred(account: Account): Promise<void> {
-    const bills = this.#deferred ?? [];
-    this.#deferred = undefined;
-    await Promise.all(bills.map((bill) => account.settle(bill)));
+  /** Each try that the provider may bill has its own charge and reservation. */
+  async #beforeRetry(id: string, error: unknown): Promise<void> {
+    const call = this.#calls.get(id);
+    // The caller has given up, and nothing would charge another try.
+    if (call === undefined) throw error;
+    const billed = this.#billedAfter(call, error);
+    if (billed === undefined) return;
+    const waiting = { ...call, reservation: undefined, receivedBytes: 0 };
+    this.#calls.set(id, waiting);
+    await charge(call, ...billed);
+    const next = await reserved(waiting);
+    if (this.#calls.has(id)) return void this.#calls.set(id, next);
+    await next.reservation?.release();
+    throw error;
   }
 
-  #interrupt(id: string, { receivedBytes, hasReasoned = false, cap }: Call, isSilent: boolean): Promise<void> {
-    return this.#end(id, { received_bytes: receivedBytes }, { cap, isSilent: isSilent || hasReasoned });
+  /** undefined: the provider bills nothing for a try that has failed in this way. */
+  #billedAfter(call: Call, error: unknown): Interrupted | undefined {
+    const isSilent = meaningOf(error) === 'timeout' || hasClass(error, /^APIConnectionTimeoutError$/);
+    const isAborted = this.#context.signal.aborted || hasClass(error, /AbortError$/);
+    const isBilled = isSilent || isAborted || call.receivedBytes > 0 || receivedBefore(error) !== undefined;
+    return isBilled ? interrupted(call, isSilent) : undefined;
   }
 
   /** Without `usage`, the call has cost nothing. */
-  async #end(id: string, usage: ReportedUsage | undefined, cut?: Interruption): Promise<void> {
+  async #end(id: string, usage?: ReportedUsage, cut?: Interruption): Promise<void> {
     const call = this.#calls.get(id);
     this.#calls.delete(id);
-    if (call === undefined || usage === undefined) return call?.reservation?.release();
-    const { account, meter, model, step, reservation } = call;
-    const bill = { model, step, ...measureUsage(meter, usage, cut) };
-    if (this.#deferred === undefined) await account.settle(bill, reservation);
-    else this.#deferred.push(bill);
-    if (cut === undefined) meter.requirePrice(bill.cost);
+    if (call?.reservation === undefined) return;
+    await (usage === undefined ? call.reservation.release() : charge(call, usage, cut));
   }
+}
+
+type Interrupted = [usage: ReportedUsage, cut: Interruption];
+
+const interrupted = ({ receivedBytes, hasReasoned = false, cap }: Call, isSilent: boolean): Interrupted => [
+  { received_bytes: receivedBytes },
+  { cap, isSilent: isSilent || hasReasoned },
+];
+
+async function charge(call: Call, usage: ReportedUsage, cut?: Interruption): Promise<void> {
+  const { account, meter, model, step, reservation } = call;
+  const bill = { model, step, ...measureUsage(meter, usage, cut) };
+  await account.settle(bill, reservation);
+  if (cut === undefined) meter.requirePrice(bill.cost);
 }
 
 /** Rejects with BUDGET_SPENT, PRICE_UNKNOWN or SUSPENDED. */

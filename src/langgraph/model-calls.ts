@@ -60,6 +60,30 @@ export function describeCall(
   };
 }
 
+/** Embedding models do not name their provider, but their classes do, as in OpenAIEmbeddings. */
+export function describeEmbedding(model: object, texts: readonly string[]): Description {
+  const kind = model.constructor.name;
+  const text = texts.join('\n');
+  return {
+    model: {
+      provider: /^(azure|google)/i.exec(kind)?.[0].toLowerCase() ?? kind.replace(/Embeddings$/, '').toLowerCase(),
+      name: firstText(valueAt(model, 'model'), valueAt(model, 'modelName')) ?? kind,
+      url: firstText(valueAt(model, 'clientConfig', 'baseURL'), valueAt(model, 'baseUrl')),
+    },
+    prompt: {
+      sample: text.slice(0, SAMPLE_CHARACTERS),
+      bytes: Buffer.byteLength(text),
+      messages: 1,
+      files: [],
+      has_tools: false,
+      provider_tools: [],
+      has_stored_context: false,
+      writes_cache: false,
+      max_output_tokens: 1,
+    },
+  };
+}
+
 export function usageOf({ generations, llmOutput }: LLMResult): ReportedUsage {
   const [answer] = generations[0] ?? [];
   const message = (answer as ChatGeneration | undefined)?.message as AIMessage | undefined;

@@ -1,12 +1,13 @@
 // However calls end, the ledger has at least what the provider bills, and the bill stays within the budget.
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
-import { AIMessage } from '@langchain/core/messages';
+import { AIMessage, AIMessageChunk } from '@langchain/core/messages';
+import { ChatGenerationChunk } from '@langchain/core/outputs';
 import { streamText } from 'ai';
 import fc from 'fast-check';
 import { agent, type Client, type Context, capability, connect } from 'muster';
 import { durable } from 'muster/ai';
-import { contextOf, graphCapability } from 'muster/langgraph';
-import { parallel } from '../langgraph/stage.js';
+import { contextOf, graphCapability, MeteredEmbeddings } from 'muster/langgraph';
+import { FAST_RETRY, parallel } from '../langgraph/stage.js';
 import { caseCount } from '../support/seeds.js';
 
 const [INPUT, LIMIT, SEEN, BUDGET] = [1, 1000, 100, 4500];
@@ -72,6 +73,24 @@ class ChainModel extends BaseChatModel {
   }
 }
 
+/** Sends its requests as the packages of providers do, so that LangChain retries them. */
+class RetryingModel extends ChainModel {
+  override _generate(...args: Parameters<BaseChatModel['_generate']>) {
+    return this.caller.callWithOptions({}, () => super._generate(...args));
+  }
+
+  override async *_streamResponseChunks(...[, , run]: Parameters<BaseChatModel['_generate']>) {
+    await this.caller.call(async () => send());
+    await run?.handleLLMNewToken(delta);
+    yield new ChatGenerationChunk({ text: delta, message: new AIMessageChunk(delta) });
+  }
+}
+
+const vectors = new MeteredEmbeddings({
+  embedDocuments: async (texts) => texts.map(() => [bill.calls++]),
+  embedQuery: async () => [bill.calls++],
+});
+
 const once = { retry: { max_attempts: 1 }, breaker: false } as const;
 const askChain = (options?: object) => new ChainModel({}).invoke('Hi', options).then(() => ({}));
 const askSdk = async (_: unknown, context: Context) => {
@@ -82,9 +101,38 @@ const WAYS = [
   capability('sdk', once).handle(askSdk),
   graphCapability('graph', parallel({ ask: () => askChain() }), once),
   graphCapability('own-callbacks', parallel({ ask: () => askChain({ callbacks: [] }) }), once),
+  capability('handler', once).handle(() => askChain()),
   ...['sdk', 'graph'].map((action) =>
     capability(`request-${action}`, once).handle((_, { client }) => client.request(action, action)),
   ),
+];
+/** The endings of the tries that follow the first. */
+let retries: string[] = [];
+const retrying = () =>
+  new RetryingModel({ maxRetries: 10, onFailedAttempt: () => (ending = ENDINGS[retries.shift() ?? 'answered']!) });
+const OTHERS = [
+  capability('retried', once).handle(() =>
+    retrying()
+      .invoke('Hi')
+      .then(({ text }) => text),
+  ),
+  capability('left-stream', once).handle(async () => {
+    for await (const chunk of await retrying().stream('Hi')) return chunk.text;
+    return null;
+  }),
+  capability('prompts', once).handle(async (count) => {
+    const { generations } = await new ChainModel({}).generate(Array(Number(count)).fill(['Hi']));
+    return generations.length;
+  }),
+  graphCapability('embeds', parallel({ embed: () => vectors.embedQuery('word '.repeat(1000)).then(() => ({})) }), once),
+  capability('holding', once).handle(async (input, context) => {
+    const { action, tokens } = input as { action: string; tokens: number };
+    const { release } = await context.reserve({ tokens });
+    return context.client
+      .request(action, action)
+      .then(() => 'answered')
+      .finally(release);
+  }),
 ];
 const AT_BASE_LEVEL = [
   capability('old-sdk', once).handle(askSdk),
@@ -100,6 +148,22 @@ const AT_BASE_LEVEL = [
     'reporting',
     parallel({ ask: (_, runtime) => askChain().finally(() => contextOf(runtime)!.spend({ tokens: 7 })) }),
   ),
+  capability('reporting-parent').handle(async (_, context) => {
+    await context.subtask('ask', 'old-graph', {});
+    await context.spend({ tokens: 7 });
+  }),
+  graphCapability(
+    'reporting-later',
+    parallel({
+      async ask(_, runtime) {
+        const { attempt, spend } = contextOf(runtime)!;
+        if (attempt > 1) return spend({ tokens: 7 }).then(() => ({}));
+        await askChain();
+        throw new Error('The report fails');
+      },
+    }),
+    FAST_RETRY,
+  ),
 ];
 
 let client: Client;
@@ -110,7 +174,7 @@ beforeEach(() => void jest.spyOn(console, 'error').mockImplementation(() => unde
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const agents = [
-    await agent('new', WAYS, { defaults: '0.3' }).start(client),
+    await agent('new', [...WAYS, ...OTHERS], { defaults: '0.3' }).start(client),
     await agent('old', AT_BASE_LEVEL).start(client),
   ];
   stop = () => Promise.all(agents.map((each) => each.stop()));
@@ -120,20 +184,22 @@ afterAll(async () => {
   await client.close();
 });
 
-async function run(way: string, endings: readonly string[]) {
+let outcome: Awaited<ReturnType<Client['outcome']>>;
+
+async function run(way: string, endings: readonly string[], input: unknown = {}) {
   const tenant = `tenant-${++tenants}`;
   bill = { calls: 0, reported: 0, unreported: 0 };
   await client.tenants.create({ name: tenant, budget: { tokens: BUDGET } });
   for (const name of endings) {
     ending = ENDINGS[name]!;
-    await client.outcome(await client.submit(way, {}, { tenant }));
+    outcome = await client.outcome(await client.submit(way, input, { tenant }));
   }
   expect((await client.tenants.get(tenant)).reserved).toEqual({});
   const { total, estimated } = await client.costs({ tenant });
   return { total: total.tokens ?? 0, estimated: estimated?.tokens ?? 0 };
 }
 
-it.each([...WAYS.map(({ name }) => name), 'old-graph'])('%s', async (way) => {
+it.each(WAYS.map(({ name }) => name))('%s', async (way) => {
   const names = Object.keys(ENDINGS);
   const property = fc.asyncProperty(fc.array(fc.constantFrom(...names), { minLength: 1 }), async (endings) => {
     const { total, estimated } = await run(way, endings);
@@ -142,14 +208,70 @@ it.each([...WAYS.map(({ name }) => name), 'old-graph'])('%s', async (way) => {
     expect(estimated).toBeGreaterThanOrEqual(bill.unreported);
     // The estimate of a prompt includes the framing of its messages.
     expect(estimated).toBeLessThanOrEqual(bill.unreported + 50 * bill.calls);
-    expect(total).toBeLessThanOrEqual(BUDGET + (way === 'old-graph' ? LIMIT + 50 : 0));
+    expect(total).toBeLessThanOrEqual(BUDGET);
   });
   const examples: [string[]][] = [[names], [Array(7).fill('silent before output')]];
   await fc.assert(property, { numRuns: examples.length + caseCount(3), examples, endOnFailure: true });
 });
 
-it('does not charge a graph of level 0.2 twice if it reports its own usage', async () => {
-  expect(await run('reporting', ['answered'])).toEqual({ total: 7, estimated: 0 });
+describe("LangChain's retries", () => {
+  // Their delays use the global timer.
+  beforeEach(() => {
+    const { setTimeout } = globalThis;
+    const isRetry = (): boolean => new Error().stack!.includes('p-retry');
+    const immediate = (run: () => void, ms?: number) => setTimeout(run, isRetry() ? 0 : ms);
+    const spy = jest.spyOn(globalThis, 'setTimeout').mockImplementation(immediate as never);
+    restore = () => spy.mockRestore();
+  });
+  let restore: () => void;
+  afterEach(() => restore());
+
+  it('are charged one by one, and stop at the budget', async () => {
+    const failures = fc.constantFrom('refused', 'reset before output', 'silent before output');
+    const property = fc.asyncProperty(fc.array(failures, { minLength: 1, maxLength: 9 }), async ([first, ...rest]) => {
+      retries = rest;
+      const { total, estimated } = await run('retried', [first!]);
+      expect(total - estimated).toBe(bill.reported);
+      expect(estimated).toBeGreaterThanOrEqual(bill.unreported);
+      expect(estimated).toBeLessThanOrEqual(bill.unreported + 50 * bill.calls);
+      expect(total).toBeLessThanOrEqual(BUDGET);
+      expect(outcome).toMatchObject(bill.reported > 0 ? { output: delta } : { error: { code: 'BUDGET_SPENT' } });
+    });
+    await fc.assert(property, { numRuns: 1 + caseCount(8), examples: [[Array(7).fill('silent before output')]] });
+  });
+
+  it('are charged before a stream, as is the stream if its reader leaves', async () => {
+    retries = [];
+    const { estimated } = await run('left-stream', ['silent before output']);
+    expect(estimated).toBeGreaterThanOrEqual(LIMIT + SEEN);
+    expect(estimated).toBeLessThan(LIMIT + SEEN + 100);
+  });
+});
+
+it('charges a call with more prompts than the budget can reserve together', async () => {
+  expect(await run('prompts', ['answered'], 6)).toEqual({ total: 6 * (INPUT + SEEN), estimated: 0 });
+  expect(outcome).toMatchObject({ output: 6 });
+});
+
+it('estimates embeddings, and stops them at the budget', async () => {
+  const { total, estimated } = await run('embeds', Array(8).fill('answered'));
+  expect(outcome).toMatchObject({ error: { code: 'BUDGET_SPENT' } });
+  expect(estimated).toBe(total);
+  expect(total).toBeGreaterThanOrEqual(1000 * bill.calls);
+  expect(bill.calls).toBeGreaterThan(1);
+});
+
+it.each(['sdk', 'graph'])('the responder %s never waits for what its sender has reserved', async (action) => {
+  expect((await run('holding', ['answered'], { action, tokens: BUDGET - 2 * LIMIT })).total).toBe(INPUT + SEEN);
+  for (const tokens of [BUDGET - LIMIT, BUDGET]) {
+    expect((await run('holding', ['answered'], { action, tokens })).total).toBe(0);
+    expect(outcome).toMatchObject({ error: { message: expect.stringContaining('the task that sent this request') } });
+  }
+});
+
+it.each(['reporting', 'reporting-parent', 'reporting-later'])('at level 0.2, %s pays only its report', async (way) => {
+  expect(await run(way, ['answered'])).toEqual({ total: 7, estimated: 0 });
+  expect(bill.calls).toBe(1);
 });
 
 it.each(['request-old-sdk', 'request-old-graph'])(

@@ -13,7 +13,7 @@ from pydantic_ai import Embedder
 from pydantic_ai.embeddings import TestEmbeddingModel as ScriptedEmbedder
 from pydantic_ai.models.test import TestModel as Scripted
 
-from muster import Agent, AsyncClient, Client, Context, TaskFailed
+from muster import Agent, AsyncClient, Client, Context, MusterError, Retry, TaskFailed
 from muster.langgraph import MeteredEmbeddings, MusterSaver
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
@@ -136,3 +136,47 @@ def test_a_request_at_level_0_2_keeps_shared_threads_and_leaves_no_tenant_behind
     saver.put(config, empty_checkpoint(), {}, {})
     with earlier:
         assert client.result(client.submit("ask", tenant="acme")) == [True, None]
+
+
+@pytest.mark.parametrize(("level", "expected"), [("0.2", None), ("0.3", "NOT_SUPPORTED")])
+@pytest.mark.parametrize("end", ["returns", "times out", "listener"])
+def test_code_that_is_left_running_never_gets_the_tenant(client: Client, level: Any, expected: Any, end: str) -> None:
+    lazy, started = Agent("lazy", defaults=level), asyncio.Event()
+    pollers: list[asyncio.Task[Any]] = []
+
+    async def tenant_of(**options: Any) -> Any:
+        async with AsyncClient() as shared:
+            try:
+                return await shared.result(await shared.submit("hop", {"path": []}, **options))
+            except MusterError as error:
+                return error.code
+
+    async def poll(starter: Any) -> Any:
+        await asyncio.wait([starter])
+        return [await tenant_of(), await tenant_of(tenant="bits")]
+
+    def start_poller() -> None:
+        pollers.append(asyncio.create_task(poll(asyncio.current_task())))
+        started.set()
+
+    @lazy.on("started")
+    async def hear(data: Any) -> None:
+        start_poller()
+
+    @lazy.capability
+    async def start(context: Context) -> None:
+        if end == "listener":
+            await context.client.publish("started", {})
+            return
+        start_poller()
+        if end == "times out":
+            await asyncio.Event().wait()
+
+    @lazy.capability
+    async def report() -> Any:
+        await started.wait()
+        return await pollers[0]
+
+    with lazy:
+        client.submit("start", tenant="acme", timeout=0.2 if end == "times out" else 60, retry=Retry(max_attempts=1))
+        assert client.result(client.submit("report")) == [expected, "bits"]

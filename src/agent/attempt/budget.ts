@@ -7,9 +7,8 @@ import { sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { type Amounts, amounts, type ReserveOptions } from '../../features/budgets/contract.js';
-import { BudgetReserved } from '../../features/budgets/errors.js';
 import { type Reservation, releaseInAll } from '../../features/budgets/reservations.js';
-import { isSpent, leftOf, ownerOf, tightest } from '../../features/budgets/rules.js';
+import { isSpent, leftOf, stalledError, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
 import { type Charge, type Spender, totalOf } from '../../features/costs/rules.js';
@@ -93,8 +92,6 @@ export class AttemptBudget {
   readonly #handler: Section = { stopped: 0, sawBudgetSpent: false };
   readonly #sections = new Set<Section>();
   #held = 0;
-  /** The handler has reported or reserved usage itself. */
-  isUsedByHandler = false;
 
   constructor(deps: AttemptBudgetDeps) {
     const { instance, attempt, lineage, signal, isResumed, until } = deps;
@@ -112,7 +109,6 @@ export class AttemptBudget {
   }
 
   async spend(used: Amounts, options?: UsageOptions): Promise<Amounts> {
-    this.isUsedByHandler = true;
     const { instance, isOver } = this.#deps;
     const spender = this.#deps.spender();
     const section = this.#section;
@@ -130,7 +126,6 @@ export class AttemptBudget {
     if (timeoutMs !== undefined && !(timeoutMs >= 0))
       throw InvalidInput('The timeout of a reservation', `${timeoutMs} is not a number of ms`);
     const wanted = validate(amounts, given, 'The reservation');
-    this.isUsedByHandler = true;
     const terms = { needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } };
     const { settle, release } = await this.#reserve(terms, options);
     return { amounts: wanted, settle, release };
@@ -170,7 +165,7 @@ export class AttemptBudget {
     this.#stored.delete(id);
     if ('stop' in answer) throw this.#stopWith(answer.stop);
     this.#checkRunning();
-    throw BudgetReserved(ownerOf(answer.blockedBy), Math.round(stallMs() / 1000));
+    throw stalledError(answer.blockedBy, stallMs());
   }
 
   #granted(id: string, chargeId: string, reserved: Amounts): CallReservation {

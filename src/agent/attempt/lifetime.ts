@@ -27,6 +27,7 @@ export class Lifetime {
   abortReason: Error | undefined;
   /** Can also become true while the attempt is being settled. */
   isAbandoned = false;
+  hasHandlerEnded = false;
   readonly #id: string;
   readonly #clock: Clock;
   #abort: AbortController | undefined;
@@ -92,7 +93,10 @@ export class Lifetime {
     return new Promise((resolve) => {
       this.#end = resolve;
       // The handler may have caught SUSPENDED, and then returned or thrown a different error.
-      this.#handler = runAs(work, handler).then((returned) => resolve(this.#timeout ?? this.#suspension ?? returned));
+      this.#handler = runAs(work, handler).then((returned) => {
+        this.hasHandlerEnded = true;
+        resolve(this.#timeout ?? this.#suspension ?? returned);
+      });
     });
   }
 

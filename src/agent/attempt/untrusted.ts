@@ -77,6 +77,10 @@ export class AttemptWork implements Work {
     return untrusted === undefined ? this.#late : passedOn(id, untrusted);
   }
 
+  get context(): object {
+    return this.#host;
+  }
+
   get tasks(): readonly string[] {
     return [this.#host.id];
   }
@@ -90,7 +94,7 @@ export class AttemptWork implements Work {
   }
 
   get hasReturned(): boolean {
-    return this.isOver && !this.#lifetime.isAborted;
+    return this.isOver && this.#lifetime.hasHandlerEnded;
   }
 
   get isOver(): boolean {

@@ -1,6 +1,7 @@
 // How tasks reach an agent's handlers. Sources produce work, the scheduler decides what gets a slot, and the runner
 // runs it. This file connects them; docs/internals/architecture.md has the diagram.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { inBackground } from '../../base/async/service.js';
 import { toClass } from '../../base/priority.js';
 import type { Instance } from '../../features/instance.js';
@@ -44,6 +45,8 @@ export class Intake {
   readonly #assigned: AssignedSource;
   readonly #verifier: ClaimVerifier;
   readonly #lent: LentSlots;
+  /** A handler that lends its slot starts the next one, which must not inherit its locks, callbacks or other state. */
+  readonly #inOwnContext = AsyncLocalStorage.snapshot();
   #isFilling = false;
   #isUpdateDue = false;
 
@@ -124,7 +127,8 @@ export class Intake {
     if (this.#isFilling) return;
     this.#isFilling = true;
     try {
-      for (let work = this.#scheduler.next(); work !== undefined; work = this.#scheduler.next()) void this.#run(work);
+      for (let work = this.#scheduler.next(); work !== undefined; work = this.#scheduler.next())
+        void this.#inOwnContext(() => this.#run(work));
     } finally {
       this.#isFilling = false;
     }

@@ -10,8 +10,8 @@ export const BudgetSpent = defineError(
 export const BudgetReserved = defineError(
   'BUDGET_RESERVED',
   { status: 409, retryable: true },
-  (owner: string, seconds: number) =>
-    `The rest of the budget of ${owner} is reserved, and no reservation has ended for ${seconds} s. Settle or release each reservation before waiting for another one, a lock or a task.`,
+  (owner: string, reason: string) =>
+    `The rest of the budget of ${owner} is reserved, and ${reason}. Settle or release each reservation before waiting for another one, a lock, a task or a response.`,
 );
 export const TooManyDescendants = defineError(
   'TOO_MANY_DESCENDANTS',

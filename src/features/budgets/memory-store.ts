@@ -111,17 +111,18 @@ export class MemoryBudgetStore implements BudgetStore {
     const isRepeated = !this.costs.record(charge);
     if (!isRepeated) this.#change(root, { spent: addAmounts(this.read(root).spent, used) });
     if (settles !== undefined) this.#endReservation(root, settles);
-    return { ...this.read(root), isRepeated };
+    return { ...this.read(root), isRepeated, ...(isRepeated && this.costs.estimateOf(charge)) };
   }
 
   async spendOfTenant(charge: Charge & { readonly tenant: string }, settles?: string): Promise<ChargedBudget> {
     const { at, id, tenant, used } = charge;
-    const isRepeated = !this.costs.mark({ ...charge, id: chargeIdOfTenant(id) });
+    const marked = { ...charge, id: chargeIdOfTenant(id) };
+    const isRepeated = !this.costs.mark(marked);
     const { periods } = this.#usageOf(tenant);
     for (const period of isRepeated ? [] : [periodOf('day', at), periodOf('month', at)])
       periods.set(period, addAmounts(periods.get(period) ?? {}, used));
     if (settles !== undefined) this.#endReservation(tenantBudget(tenant), settles);
-    return { ...this.read(tenantBudget(tenant), at), isRepeated };
+    return { ...this.read(tenantBudget(tenant), at), isRepeated, ...(isRepeated && this.costs.estimateOf(marked)) };
   }
 
   async stopTenant(tenant: string, round: number, resetsAt: number): Promise<boolean> {

@@ -86,14 +86,14 @@ export class RedisBudgetStore implements BudgetStore {
     const args = [JSON.stringify(charge.used), chargeForLua(charge), settles];
     if (this.#hasPostgres) args.push(JSON.stringify(charge));
     const [outcome, budget] = await this.#run(usage, charge.root, 'spend', ...args);
-    return { ...budget, isRepeated: outcome === 'repeated' };
+    return charged(outcome, budget);
   }
 
   async spendOfTenant(charge: Charge & { readonly tenant: string }, settles = ''): Promise<ChargedBudget> {
     const { at, id, tenant, used } = charge;
     const args = ['spend', JSON.stringify(used), chargeForLua({ ...charge, id: chargeIdOfTenant(id) }), settles];
     const [outcome, budget] = await this.#runAt(at, usage, tenantBudget(tenant), args);
-    return { ...budget, isRepeated: outcome === 'repeated' };
+    return charged(outcome, budget);
   }
 
   async stopTenant(tenant: string, round: number, resetsAt: number): Promise<boolean> {
@@ -169,6 +169,12 @@ export class RedisBudgetStore implements BudgetStore {
     return fields.size === 0 && tenant === undefined ? undefined : budgetOf(root, fields, record, this.#clock.now());
   }
 }
+
+const charged = (outcome: string, budget: StoredBudget): ChargedBudget => ({
+  ...budget,
+  isRepeated: outcome !== 'done',
+  ...(outcome.startsWith('{') && { estimate: JSON.parse(outcome) }),
+});
 
 /** `record`: the JSON of the tenant's record, if the root stands for a tenant that has one. */
 function budgetOf(root: string, fields: ReadonlyMap<string, string>, record: string | null | undefined, at: number) {

@@ -1,7 +1,7 @@
 // Pure rules of budgets: when one is spent, what fits, and what it asks for.
 import type { ErrorRecord } from '../../base/errors/record.js';
 import { type Amounts, type Budget, exact } from './contract.js';
-import { BudgetSpent } from './errors.js';
+import { BudgetReserved, BudgetSpent } from './errors.js';
 import type { Fit, Offer, StoredBudget } from './store.js';
 import { tenantBudget, tenantOfBudget } from './tenant.js';
 
@@ -98,6 +98,9 @@ export function spentError(root: string, budget: StoredBudget, wanted: Amounts =
     raiseCommand(budget, wanted),
   );
 }
+
+export const stalledError = (budgetId: string, stalledMs: number): Error =>
+  BudgetReserved(ownerOf(budgetId), `no reservation has ended for ${Math.round(stalledMs / 1000)} s`);
 
 /** Names a root or a tenantBudget() in a message. */
 export function ownerOf(id: string): string {

@@ -2,11 +2,11 @@
 import { validate } from '../../base/validation/validate.js';
 import { modelName } from '../costs/contract.js';
 import { type ChargeDeps, type ChargeOptions, recordCharge } from '../costs/record.js';
-import type { Charge, Spender } from '../costs/rules.js';
+import { type Charge, correctionsOf, estimateIn, type Spender } from '../costs/rules.js';
 import type { ChargeStore } from '../costs/store.js';
 import { type Amounts, amounts } from './contract.js';
 import { tightest } from './rules.js';
-import type { BudgetStore, StoredBudget } from './store.js';
+import type { BudgetStore, ChargedBudget, StoredBudget } from './store.js';
 
 export type SpendOptions = ChargeOptions & { readonly settles?: string | undefined };
 
@@ -32,8 +32,18 @@ export async function spend(
 export async function storeCharge(store: BudgetStore, charge: Charge, settles: string | undefined) {
   const { tenant } = charge;
   // The two may be in different partitions. The tenant's comes first, so that it has every charge that the costs have.
-  const ofTenant = tenant === undefined ? [] : [await store.spendOfTenant({ ...charge, tenant }, settles)];
-  const ofTree = await store.spend(charge, settles);
+  const ofTenant =
+    tenant === undefined ? [] : [await chargeIn((each) => store.spendOfTenant({ ...each, tenant }, settles), charge)];
+  const ofTree = await chargeIn((each) => store.spend(each, settles), charge);
   const budgets: readonly StoredBudget[] = [...ofTenant, ofTree];
   return { ...tightest(budgets), isRepeated: ofTree.isRepeated, budgets };
+}
+
+/** A report replaces the estimate that this budget has counted under its id. It still counts as repeated. */
+async function chargeIn(add: (charge: Charge) => Promise<ChargedBudget>, charge: Charge): Promise<ChargedBudget> {
+  let budget = await add(charge);
+  const { estimate } = budget;
+  if (estimate === undefined || estimateIn(charge) !== undefined) return budget;
+  for (const correction of correctionsOf(charge, estimate)) budget = await add(correction);
+  return { ...budget, isRepeated: true };
 }

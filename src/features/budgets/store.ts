@@ -1,5 +1,5 @@
 // The interface of the budget store.
-import type { Charge } from '../costs/rules.js';
+import type { Charge, Estimate } from '../costs/rules.js';
 import type { TreeRecord } from '../costs/store.js';
 import type { Decision } from '../journal/decisions.js';
 import type { Per } from '../tenants/contract.js';
@@ -64,6 +64,8 @@ export const NO_BUDGET: StoredBudget = {
 export interface ChargedBudget extends StoredBudget {
   /** The charge was recorded before, so this call did not add it. */
   readonly isRepeated: boolean;
+  /** Set if it was recorded before as an estimate. */
+  readonly estimate?: Estimate | undefined;
 }
 
 export interface ChangedBudget extends StoredBudget {
@@ -78,7 +80,7 @@ export interface StoredReservation {
   /** The instance that runs the attempt. */
   readonly holder: string;
   readonly amounts: Amounts;
-  /** What is charged if nobody reports the usage. A late report has the same id, so only one of the two counts. */
+  /** What is charged if nobody reports the usage. A late report has the same id, and replaces it. */
   readonly estimate?: Charge | undefined;
   /** The number of the attempt, if the estimate applies only after that attempt was interrupted. */
   readonly ifInterrupted?: number | undefined;

@@ -6,7 +6,7 @@
 --     with PostgreSQL: the charge for the outbox
 --   "reserve", id, reservation as JSON, 1 to grant it even beyond the limit | 0
 --   "release", id, id, ...
--- Reply: "done" | "repeated" | "granted" | "blocked" | "spent", {all fields and values}
+-- Reply: "done" | "repeated" | JSON of the estimate that a repeated charge was | "granted" | "blocked" | "spent", {all fields and values}
 local change = ARGV[4]
 
 if change == 'release' then
@@ -27,13 +27,19 @@ local function add_to_period(period, amounts)
   for unit, amount in pairs(amounts) do add('used:' .. period .. ':' .. unit, amount) end
 end
 
+local function reply_to_charge(is_new)
+  if is_new ~= false then return reply('done') end
+  local mark = redis.call('GET', charge_key(prefix, cjson.decode(ARGV[6])))
+  return reply(mark ~= '1' and mark or 'repeated')
+end
+
 if change == 'spend' and tenant then
   local is_new = is_new_charge(prefix, cjson.decode(ARGV[6]))
   if is_new then
     for _, period in ipairs({ day, string.sub(day, 1, 7) }) do add_to_period(period, cjson.decode(ARGV[5])) end
   end
   if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
-  return reply(is_new == false and 'repeated' or 'done')
+  return reply_to_charge(is_new)
 end
 
 if change == 'spend' then
@@ -46,7 +52,7 @@ if change == 'spend' then
     record_change(ARGV[8])
   end
   if ARGV[7] ~= '' then end_reservation(ARGV[7]) end
-  return reply(is_new == false and 'repeated' or 'done')
+  return reply_to_charge(is_new)
 end
 
 -- As fitOf() in rules.ts.

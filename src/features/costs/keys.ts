@@ -33,6 +33,6 @@ export const costKeys = {
   ),
   charge: key(
     (charge: string) => `budget:charge:${charge}`,
-    'string per report of usage, so that a repeated report counts once; expires after 15 minutes, which for a model call begin when its step is recorded (30 days at most)',
+    'string per report of usage, so that a repeated report counts once; 1, or JSON of an estimate that a late report replaces; expires after 15 minutes, which for a model call begin when its step is recorded (30 days at most)',
   ),
 };

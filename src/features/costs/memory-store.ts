@@ -7,7 +7,9 @@ import {
   type Charge,
   type CostRow,
   type Dimension,
+  type Estimate,
   EVERY_DIMENSION,
+  estimateIn,
   forDay,
   MAX_SPLIT_DIMENSIONS,
   REPEAT_WINDOW_MS,
@@ -47,6 +49,8 @@ export class MemoryCostStore implements CostStore {
   readonly #recent = new Map<string, number>();
   /** The times of open charges. */
   readonly #open = new Map<string, number>();
+  /** Those of the recent and open charges that are estimates. */
+  readonly #estimates = new Map<string, Estimate>();
 
   /** Marks a charge as counted. false: it was counted before. */
   mark(charge: Charge): boolean {
@@ -54,11 +58,20 @@ export class MemoryCostStore implements CostStore {
     for (const [mark, at] of this.#recent) {
       if (at > charge.at - REPEAT_WINDOW_MS) break;
       this.#recent.delete(mark);
+      this.#estimates.delete(mark);
     }
     const mark = `${charge.task}:${charge.id}`;
     if (this.#recent.has(mark) || this.#open.has(mark)) return false;
     (charge.isOpen ? this.#open : this.#recent).set(mark, charge.at);
+    const estimate = estimateIn(charge);
+    if (estimate !== undefined) this.#estimates.set(mark, estimate);
     return true;
+  }
+
+  /** The field `estimate` of a budget that has counted this charge before. */
+  estimateOf({ task, id }: Charge): { estimate?: Estimate } {
+    const estimate = this.#estimates.get(`${task}:${id}`);
+    return estimate === undefined ? {} : { estimate };
   }
 
   /** For the budget store. false: the charge was recorded before, and must not be added to the budget either. */

@@ -68,11 +68,13 @@ local function add_to_day(prefix, charge)
   for _, dimension in ipairs(omitted) do add_to_split(prefix, charge, values, row, unpack(dimension)) end
 end
 
+local function charge_key(prefix, charge) return prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id end
+
 -- Marks a charge as counted. -> true | false if it was counted before | nil if it has no usage
 local function is_new_charge(prefix, charge)
   if next(charge.used) == nil then return nil end
-  local mark = prefix .. ':budget:charge:' .. charge.task .. ':' .. charge.id
-  return redis.call('SET', mark, 1, 'NX', 'PX', charge.is_open and ROOT_MS or REPEAT_WINDOW_MS) and true
+  local kept_ms = charge.is_open and ROOT_MS or REPEAT_WINDOW_MS
+  return redis.call('SET', charge_key(prefix, charge), charge.estimate or 1, 'NX', 'PX', kept_ms) and true
 end
 
 -- Records a new charge. -> as is_new_charge()

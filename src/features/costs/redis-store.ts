@@ -4,7 +4,16 @@ import { jsonForLua } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Amounts } from '../budgets/contract.js';
 import type { Keys } from '../catalog.js';
-import { type Charge, type CostRow, type Dimension, forDay, rowOf, SPLIT_BUCKETS, totalOf } from './rules.js';
+import {
+  type Charge,
+  type CostRow,
+  type Dimension,
+  estimateIn,
+  forDay,
+  rowOf,
+  SPLIT_BUCKETS,
+  totalOf,
+} from './rules.js';
 import { bucketOf, type Splits, sha1, type Usage, withSplits } from './splits.js';
 import type { CostStore, DayQuery, StepCostRow, TaskCostRow } from './store.js';
 
@@ -30,6 +39,7 @@ export function chargeForLua(charge: Charge): string {
     task,
     id,
     is_open: isOpen,
+    estimate: JSON.stringify(estimateIn(charge)),
     inner_step: innerStep,
     step_group: forDay(charge).step,
   });

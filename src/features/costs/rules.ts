@@ -80,6 +80,27 @@ export const asEstimated = (charge: Charge): Charge => ({
   labels: { ...charge.labels, [ESTIMATED]: 'true' },
 });
 
+/** What a store keeps of an estimated charge, so that a late report with the same id can replace it. */
+export type Estimate = Pick<Charge, 'at' | 'used' | 'model' | 'innerStep'>;
+
+/** undefined: the charge is a report. */
+export const estimateIn = ({ labels, at, used, model, innerStep }: Charge): Estimate | undefined =>
+  labels?.[ESTIMATED] === undefined ? undefined : { at, used, model, innerStep };
+
+/**
+ * The charges that replace an estimate with a late report: the report, and the estimate with negative amounts. In that
+ * order, so that a budget never has room that it loses again.
+ */
+export function correctionsOf(report: Charge, { at, used, model, innerStep }: Estimate): Charge[] {
+  const negated = Object.fromEntries(Object.entries(used).map(([unit, amount]) => [unit, 0 - amount]));
+  // Open, because the report may be repeated for as long as its estimate is known.
+  const late = { ...report, id: `${report.id}/late`, isOpen: true };
+  return [
+    late,
+    asEstimated({ ...late, id: `${report.id}/void`, at, used: negated, model, innerStep, saved: undefined }),
+  ];
+}
+
 /** The field `estimated` of a sum to which the row is added. It is absent if neither has an estimate. */
 export function addEstimate(sum: { readonly estimated?: Amounts | undefined }, row: CostRow): { estimated?: Amounts } {
   const isEstimate = row.dimensions.some(([name]) => name === `label:${ESTIMATED}`);

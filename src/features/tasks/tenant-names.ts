@@ -27,6 +27,8 @@ interface Kind {
   /** Default: INVALID_INPUT. */
   readonly error?: Pick<typeof InvalidInput, 'code' | 'traits'>;
   readonly remedy?: string;
+  /** A tenant with its own names does not use a record without a tenant either. */
+  readonly isNeverShared?: true;
 }
 
 /** The name that scoped credentials use too. */
@@ -40,7 +42,8 @@ const suffixed = (tenant: string, name: string): string =>
 const KINDS = {
   // The start of the key selects the partition.
   'idempotency key': { own: (tenant, key) => `${key}/#${tenant}`, error: IdempotencyConflict },
-  'unique key': { own: prefixed },
+  // The result of an operator's task may cover all tenants.
+  'unique key': { own: prefixed, isNeverShared: true },
   'order key': { own: prefixed },
   conversation: { own: prefixed },
   session: { own: suffixed },
@@ -102,7 +105,10 @@ export async function storedName(
   if (caller.tenant === undefined) return name;
   const names = [...new Set([KINDS[kind].own(caller.tenant, name), name])];
   const records = await Promise.all(names.map(find));
-  const usable = names.find((_, i) => records[i] !== undefined && !isForeign(records[i], caller));
+  const { isNeverShared }: Kind = KINDS[kind];
+  const mayUse = (record: Owned): boolean =>
+    isNeverShared && caller.defaults.namesPerTenant ? record.tenant === caller.tenant : !isForeign(record, caller);
+  const usable = names.find((_, i) => records[i] !== undefined && mayUse(records[i]));
   const stored = usable ?? newName(kind, name, caller);
   requireOwn(kind, name, records[names.indexOf(stored)], caller);
   return stored;

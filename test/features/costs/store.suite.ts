@@ -1,9 +1,11 @@
 // Contract tests for every CostStore, together with the budget store that writes to it.
 import fc from 'fast-check';
 import type { Amounts } from '../../../src/features/budgets/contract.js';
+import { storeCharge } from '../../../src/features/budgets/spend.js';
 import type { BudgetStore } from '../../../src/features/budgets/store.js';
 import { CostSums, type LabelFilter } from '../../../src/features/costs/report.js';
 import {
+  asEstimated,
   type Charge,
   type CostRow,
   DAY_MS,
@@ -134,6 +136,27 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
     expect(await repeat()).toBe(true);
     await world.budgets.closeCharges('r', 'r', ['first']);
     expect((await world.budgets.spend(charge)).spent).toEqual({ usd: 1 });
+  });
+
+  it('a report replaces its estimate, in any order and however often each is sent', async () => {
+    const amount = fc.integer({ min: 0, max: 40 }).map((quarters) => ({ usd: quarters / 4 }));
+    let round = 0;
+    const arrivals = fc.array(fc.boolean(), { minLength: 1, maxLength: 5 });
+    const property = fc.asyncProperty(amount, amount, arrivals, fc.boolean(), async (guess, used, order, races) => {
+      const [root, at] = [`late${round}`, START + DAY_MS * round++];
+      const charge = aCharge({ root, task: root, tenant: root, at, used, model: 'large' });
+      const estimate = asEstimated({ ...charge, used: guess, model: undefined, innerStep: 'ask', isOpen: true });
+      const send = (isReport: boolean) => storeCharge(world.budgets, isReport ? charge : estimate, undefined);
+      if (races) await Promise.all(order.map(send));
+      else for (const isReport of order) await send(isReport);
+      const [spent, estimated] = order.includes(true) ? [used, 0] : [guess, guess.usd];
+      expect((await world.budgets.find(root))?.spent).toEqual(spent);
+      for (const rows of [await world.costs.ofRoot(root), await world.costs.ofDay(dayOf(at))]) {
+        const sums = report(rows, 'model');
+        expect([sums.total, sums.estimated?.usd ?? 0]).toEqual([spent, estimated]);
+      }
+    });
+    await fc.assert(property, { numRuns: 40 });
   });
 
   it('every grouping, by tree and by day, equals the sum of the charges, each counted once', async () => {

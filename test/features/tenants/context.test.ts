@@ -1,7 +1,9 @@
 // The tenant follows work through every way in which one handler can cause another.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { once } from 'node:events';
 import fc from 'fast-check';
 import { z } from 'zod';
-import { agent, type Client, capability, workflow } from '../../../src/index.js';
+import { agent, type Client, type Context, capability, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/testing/index.js';
 import { caseCount } from '../../support/seeds.js';
 
@@ -20,8 +22,6 @@ let world: ManualWorld;
 let client: Client;
 let stop: () => Promise<unknown>;
 let arrive: (tenant: string | undefined) => void;
-let resume: () => void;
-let leftBehind: Promise<{ id: string }>;
 
 beforeAll(async () => {
   world = await ManualWorld.open();
@@ -33,11 +33,6 @@ beforeAll(async () => {
   });
   const offers = [
     hop,
-    capability('leave').handle(() => {
-      leftBehind = new Promise<void>((resolve) => {
-        resume = resolve;
-      }).then(() => client.submit('late', {}));
-    }),
     capability('tell').handle((topic, { tenant }) => client.publish(String(topic), tenant)),
     workflow('await', (_, flow) => flow.event('paid')),
   ];
@@ -92,12 +87,70 @@ it("a tenant's event starts and resumes no work of another tenant", async () => 
   expect((await client.task(waiting.get('bits')!))?.result).toBeUndefined();
 });
 
-it('does not stay with a shared client after the handler has returned', async () => {
-  const { id } = await world.until(client.submit('leave', {}, { tenant: 'acme' }));
-  await world.until(client.result(id));
-  resume();
-  const late = await world.until(leftBehind);
-  expect((await client.task(late.id))!.tenant).toBeUndefined();
+describe.each(['0.2', '0.3'] as const)('with defaults %s', (defaults) => {
+  const ENDS: Record<string, (context: Context) => unknown> = {
+    returns: () => undefined,
+    throws: () => Promise.reject(new Error('It fails')),
+    'times-out': ({ signal }) => once(signal, 'abort').then(() => undefined),
+    suspends: (context) => context.approval('wait'),
+  };
+  const starts = [...Object.keys(ENDS), 'request', 'late-request', 'listener'];
+
+  it.each(starts)('code that is left running never gets the tenant: %s', async (start) => {
+    const own = client.onBehalfOf({ traceparent: '', defaults });
+    const name = `${start}-${defaults.at(-1)}`;
+    let later!: <T>(code: () => Promise<T>) => Promise<T>;
+    const leave = (context?: Context) => {
+      later = AsyncLocalStorage.snapshot();
+      return ENDS[start === 'late-request' ? 'times-out' : start]?.(context!);
+    };
+    const options = { timeoutMs: 1000, retry: { max_attempts: 1 } };
+    const offer = capability(name, options).handle(async (_, context) => void (await leave(context)));
+    const worker = await world.until(agent(name, offer, { defaults }).start(client));
+    await world.until(own.subscribe(name, () => void leave()));
+    const acme = client.onBehalfOf({ traceparent: '', tenant: 'acme' });
+    if (start === 'listener') await world.until(acme.publish(name, {}));
+    else if (start.endsWith('request')) await world.until(acme.gather([name], name, {}, { timeoutMs: 1000 }));
+    else await world.until(client.submit(name, {}, { tenant: 'acme' }));
+    await world.advance(2000);
+    const tenantOf = (tenant?: string) =>
+      world.until(later(() => own.submit('late', {}, { tenant }))).then(
+        async ({ id }) => (await client.task(id))!.tenant,
+        ({ code }) => code,
+      );
+    expect([await tenantOf(), await tenantOf('bits')]).toEqual([{ '0.3': 'NOT_SUPPORTED' }[defaults as '0.3'], 'bits']);
+    await world.until(worker.stop());
+  });
+});
+
+it("with defaults 0.3, a tenant's unique key does not find the task of an operator", async () => {
+  const acme = client.onBehalfOf({ traceparent: '', tenant: 'acme', defaults: '0.3' });
+  const submit = async (by: Client) => (await world.until(by.submit('report', {}, { unique: { key: 'monthly' } }))).id;
+  const [all, own, again] = [await submit(client), await submit(acme), await submit(acme)];
+  expect([own === all, own === again]).toEqual([false, true]);
+});
+
+it("a handler on a lent slot has none of the lender's asynchronous context", async () => {
+  const storage = new AsyncLocalStorage<string | undefined>();
+  let lend!: () => void;
+  const isOtherQueued = new Promise<void>((resolve) => {
+    lend = resolve;
+  });
+  const lender = capability('lender').handle((_, { tenant, client: own }) =>
+    storage.run(tenant, async () => {
+      await isOtherQueued;
+      return own.result(await own.submit('borrower', {}));
+    }),
+  );
+  const borrower = capability('borrower').handle(() => storage.getStore() ?? 'nothing');
+  const worker = await world.until(agent('single', [lender, borrower], { concurrency: 1 }).start(client));
+  const first = await world.until(client.submit('lender', {}, { tenant: 'acme' }));
+  await world.advance(100);
+  const other = await world.until(client.submit('borrower', {}, { tenant: 'bits' }));
+  await world.advance(100);
+  lend();
+  expect(await world.until(Promise.all([client.result(first), client.result(other)]))).toEqual(['nothing', 'nothing']);
+  await world.until(worker.stop());
 });
 
 it('a trigger with a constant unique key starts one task for all tenants', async () => {

@@ -52,7 +52,9 @@ class Attempt:
         self.is_replaying = False
         """Whether the code of a workflow is repeating what an earlier attempt has logged."""
         self.has_returned = False
-        """Whether the handler has ended. Code that it has left running can no longer affect the task."""
+        """Whether the handler has ended before its attempt. Code that it has left running cannot affect the task."""
+        self.has_ended = False
+        """Like `has_returned`, but also if the attempt was aborted."""
         self._timer: asyncio.TimerHandle | None = None
 
     def enter(self) -> None:
@@ -144,11 +146,6 @@ class Attempt:
             raise
         finally:
             await transport.close()
-
-    @property
-    def lends_tenant(self) -> bool:
-        # An asyncio task that outlives the handler that created it may serve every tenant.
-        return not self.has_returned or self.has_default("tenant_outlives_handler")
 
     @property
     def headers(self) -> Mapping[str, str]:

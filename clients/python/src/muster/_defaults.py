@@ -20,8 +20,8 @@ _SINCE = {
     "refuses_unrecorded_limits": "0.3",
     "refuses_unused_approval_data": "0.3",
     "refuses_own_checkpointer": "0.3",
+    "refuses_late_calls": "0.3",
     "strict_workflows": "0.3",
-    "tenant_outlives_handler": "0.3",
 }
 """The level from which each behaviour is the default."""
 

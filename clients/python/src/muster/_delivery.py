@@ -24,7 +24,7 @@ from ._signature import call_function, is_async
 from ._threads import Message, message_of
 from ._time import parse_instant
 from ._transport import log, segment
-from ._untrusted import Delivery, current_work
+from ._untrusted import Delivery
 from ._votes import vote_of
 from .errors import MusterError
 
@@ -121,7 +121,7 @@ class Subscription:
 
     async def _handle(self, session: Session, event: Mapping[str, Any]) -> str:
         # Muster's own events have no data, and pass on no tenant: its spent budget would stop an alert about it.
-        current_work.set(Delivery(event if "data" in event else {**event, "tenant": None}, session.defaults))
+        Delivery(event if "data" in event else {**event, "tenant": None}, session.defaults).enter()
         # Some of Muster's own events have other names.
         names = (event.get("event_type"), f"agent.{event.get('event_type')}")
         topic = self._pattern if self._pattern in names else event["event"]
@@ -182,7 +182,7 @@ async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> No
                 raise
 
     async def deliver(record: Mapping[str, Any]) -> None:
-        current_work.set(Delivery(record, session.defaults))
+        Delivery(record, session.defaults).enter()
         message = message_of(record)
         try:
             if (text := await handler(message, client)) is not None:
@@ -202,7 +202,7 @@ async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
     pending, client = _Pending(session, "votes"), _client(session)
 
     async def deliver(record: Mapping[str, Any]) -> None:
-        current_work.set(Delivery(record, session.defaults))
+        Delivery(record, session.defaults).enter()
         vote = vote_of(record)
         skip_for: float = _RETRY
         try:

@@ -140,6 +140,7 @@ class Responder:
                 log.warning("Request '%s' failed.", action, exc_info=error)
             return _failed(error)
         finally:
+            attempt.has_ended = True
             attempt.has_returned = not attempt.aborted.done()
 
     async def _serve(self, claimed: Mapping[str, Any], attempt: Attempt, handler: "asyncio.Task[_Outcome]") -> None:

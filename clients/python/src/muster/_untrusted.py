@@ -1,5 +1,6 @@
 """The mark of work that came from outside the fleet. See docs/guides/untrusted.md."""
 
+import asyncio
 import base64
 import json
 import re
@@ -9,7 +10,7 @@ from typing import Any, Literal, Protocol
 
 import httpx
 
-from ._defaults import BASE_LEVEL
+from ._defaults import BASE_LEVEL, is_default
 from ._json import dumps
 from ._redirect import ClientTransport
 from ._transport import Content, Transport, request_chain
@@ -30,8 +31,8 @@ class Work(Protocol):
         """The mark that its calls carry now."""
 
     @property
-    def lends_tenant(self) -> bool:
-        """Whether `headers` also apply to clients other than its own."""
+    def has_ended(self) -> bool:
+        """Whether its handler has returned or raised, so that only code that it has left behind can be running."""
 
     @property
     def headers(self) -> Mapping[str, str]:
@@ -46,18 +47,38 @@ current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
 
 
 def ambient_headers() -> Mapping[str, str]:
+    """Code that outlives its handler gets no tenant: it may serve all tenants, as a lazily started poller does."""
     work = current_work.get()
-    return work.headers if work is not None and work.lends_tenant else {}
+    return {} if work is None or work.has_ended else work.headers
+
+
+def _refuse_if_late() -> None:
+    """Such code may also continue the work of the handler's tenant, which from level 0.3 it must not escape."""
+    work = current_work.get()
+    if work is None or not work.has_ended:
+        return
+    if is_default("refuses_late_calls", work.headers.get("muster-defaults", BASE_LEVEL)):
+        raise MusterError(
+            "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has "
+            "left running. Next: for that tenant's work, await the call or use context.client. Start code that serves "
+            "all tenants outside handlers.",
+            code="NOT_SUPPORTED",
+        )
 
 
 class Delivery:
     """One call of a listener, with the mark and tenant of its event, message or vote."""
 
-    lends_tenant = True
-
     def __init__(self, record: Mapping[str, Any], defaults: str | None) -> None:
+        self.has_ended = False
         self.headers = tenant_headers(record.get("tenant"), defaults)
         self.outgoing_mark: Mark | None = record.get("untrusted")
+
+    def enter(self) -> None:
+        """Makes it the work of the current asyncio task, with which it ends."""
+        current_work.set(self)
+        if (task := asyncio.current_task()) is not None:
+            task.add_done_callback(lambda _: setattr(self, "has_ended", True))
 
     async def read_untrusted(self, mark: Mark) -> None:
         self.outgoing_mark = self.outgoing_mark or mark
@@ -94,6 +115,8 @@ class MarkedTransport:
 
     async def call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
         """Like Transport.call()."""
+        if self._own is None and method != "GET" and not (isinstance(body, Mapping) and body.get("tenant")):
+            _refuse_if_late()
         response = await self.send(method, path, None if body is None else dumps(body), **options)
         answer = json.loads(response.content) if response.content else None
         # An API of an earlier version has no header for it.

@@ -214,6 +214,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
             log.warning("Attempt %d of task '%s' failed.", task["attempt"], attempt.id, exc_info=error)
         return {"end": "fail", **failure_of(error)}
     finally:
+        attempt.has_ended = True
         attempt.has_returned = not attempt.aborted.done()
         attempt.clear_limit()
 

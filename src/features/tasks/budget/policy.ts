@@ -3,8 +3,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import { endAbandoned } from '../../budgets/abandoned.js';
 import type { Amounts } from '../../budgets/contract.js';
+import { BudgetReserved } from '../../budgets/errors.js';
 import { findBudgets, type RoomWait, reserveInAll, waitForRoom } from '../../budgets/reservations.js';
-import { firstSpent, isExceeded, isSpent, spentError, suspends, tightest, withinBudget } from '../../budgets/rules.js';
+import {
+  firstSpent,
+  fitOf,
+  isExceeded,
+  isSpent,
+  ownerOf,
+  spentError,
+  suspends,
+  tightest,
+  withinBudget,
+} from '../../budgets/rules.js';
 import type { StoredBudget, StoredReservation } from '../../budgets/store.js';
 import { budgetsOf } from '../../budgets/tenant.js';
 import { addAmounts } from '../../costs/rules.js';
@@ -13,7 +24,7 @@ import type { Lineage } from '../lineage.js';
 import { announceStop, isCompensating, recordStop, resumedAfterRefusal } from './gate.js';
 import { awaitAnswer, type BudgetedAttempt, type Suspension } from './question.js';
 
-/** BUDGET_SPENT for the handler, or the end of its attempt while it waits for more. */
+/** An error for the handler, or the end of its attempt while it waits for more. */
 export type BudgetStop = Error | Suspension;
 
 export interface BudgetPolicyDeps {
@@ -51,6 +62,8 @@ export type ReservationAnswer =
   | { readonly blockedBy: string };
 
 const MAX_RESERVATIONS_READ = 1000;
+const SENDER_HOLDS_IT =
+  'the task that sent this request holds it, although its responder reserves and charges model calls itself';
 
 /** Includes a budget whose question was refused. */
 const maySuspend = ({ onSpent }: StoredBudget): boolean => onSpent !== 'fail';
@@ -115,27 +128,39 @@ export class BudgetPolicy {
       const reservation = { id, task, token, holder, amounts, estimate, ifInterrupted, until };
       const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, forced));
       if (refusal === undefined) return { granted: amounts };
+      const ofSender = await this.#reservedBySender();
+      const budgets = upTo === undefined ? [] : await this.#find();
       const fitting =
         upTo === undefined
           ? amounts
-          : withinBudget(tightest(await this.#find()), await this.#held(upTo.held()), needed, upTo.most);
+          : withinBudget(tightest(budgets), addAmounts(upTo.held(), ofSender), needed, upTo.most);
       if (!isDeepStrictEqual(fitting, amounts)) amounts = fitting;
       else if (await this.#isCompensating(refusal.by !== attempt.root)) forced.add(refusal.by);
       else if (refusal.fit === 'spent') {
         const stop = await this.#stopIfSpent(needed);
         if (stop !== undefined) return { stop };
-      } else if (!(await waitForRoom(instance, refusal.by, { ...wait, amounts }))) return { blockedBy: refusal.by };
+      } else if (budgets.some((budget) => fitOf({ ...budget, reserved: ofSender }, needed) === 'blocked'))
+        return { stop: BudgetReserved(ownerOf(refusal.by), SENDER_HOLDS_IT) };
+      else if (!(await waitForRoom(instance, refusal.by, { ...wait, amounts }))) return { blockedBy: refusal.by };
     }
   }
 
-  /** The sender of a request keeps its fixed reservations until it has the response. Those of model calls end with their calls. */
-  async #held(own: Amounts): Promise<Amounts> {
+  /**
+   * The sender of a request may keep its fixed reservations until it has the response, so the responder must not wait
+   * for them. Nor may it use them: they may be for another purchase.
+   */
+  async #reservedBySender(): Promise<Amounts> {
     const { instance, attempt, until } = this.#deps;
-    if (until === undefined) return own;
-    const open = await this.#call(() => instance.ports.budgets.reservations(attempt.root, MAX_RESERVATIONS_READ));
-    return open
-      .filter((each) => each.task === attempt.id && (each.estimate === undefined || each.ifInterrupted !== undefined))
-      .reduce((sum, { amounts }) => addAmounts(sum, amounts), own);
+    const { budgets, tasks } = instance.ports;
+    let sum: Amounts = {};
+    if (until === undefined) return sum;
+    const open = await this.#call(() => budgets.reservations(attempt.root, MAX_RESERVATIONS_READ));
+    for (const { task, token, holder, amounts, estimate, ifInterrupted } of open) {
+      const isFixed = estimate === undefined || ifInterrupted !== undefined;
+      if (task === attempt.id && isFixed && (await this.#call(() => tasks.token(task, holder))) === token)
+        sum = addAmounts(sum, amounts);
+    }
+    return sum;
   }
 
   /** undefined: the budget was raised in the meantime. `applies` selects among the budgets of the attempt. */

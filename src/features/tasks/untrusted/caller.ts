@@ -2,6 +2,7 @@
 // stores the mark of its writer in the field `untrusted`, and a reader is marked before it gets the record.
 
 import { BASE_LEVEL, type Defaults, type DefaultsLevel, defaultsAt } from '../../../base/defaults.js';
+import { NotSupported } from '../../../base/errors/errors.js';
 import type { Carried, Origin } from '../origin.js';
 import type { TaskStore } from '../store.js';
 import { isForeign, type Owned, storedName } from '../tenant-names.js';
@@ -28,12 +29,6 @@ export async function markOfTasks(store: TaskStore, ids: Iterable<string>): Prom
   return tasks.map((task) => task && markOfResult(task)).find(Boolean);
 }
 
-/** A timer or socket that outlives the handler that created it may serve every tenant. */
-function ambientTenant(): string | undefined {
-  const work = currentWork();
-  return work?.hasReturned && !defaultsAt(work.defaults ?? BASE_LEVEL).tenantOutlivesHandler ? undefined : work?.tenant;
-}
-
 /** The caller of a client: the origin that the client was made for, and the work that is running. */
 export class CallerMark {
   readonly #store: TaskStore;
@@ -52,19 +47,40 @@ export class CallerMark {
     return this.#origin?.untrusted ?? currentWork()?.untrusted;
   }
 
-  /** The tenant of the work that calls. The client of a task has that task's, wherever it is used. */
+  /**
+   * The tenant of the work that calls. The client of a task has that task's, wherever it is used.
+   *
+   * Code that outlives its handler may continue that tenant's work, or may serve all tenants, as a lazily started poller
+   * does. It never gets the tenant, and from level 0.3 this throws NOT_SUPPORTED, so that it does not escape it either.
+   */
   get tenant(): string | undefined {
-    return this.#origin?.tenant ?? (this.#origin?.parent === undefined ? ambientTenant() : undefined);
+    if ((this.#origin?.tenant ?? this.#origin?.parent) !== undefined) return this.#origin!.tenant;
+    const work = currentWork();
+    if (work?.tenant === undefined || !work.hasReturned) return work?.tenant;
+    if (!this.defaults.refusesLateCalls) return undefined;
+    throw NotSupported(
+      "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has left running",
+      "For that tenant's work, await the call or use context.client. Start code that serves all tenants outside handlers",
+    );
   }
 
   /** The defaults of the task or request whose handler calls. Elsewhere, those of the connection. */
   get defaults(): Defaults {
-    return defaultsAt(this.carried.defaults);
+    return defaultsAt(this.#callerLevel);
+  }
+
+  get #callerLevel(): DefaultsLevel {
+    return this.#origin?.defaults ?? currentWork()?.defaults ?? this.#level;
   }
 
   get carried(): Carried & { readonly defaults: DefaultsLevel } {
-    const defaults = this.#origin?.defaults ?? currentWork()?.defaults ?? this.#level;
-    return { untrusted: this.mark, tenant: this.tenant, defaults };
+    return this.carriedTo(undefined);
+  }
+
+  /** For new work that may name its own tenant, which even code that outlives its handler can do. */
+  carriedTo(named: string | undefined): Carried & { readonly defaults: DefaultsLevel } {
+    const isLate = named !== undefined && currentWork()?.hasReturned === true;
+    return { untrusted: this.mark, tenant: isLate ? this.#origin?.tenant : this.tenant, defaults: this.#callerLevel };
   }
 
   /** The records of a list that are not another tenant's. */
@@ -116,7 +132,7 @@ export class CallerMark {
       const owner = registrar?.isOver === false ? registrar : undefined;
       const isOfOther = isForeign(record, owner ?? bound);
       if (isOfOther && !isShared) return;
-      return runAs(new Delivery(isOfOther ? undefined : owner, tenantOf(record)), () =>
+      return new Delivery(isOfOther ? undefined : owner, tenantOf(record)).run(() =>
         record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
       );
     };
@@ -145,11 +161,29 @@ class Delivery implements Work {
   readonly defaults: DefaultsLevel | undefined;
   readonly #owner: Work | undefined;
   #own: Untrusted | undefined;
+  #hasEnded = false;
 
   constructor(owner: Work | undefined, tenant: string | undefined) {
     this.#owner = owner;
     this.tenant = tenant ?? owner?.tenant;
     this.defaults = owner?.defaults;
+  }
+
+  run(listener: () => void | Promise<void>): void | Promise<void> {
+    const end = (): void => {
+      this.#hasEnded = true;
+    };
+    let result: void | Promise<void> | undefined;
+    try {
+      result = runAs(this, listener);
+      return result;
+    } finally {
+      void Promise.resolve(result).then(end, end);
+    }
+  }
+
+  get hasReturned(): boolean {
+    return this.#hasEnded && (this.#owner?.tenant === undefined || this.#owner.hasReturned === true);
   }
 
   get untrusted(): Untrusted | undefined {

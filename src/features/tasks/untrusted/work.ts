@@ -16,10 +16,12 @@ export interface Work {
   readonly tenant?: string | undefined;
   /** The level of defaults of its task or request. */
   readonly defaults?: DefaultsLevel | undefined;
-  /** Its handler has returned. Code that the handler has left behind still carries its mark. */
+  /** It has ended, although an aborted handler may still run. Code that the handler has left behind still carries its mark. */
   readonly isOver: boolean;
-  /** Its task or request ended without an abort, so only code that the handler has left behind can be running. */
+  /** Its handler has returned or thrown, so only code that the handler has left behind can be running. */
   readonly hasReturned?: boolean;
+  /** The `Context` of its handler. Unset for other work. */
+  readonly context?: object;
   /** The tasks that it has submitted without a parent. */
   started?: Set<string>;
   /** Called before it gets untrusted data. The read rejects if this does. */
