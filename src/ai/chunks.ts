@@ -2,26 +2,16 @@
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
-import { digestOf } from '../base/json/digest.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { GAP, LOST, SUBTASK } from '../features/output/markers.js';
+import { parsedInput, streamIdOf } from '../features/workflows/tool-calls.js';
 import { enclosingCall } from './enclosing.js';
 import { fitted, MAX_DELTA, shrunk } from './fit.js';
-import { type Part, parsedInput, type ToolCallPart } from './protocol.js';
+import type { Part, ToolCallPart } from './protocol.js';
 import type { Steps } from './steps.js';
 
 /** Readers infer the reasons 'stop' and 'tool-calls' from the answer. */
 const UNUSUAL_REASONS: readonly unknown[] = ['length', 'content-filter', 'error', 'other'];
-
-/** Such as 'call_Qm3vXk81LpZr', but not 'call_0' or 'functions.getWeather:0'. */
-const isRandom = (id: string): boolean => /^[\w-]+$/.test(id) && /[a-z\d]{9}/i.test(id);
-
-/**
- * A chat sends the id of a tool call back to the provider, which may look it up, so a random id stays. Some providers
- * use the same ids in every answer. Those are replaced by ids that OpenAI and Anthropic accept too.
- */
-export const streamIdOf = (task: string, position: string, id: string): string =>
-  isRandom(id) ? id : `call_${digestOf([task, position, id])}`;
 
 /** The chunks of one run of a step. */
 export class Chunks {

@@ -4,6 +4,7 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { InvalidInput } from '../base/errors/errors.js';
+import type { ChatMessage } from '../features/conversations/contract.js';
 import { AnswerKey } from './answer-key.js';
 import type { Models } from './call.js';
 import { type DurableEmbeddingModel, durableEmbeddingModel, type EmbeddingOptions } from './embedding.js';
@@ -11,12 +12,13 @@ import { explain } from './explain.js';
 import { type McpOptions, mcpTools } from './mcp.js';
 import type { McpClient } from './mcp-connection.js';
 import { type DurableModel, durableModel, type ModelOptions } from './model.js';
-import type { EmbeddingModel, Model } from './protocol.js';
+import type { EmbeddingModel, Model, Part, ToolCallPart } from './protocol.js';
 import { toolStepRules } from './rules.js';
 import { Session } from './session.js';
 import { isFlow, type Steps, stepsOf } from './steps.js';
 import { type StreamSource, stream } from './stream.js';
 import { durableApproval } from './tool-approval.js';
+import { modelOutputOf } from './tool-run.js';
 import { durableTools, type ToolsOptions } from './tools.js';
 
 /** ReturnType would give the generic tools() its widest result. */
@@ -80,6 +82,23 @@ export function durable(target: Flow | Context): Durable {
     toolApproval: (policy) => durableApproval(steps, session.calls, policy) as never,
     stream: (make) => stream(steps, session.pipes, make),
   };
+}
+
+/** What toModelOutput() made of the result of a call. null: that is not recorded. */
+export interface ModelOutput {
+  readonly id: string;
+  readonly modelOutput: unknown;
+}
+
+const UNCONVERTED = { type: 'text', value: 'The tool has run. Its result is no longer available.' };
+
+/** convertToModelMessages() passes on the whole results of earlier turns, unless it is given their tools. */
+export function withholdResults(flow: Flow, messages: readonly ChatMessage[], outputs: readonly ModelOutput[]): void {
+  const byId = new Map<unknown, unknown>(outputs.map(({ id, modelOutput }) => [id, modelOutput ?? UNCONVERTED]));
+  const { corrections } = byContext.get(flow.context)!.calls;
+  for (const part of messages.flatMap(({ parts }) => parts))
+    if (part.state === 'output-available' && byId.has(part.toolCallId))
+      corrections.addOutput(part as ToolCallPart, modelOutputOf(part.output), byId.get(part.toolCallId) as Part);
 }
 
 /** Durable.stream() for the turn of a chat. With defaults 0.3, the conversation that `make` returns has a key. */

@@ -105,15 +105,5 @@ export const sdkSchema = (jsonSchema: unknown, validate?: (value: unknown) => Pr
 export const textOf = (content: readonly Part[]): string =>
   content.map(({ type, text }) => (type === 'text' ? text : '')).join('');
 
-/** The input of a tool call in an answer, or its text if that is not JSON. */
-export function parsedInput({ input }: ToolCallPart): unknown {
-  try {
-    return JSON.parse(String(input).trim() || '{}');
-  } catch {
-    // The SDK reports the invalid input to the model.
-    return input;
-  }
-}
-
 export const toolCallsIn = (content: Message['content']): ToolCallPart[] =>
   typeof content === 'string' ? [] : content.filter((part): part is ToolCallPart => part.type === 'tool-call');

@@ -3,7 +3,8 @@
 // error, and only the model gets the recorded result (tool-calls.ts).
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
-import { type ModelRequest, parsedInput, sdkSchema, type ToolCallPart, type Validation } from './protocol.js';
+import { parsedInput } from '../features/workflows/tool-calls.js';
+import { type ModelRequest, sdkSchema, type ToolCallPart, type Validation } from './protocol.js';
 
 /** One tool of one result of ai.tools(). */
 export class Offer {

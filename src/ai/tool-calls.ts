@@ -5,13 +5,14 @@
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import { CLOSING_TEXTS } from '../features/output/web/closing.js';
-import { Chunks, reportRejected, streamIdOf, toolError } from './chunks.js';
+import { parsedInput, streamIdOf } from '../features/workflows/tool-calls.js';
+import { Chunks, reportRejected, toolError } from './chunks.js';
 import { Corrections } from './corrections.js';
 import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
 import type { ModelRecord } from './model.js';
 import type { Pipe } from './pipe.js';
-import { type Message, type ModelRequest, type Part, parsedInput, type ToolCallPart, toolCallsIn } from './protocol.js';
+import { type Message, type ModelRequest, type Part, type ToolCallPart, toolCallsIn } from './protocol.js';
 import type { Records } from './records.js';
 import { type Offer, offerOf, StandIns } from './stand-ins.js';
 import type { Steps } from './steps.js';
@@ -36,7 +37,6 @@ export interface Pending extends Requested {
   readonly offer: Offer | undefined;
   /** Whether a sub-agent has asked for it. */
   readonly isNested: boolean;
-  /** The step of the model call that reports its result. */
   readonly next: string;
   /** How far the SDK has taken it. The SDK does not ask for 'cleared' if its setting `toolApproval` decides. */
   readonly stages: Set<'parsed' | 'cleared'>;
@@ -223,6 +223,11 @@ export class ToolCalls {
       }
       this.corrections.addOutput(sent[place]!, derived, output);
     };
+    for (const [place, { part, told }] of calls.entries()) {
+      const derived = results.find(({ toolCallId }) => toolCallId === part.toolCallId)?.output as Part | undefined;
+      if (told !== undefined && derived?.type === 'error-text')
+        this.corrections.addOutput(sent[place]!, derived, { ...derived, value: told });
+    }
     await Promise.all(skipped.map(settle));
     return Object.keys(rejected).length > 0 ? rejected : undefined;
   }

@@ -15,17 +15,21 @@ import {
   taskResult,
 } from '../agent/durable/waits.js';
 import type { RetryPolicy } from '../base/async/retry.js';
-import { errorMessage } from '../base/errors/record.js';
+import { errorMessage, errorRecord } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
+import { ToolFailed } from '../features/models/errors.js';
+import { outcomeOfStep, parsedInput, streamIdOf } from '../features/workflows/tool-calls.js';
+import { effectsText, toolFailureOf } from '../features/workflows/tool-failures.js';
 import { afterWait, inRound, type Round } from './aborts.js';
-import { Chunks, linkSubtask, streamIdOf, toolError, toolOutput } from './chunks.js';
+import { Chunks, linkSubtask, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
 import type { Corrections } from './corrections.js';
 import { enclosingCall, inCall } from './enclosing.js';
 import { copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
+import { conversationOf, turnOf } from './in-chat.js';
 import type { Pipe } from './pipe.js';
 import { outsidePipes } from './pipes.js';
-import { type Part, parsedInput, type ToolCallPart } from './protocol.js';
+import type { Part, ToolCallPart } from './protocol.js';
 import type { Recorded } from './stand-ins.js';
 import type { Steps } from './steps.js';
 import type { Caller } from './tool-calls.js';
@@ -94,6 +98,10 @@ export interface Requested {
   /** The following are unset if no durable model has asked for the call. */
   readonly part?: ToolCallPart;
   readonly round?: Round;
+  /** The step of the model call that reports its result. */
+  readonly next?: string;
+  /** Set by a failure: what the model is told instead of the error that the SDK and the stream get. */
+  told?: string;
   /** The history has its input, unless that is what the model wrote. Older histories have it only with a result. */
   readonly recordsInput?: boolean;
   /** The setting `toolApproval` asks for a person. */
@@ -105,7 +113,7 @@ type Kind = 'abort' | 'answer' | 'approve' | 'ask' | 'check' | `input${number | 
 
 /** What the model is told about a call that was not approved. */
 class NotApproved extends Error {
-  constructor({ outcome, comment }: Decision) {
+  constructor({ outcome }: Decision, comment: string | undefined) {
     const why = outcome === 'expired' ? 'nobody approved it in time' : 'a person refused it';
     super(`The tool was not called, because ${why}${comment ? `: ${comment}` : '.'}`);
   }
@@ -167,8 +175,8 @@ export class ToolRun {
       } catch (error) {
         // The SDK would pass any error on to the model, and continue the loop.
         if (steps.context.signal.aborted || isControlError(error)) return steps.abort(error);
-        const isDenied = error instanceof NotApproved;
-        await this.#report((id) => (isDenied ? { type: 'tool-output-denied', toolCallId: id } : toolError(id, error)));
+        if (!(error instanceof NotApproved)) throw await this.#fail(error);
+        await this.#report((toolCallId) => ({ type: 'tool-output-denied', toolCallId }));
         throw error;
       }
     });
@@ -178,7 +186,10 @@ export class ToolRun {
   retell(parsed: unknown): Promise<Part> {
     return this.perform({ tool: {} }, parsed, {}).then(
       ({ output, told }) => told ?? modelOutputOf(output),
-      (error) => (isControlError(error) ? Promise.reject(error) : { type: 'error-text', value: errorMessage(error) }),
+      (error) =>
+        isControlError(error)
+          ? Promise.reject(error)
+          : { type: 'error-text', value: this.#call.told ?? errorMessage(error) },
     );
   }
 
@@ -260,7 +271,40 @@ export class ToolRun {
           question: `Call ${this.#name} with ${shown(input, this.#call.part)}?`,
         });
     await this.#reportApproval(decision.outcome);
-    if (!decision.approved) throw new NotApproved(decision);
+    if (!decision.approved) throw new NotApproved(decision, await this.#reasonFor(decision));
+  }
+
+  /** In a chat, the model would repeat a staff member's reason to the user. */
+  async #reasonFor({ comment, by }: Decision): Promise<string | undefined> {
+    const { context } = this.#steps;
+    if (comment === undefined || conversationOf(context) === undefined) return comment;
+    const turn = await this.#steps.holding(turnOf(context)).catch(this.#steps.abort);
+    return turn !== undefined && by === turn.user ? comment : undefined;
+  }
+
+  /** Resolves to the error for the SDK, which passes it to the application's stream. */
+  async #fail(error: unknown): Promise<unknown> {
+    const [steps, call] = [this.#steps, this.#call];
+    const { context } = steps;
+    const failure = conversationOf(context) && !call.round?.signal?.aborted && toolFailureOf(errorRecord(error));
+    const isHidden = failure && (failure.isInternal || context.client.marks.defaults.hidesToolErrors);
+    const shown = isHidden ? ToolFailed(failure.forUser, { cause: error }) : error;
+    const effects = await this.#report((id) => toolError(id, shown), this.#effects());
+    if (isHidden || effects) call.told = (isHidden ? failure.forModel : errorMessage(error)) + (effects ?? '');
+    return shown;
+  }
+
+  /** Reads what the sub-agent of a failed call has done. Undefined if it has none, or the model has been told without it. */
+  #effects(): (() => Promise<string>) | undefined {
+    const [steps, { next }] = [this.#steps, this.#call];
+    const entry = steps.ended(this.step('tool'));
+    if (entry === undefined || next === undefined) return undefined;
+    if (steps.hasBegun(next) && !steps.knows(this.step('report'))) return undefined;
+    const progress = steps.progress();
+    if (entry.kind !== 'task' && ![...progress.steps.values()].some(({ within }) => within === entry.name))
+      return undefined;
+    const { client, id } = steps.context;
+    return async () => effectsText((await outcomeOfStep(client.instance, id, progress, entry.name)).inner);
   }
 
   async #execute({ tool, task }: Definition, input: unknown, options: CallOptions): Promise<Outcome> {
@@ -272,6 +316,9 @@ export class ToolRun {
       throw error;
     };
     if (recorded === undefined && this.#call.pipe !== undefined) await this.#shown(UNSHOWN_MS.tool);
+    // A cancellation drops the chunks that are not stored, and readers would conclude that the tool was not called.
+    if (recorded === undefined && this.#call.streamId !== undefined)
+      await steps.holding(Promise.resolve((steps.context as Attempt).calls.storeOutput()));
     await this.#relink(step);
     if (recorded === undefined ? task === undefined : recorded.kind === 'step')
       return fromExact(
@@ -371,11 +418,16 @@ export class ToolRun {
     await show();
   }
 
-  /** Emits a chunk about the call in a step of its own. */
-  async #report(chunk: (streamId: string) => Part): Promise<void> {
-    const [steps, { streamId }] = [this.#steps, this.#call];
-    if (streamId === undefined || this.#call.pipe !== undefined) return;
-    await steps.code(this.step('report'), () => new Chunks(steps.context).emit(chunk(streamId))).catch(steps.abort);
+  /** Emits a chunk about the call in a step of its own, which also records the result of `read`. */
+  async #report(chunk: (streamId: string) => Part, read?: () => Promise<string>): Promise<string | undefined> {
+    const [steps, { streamId, pipe }] = [this.#steps, this.#call];
+    const emits = streamId !== undefined && pipe === undefined;
+    if (!emits && read === undefined) return undefined;
+    const report = async (): Promise<string | undefined> => {
+      if (emits) await new Chunks(steps.context).emit(chunk(streamId));
+      return read?.();
+    };
+    return steps.code(this.step('report'), report).catch(steps.abort);
   }
 }
 

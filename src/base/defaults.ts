@@ -24,6 +24,7 @@ const SINCE = {
   chargesAllModels: '0.3',
   streamsBudgetQuestions: '0.3',
   cancelledKeepsSlots: '0.3',
+  hidesToolErrors: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;
 
 export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;

@@ -5,7 +5,7 @@ import { isOutcomesStep } from '../agent/durable/context-steps.js';
 import type { Step } from '../agent/durable/step.js';
 import { decodeValue } from '../agent/durable/values.js';
 import { digestsIn } from '../ai/past.js';
-import { type Answer, parsedInput, toolCallsIn } from '../ai/protocol.js';
+import { type Answer, toolCallsIn } from '../ai/protocol.js';
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import type { Amounts } from '../features/budgets/contract.js';
@@ -21,6 +21,7 @@ import {
 import { shownStep } from '../features/workflows/mismatch.js';
 import { type ModelResult, parseAiStep } from '../features/workflows/model-steps.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
+import { parsedInput } from '../features/workflows/tool-calls.js';
 import type { Action, RehearsedCall, Take } from './contract.js';
 import { shortened } from './entries.js';
 

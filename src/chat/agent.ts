@@ -5,19 +5,18 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
-import { type Durable, durable, streamAnswer } from '../ai/durable.js';
+import { type Durable, durable, streamAnswer, withholdResults } from '../ai/durable.js';
 import { errorMessage } from '../base/errors/record.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
 import type { Turn } from '../features/conversations/contract.js';
 import { MessagesRefused, TurnClosed } from '../features/conversations/errors.js';
-import { keptOf, progressOf, settleConversation, submissionOf } from '../features/conversations/turns.js';
+import { keptOf, progressOf, remember } from '../features/conversations/turns.js';
 import type { Instance } from '../features/instance.js';
 import { isFinal } from '../features/tasks/contract.js';
-import { withResults } from './calls.js';
-import { historyOf, isRefusal } from './history.js';
-import { isForPage, type ToolResult } from './protocol.js';
+import { type Recalled, recall } from './recall.js';
+import { refusalIn } from './refusals.js';
 
 const windowTurns = z.int().min(0).max(1000).default(20);
 
@@ -38,7 +37,7 @@ export type TurnInput = z.infer<typeof turnInput>;
 export interface ChatTurn<Message extends UIMessage = UIMessage, Data = unknown> {
   /** The turns within the window, and then the new message. Pass them to convertToModelMessages(). */
   readonly messages: Message[];
-  /** Whether the conversation has earlier turns than those. */
+  /** Whether the conversation has earlier turns than those: beyond the window, or left out after a model's refusal. */
   readonly isTruncated: boolean;
   /** Makes model calls and tool calls steps of this turn. */
   readonly ai: Durable;
@@ -87,13 +86,18 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
   async function run({ conversation, user, tenant, data }: TurnInput, flow: Flow): Promise<unknown> {
     const { instance } = flow.context.client;
     const turn = await admit(instance, conversation, flow.id);
-    const history = await flow.step('history', (): unknown => readHistory(instance, conversation, turn!, window));
+    const read = (): unknown => recall(instance, conversation, turn!, window, flow.context.signal);
+    const { modelOutputs = [], ...recalled } = (await flow.step('history', read)) as Recalled;
     const ai = durable(flow);
-    const seen = history as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
+    withholdResults(flow, recalled.messages, modelOutputs);
+    const seen = recalled as unknown as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
     const text = await streamAnswer(flow, () =>
       answer({ ...seen, ai, flow, conversation, user, tenant, data: data as Data }),
-    ).catch((cause) => {
-      throw isRefusal(cause, instance.ports.clock.now()) ? MessagesRefused(errorMessage(cause), { cause }) : cause;
+    ).catch(async (cause) => {
+      const refusal = refusalIn(cause, instance.ports.clock.now());
+      if (refusal === undefined) throw cause;
+      if (turn !== undefined) await remember(instance, conversation, flow.id, { isTooLong: refusal === 'too long' });
+      throw MessagesRefused(errorMessage(cause), { cause });
     });
     await flow.step('save answer', () => save(flow.context as Attempt, conversation, turn!));
     return text;
@@ -115,33 +119,16 @@ async function admit({ ports }: Instance, id: string, task: string): Promise<Tur
   if (turn === undefined) throw TurnClosed(id, 'the conversation does not exist. Only its route can start a turn');
   if (turn.state === 'stopped') throw TurnClosed(id, 'it was stopped');
   if ((await conversations.find(id))?.turns !== turn.number) throw TurnClosed(id, 'the user has written since');
-  return conversations.change(id, turn.number, 'failed', { state: 'open', answer: keptOf(turn) });
-}
-
-async function readHistory(instance: Instance, id: string, turn: Turn, window: number) {
-  const read = () => instance.ports.conversations.turns(id, { before: turn.number, limit: window + 1 });
-  let earlier = await read();
-  // By the order key, their tasks have ended.
-  if (earlier.some(({ state }) => state === 'open')) earlier = await settleConversation(instance, id).then(read);
-  if (earlier.some(({ state }) => state === 'open')) throw TurnClosed(id, 'an earlier turn has not ended');
-  const previous = earlier.at(-1);
-  // The user has written before the page could continue that answer.
-  if (previous?.state === 'completed' && previous.answer.parts.some(isForPage)) {
-    const answer = withResults(previous.answer, (submissionOf(turn).results ?? []) as ToolResult[]);
-    await instance.ports.conversations.change(id, previous.number, 'completed', { state: 'completed', answer });
-    earlier = earlier.with(-1, { ...previous, answer });
-  }
-  const isTruncated = earlier.length > window;
-  return { messages: historyOf(earlier.slice(isTruncated ? 1 : 0), turn), isTruncated };
+  return conversations.change(id, turn.number, 'failed', { state: 'open', answer: keptOf(turn), memory: turn.memory });
 }
 
 async function save(attempt: Attempt, id: string, turn: Turn): Promise<void> {
   const { instance } = attempt.client;
-  const { answer } = await progressOf(instance, turn, { isComplete: true });
+  const { answer, memory } = await progressOf(instance, id, turn, { isComplete: true });
   // If Redis has lost the stream meanwhile, the next attempt rebuilds the answer.
   await attempt.openChunks().confirm();
   const change = (from: Turn['state']) =>
-    instance.ports.conversations.change(id, turn.number, from, { state: 'completed', answer });
+    instance.ports.conversations.change(id, turn.number, from, { state: 'completed', answer, memory });
   // A reader may have saved the failure of this task while its dead letter was being replayed.
   if ((await change('open'))?.state === 'failed') await change('failed');
 }

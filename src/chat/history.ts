@@ -1,74 +1,59 @@
-// The messages that a turn's code receives.
-//
-// Invariant: no turn, however it ended, keeps a model from accepting these messages more than once.
-import { clip } from '../base/clip.js';
-import { failedResponseIn } from '../base/errors/failed-response.js';
-import { propertyOf } from '../base/errors/record.js';
-import { causesOf } from '../base/errors/retry-advice.js';
-import type { ChatMessage, MessagePart, Turn } from '../features/conversations/contract.js';
-import { MessagesRefused } from '../features/conversations/errors.js';
-import { keptOf, submissionOf } from '../features/conversations/turns.js';
+// The messages that a turn's code receives. A turn reaches a model as it happened or not at all, apart from the files
+// and tool results that the model has refused (refusals.ts).
+import type { ChatMessage, Cut, MessagePart, Turn } from '../features/conversations/contract.js';
+import { answerForModel, withError } from '../features/conversations/memory.js';
+import { keptOf, memoryOf, submissionOf } from '../features/conversations/turns.js';
 import { isCall, withoutOpenCalls } from './calls.js';
+import { isRefused } from './refusals.js';
 
 /** These parts are for the page. A sub-agent's result is that of its tool call. */
 const FOR_THE_PAGE = ['data-approval', 'data-agent', 'data-budget'];
-/** How much remains of each text and tool result that a model has refused. */
-const MAX_REFUSED_CHARS = 4000;
-/** The SDK's own errors about files. */
-const UNUSABLE = /^AI_(Download|InvalidDataContent|UnsupportedFunctionality)Error$/;
+const REFUSED_RESULT = 'The tool has run, but its result is omitted, because the model refused the request with it.';
 
-/** Whether the messages may be the cause of this error. */
-export function isRefusal(error: unknown, nowMs: number): boolean {
-  const chain = causesOf(error);
-  if (chain.some((cause) => UNUSABLE.test(String(propertyOf(cause, 'name'))))) return true;
-  if (!chain.some((cause) => propertyOf(cause, 'code') === 'MODEL_CALL_FAILED')) return false;
-  const { meaning, status } = failedResponseIn(chain, nowMs) ?? {};
-  return meaning === 'too_large' || (meaning === 'bad_request' && status !== 404);
-}
-
-/** Whether a model has refused the messages of this turn, or of the turn that it repeats. */
-export const isRefused = (turn: Turn): boolean =>
-  turn.error?.code === MessagesRefused.code || submissionOf(turn).isRefused === true;
-
-export function historyOf(earlier: readonly Turn[], turn: Turn): ChatMessage[] {
-  // Providers do not say which message they refuse.
-  const refused = [...earlier, turn].findLastIndex(isRefused);
-  const turns = earlier.map(({ question, answer }) => [question, ...answerOf(withoutOpenCalls(answer))]);
-  const own = [turn.question, ...answerOf(keptOf(turn))];
-  return [
-    ...turns.flatMap((messages, index) => (index > refused ? messages : messages.map(asText))),
-    // Providers expect a user's message or tool results last.
-    ...(refused < turns.length ? own : [asText({ ...turn.question, parts: own.flatMap(({ parts }) => parts) })]),
-  ];
-}
-
-/** Short text is the one form that every model accepts. */
-function asText(message: ChatMessage): ChatMessage {
-  const parts = message.parts.flatMap((part): MessagePart | [] => {
-    const { type, text, filename, mediaType, toolName, input, output, errorText } = part;
-    if (type === 'text') return { type, text: shortened(String(text)) };
-    if (type === 'file') return note(`The file ${filename ?? `of the type ${mediaType}`} is omitted.`);
-    if (!isCall(part)) return type.startsWith('data-') ? part : [];
-    const result = errorText === undefined ? `Result: ${jsonOf(output)}` : `Error: ${jsonOf(errorText)}`;
-    return note(`The tool ${toolName ?? type.slice('tool-'.length)} was called with ${jsonOf(input)}. ${result}`);
+/** `earlier`: the turns of the window, without those before `cut.from`. */
+export function historyOf(earlier: readonly Turn[], turn: Turn, cut: Cut): ChatMessage[] {
+  const past = earlier.flatMap((each) => {
+    const answer = answerOf(each, withoutOpenCalls(each.answer), isRefused(each));
+    // Any answer shows that the model has accepted the message.
+    if (isRefused(each) && answer.length === 0) return [];
+    const messages = [each.question, ...answer];
+    return each.number < cut.filesFrom ? messages.map(withoutFiles) : messages;
   });
-  return { ...message, parts };
+  return [...past, turn.question, ...answerOf(turn, keptOf(turn), false)];
 }
-
-const jsonOf = (value: unknown): string => shortened(JSON.stringify(value ?? null));
-
-const shortened = (text: string): string =>
-  text.length <= MAX_REFUSED_CHARS ? text : `${clip(text, MAX_REFUSED_CHARS)} [The rest is omitted.]`;
-
-const note = (text: string): MessagePart => ({ type: 'text', text: `[${text}]` });
 
 /** Empty if the answer has nothing for a model. */
-function answerOf(answer: ChatMessage): ChatMessage[] {
-  const parts = answer.parts
-    .filter(({ type }) => !FOR_THE_PAGE.includes(type))
-    .map((part) => (part.type === 'data-omitted' ? note('A part of this answer is missing.') : part));
+function answerOf(turn: Turn, shown: ChatMessage, isRefusedNow: boolean): ChatMessage[] {
+  const { kept, isRefused: wasRefused } = submissionOf(turn);
+  const refused = new Set([
+    ...(wasRefused ? lastCalls(shown.parts.slice(0, kept)) : []),
+    ...(isRefusedNow ? lastCalls(shown.parts) : []),
+  ]);
+  const answer = answerForModel(shown, memoryOf(turn));
+  const parts = answer.parts.flatMap((part) => {
+    if (part.type === 'data-omitted') return note('A part of this answer is missing.');
+    if (part.state === 'output-available' && refused.has(part.toolCallId)) return withError(part, REFUSED_RESULT);
+    return FOR_THE_PAGE.includes(part.type) ? [] : part;
+  });
   return parts.some(isContent) ? [{ ...answer, parts }] : [];
 }
+
+/** The calls whose results no request has had before the last one. */
+function lastCalls(parts: readonly MessagePart[]): unknown[] {
+  const upToLast = parts.slice(0, parts.findLastIndex(isCall) + 1);
+  return upToLast
+    .slice(upToLast.findLastIndex(({ type }) => type === 'step-start') + 1)
+    .flatMap((part) => (isCall(part) && !part.providerExecuted ? [part.toolCallId] : []));
+}
+
+const withoutFiles = (message: ChatMessage): ChatMessage => ({
+  ...message,
+  parts: message.parts.map((part) =>
+    part.type === 'file' ? note(`The file ${part.filename ?? `of the type ${part.mediaType}`} is omitted.`) : part,
+  ),
+});
+
+const note = (text: string): MessagePart => ({ type: 'text', text: `[${text}]` });
 
 const isContent = (part: MessagePart): boolean =>
   isCall(part) || part.type === 'file' || (part.type === 'text' && String(part.text).trim() !== '');

@@ -20,6 +20,8 @@ export interface Snapshot {
   readonly before?: number;
   /** Whether the latest turn is open. */
   readonly isOpen: boolean;
+  /** A tool of a turn that has ended is still running. Its result changes no revision until the turn is read again. */
+  readonly hasRunningTools?: true;
 }
 
 /** Sent as server-sent events. They are complete if the last chunk is `finish`, `abort` or `error`. */
@@ -29,6 +31,8 @@ export type TurnEvent =
   /** The id of the answer, and the parts that it has taken over from an earlier turn. */
   | { readonly type: 'start'; readonly id: string; readonly kept: readonly UiChunk[] }
   | { readonly type: 'chunks'; readonly chunks: readonly UiChunk[] }
+  /** Changes of data parts while no agent writes to the stream. Another connection need not repeat them. */
+  | { readonly type: 'status'; readonly chunks: readonly UiChunk[] }
   /** Some of the chunks so far were discarded. */
   | { readonly type: 'reset' };
 
@@ -54,6 +58,14 @@ export interface ChatApproval {
   readonly toolName: string;
   /** The input of that call. */
   readonly input: unknown;
+}
+
+/** The data of the part `data-delay`, which an open answer gets while a deployment, a pause or a rate limit holds it. */
+export interface ChatDelay {
+  /** False once the answer continues. */
+  readonly isDelayed: boolean;
+  /** A sentence for the user. */
+  readonly message: string;
 }
 
 /** The data of the part `data-ending`, the last one of an answer that was stopped or has failed. */

@@ -378,9 +378,9 @@ describe('failures', () => {
       url: 'data:image/png;base64,AA==',
     } as const;
     await page.chat.sendMessage({ text: 'look', files: [file] });
-    expect(page.chat.error?.message).toContain('without its files');
+    expect(page.chat.error?.message).toContain('without this message');
     for (const text of ['hello', 'again']) await page.say(text);
-    expect(lastPrompt()[0]!.content).toMatchObject([{ text: '[The file a.png is omitted.]' }, { text: 'look' }]);
+    expect(lastPrompt()[0]!.content).toMatchObject([{ text: 'hello' }]);
     expect(page.lines().at(-1)).toBe('You said: again');
   });
 
@@ -390,7 +390,7 @@ describe('failures', () => {
     await page.say('find all');
     await page.chat.regenerate();
     await page.say('hello');
-    await page.shows('find all', /output-available \| I have a part of the result.$/, 'hello', 'You said: hello');
+    await page.shows('find all', /output-available \| find failed: The tool has run, but/, 'hello', 'You said: hello');
     expect(effects).toEqual(['find all']);
   });
 

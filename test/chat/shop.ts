@@ -23,7 +23,6 @@ const TOOLS: Record<string, string> = { refund: 'refund', find: 'find', billing:
 function reply({ text, toolResults, prompt }: ScriptedRequest): ScriptedReply {
   if (/"type":"file"|x{5000}/.test(JSON.stringify(prompt)))
     return { error: Object.assign(new Error('Invalid content.'), { statusCode: 400, isRetryable: false }) };
-  if (text.includes('was called with')) return 'I have a part of the result.';
   const [verb = '', order = ''] = text.split(' ');
   const [result] = toolResults;
   if (result !== undefined) return `${result.name} ${result.isError ? 'failed' : 'gave'}: ${result.output}`;

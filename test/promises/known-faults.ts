@@ -12,13 +12,6 @@ export interface KnownFault extends Cells {
 }
 
 export const KNOWN_FAULTS: Record<string, KnownFault> = {
-  'sub-agent-effects-forgotten': {
-    description: 'The model is not told what a sub-agent did before it failed or was stopped, so a chat pays again.',
-    ways: ['sub-agent', 'chat'],
-    under: ['outage', 'replay', 'cancel', 'timeouts'],
-    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
-    witness: 'chat outage@answer',
-  },
   'stopped-tool-forgotten': {
     description: 'A chat forgets the result of a tool that was running at Stop, and calls the tool again.',
     ways: ['chat'],

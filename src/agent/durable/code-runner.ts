@@ -33,6 +33,8 @@ export interface CodeRunnerDeps {
   readonly track: (set: Set<Promise<void>>, work: () => Promise<void>) => void;
   /** Calls `next`, the retry of that step, at that time, unless the attempt has ended or was suspended. */
   readonly retryAt: (name: string, time: number, next: () => Promise<void>) => void;
+  /** The steps in whose code a step has begun. */
+  readonly around: (name: string) => readonly string[];
   readonly failure: (name: string, error: unknown) => StepEnd;
   readonly finish: (step: CodeStep<unknown>, end: StepEnd, beganAt: number) => Promise<void>;
 }
@@ -86,13 +88,15 @@ export class CodeRunner {
       await history.append([
         { kind: 'wait', step: name, for: 'step', at, ...runner, undo, identity: step.role?.identity },
       ]);
-      if (host.signal.aborted) return this.#withdraw(step, interrupted);
+      if (host.signal.aborted) return this.#withdraw(step, interrupted).then(() => this.#recordHalt(name));
     }
     const run = (): Promise<void> =>
       new Promise<void>((resolve, reject) => {
         this.#abandons.set(name, resolve);
         this.#run(step, at, interrupted).then(resolve, reject);
-      }).finally(() => this.#abandons.delete(name));
+      })
+        .finally(() => this.#abandons.delete(name))
+        .then(() => (host.signal.aborted ? this.#recordHalt(name) : undefined));
     // The guard must not wait for abandoned code either.
     this.#deps.track(this.running, () => host.workGuard?.around(run) ?? run());
   }
@@ -188,6 +192,15 @@ export class CodeRunner {
       ...this.#deps.failure(name, error),
       ...(undo !== undefined && { ...encodePartially(value), undo: true }),
     };
+  }
+
+  /** The next turn of a chat waits for running tools. A step without a result also stops the code around it. */
+  async #recordHalt(name: string): Promise<void> {
+    const { history, around } = this.#deps;
+    const { progress } = history;
+    if (progress.steps.has(name)) return;
+    const halted = [name, ...around(name)].filter((each) => progress.roleOf(each) === 'tool');
+    if (halted.length > 0 && (await this.#hasTaskEnded())) await history.append([{ kind: 'final', steps: [], halted }]);
   }
 
   async #hasTaskEnded(): Promise<boolean> {

@@ -183,6 +183,7 @@ export class Execution implements Engine {
           return next();
         });
       },
+      around: (name) => this.#nested.around(name),
       failure: (name, error) => this.#failure(name, error),
       finish: (step, end, at) => (this.#disturbed.has(step.name) ? Promise.resolve() : this.#finish(step, end, at)),
     });

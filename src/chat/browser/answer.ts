@@ -49,8 +49,8 @@ async function receive(response: Response, delivered: string[], receiver: Receiv
     if (event.type === 'messages') receiver.onMessages(event);
     if (event.type === 'start')
       opening = [{ type: 'start', messageId: event.id }, ...(receiver.continues ? [] : event.kept)];
-    if (event.type !== 'chunks') continue;
-    for (const chunk of [...opening, ...event.chunks]) {
+    if (event.type !== 'chunks' && event.type !== 'status') continue;
+    for (const chunk of event.type === 'chunks' ? [...opening, ...event.chunks] : opening) {
       const text = JSON.stringify(chunk);
       if (position === delivered.length) {
         delivered.push(text);
@@ -60,6 +60,7 @@ async function receive(response: Response, delivered: string[], receiver: Receiv
       if (LAST_TYPES.includes(chunk.type)) return true;
     }
     opening = [];
+    if (event.type === 'status') for (const chunk of event.chunks) receiver.onChunk(chunk);
   }
   return undefined;
 }

@@ -218,6 +218,11 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     return work.finally(() => this.#work.delete(work));
   }
 
+  #pollAgain(signal: AbortSignal): Promise<void> {
+    this.#revision = undefined;
+    return pause(3, signal);
+  }
+
   async #follow(page: Page, following: AbortSignal): Promise<void> {
     let [failures, resumes, hasShownError, hasMessages] = [0, 0, false, false];
     for (let isFirst = true; !following.aborted; isFirst = false) {
@@ -246,6 +251,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
         for (const { toolCallId } of calls) this.#calls.add(toolCallId);
         if (snapshot.isOpen || hasNewCall || hasShownError || this.#error !== undefined) await page.chat.resumeStream();
+        else if (snapshot.hasRunningTools) await this.#pollAgain(signal);
         else this.#revision = snapshot.revision;
         hasShownError = false;
       } catch (error) {

@@ -11,8 +11,8 @@ import type { Visit } from './visit.js';
 /** A part is shown a moment before its task waits, and changes a moment after the decision. */
 const DELAYS_MS = [20, 50, 100, 200, 400, 800, 1500];
 
-async function approvalsOf({ instance }: Visit, turn: Turn): Promise<ChatApproval[]> {
-  const { answer } = turn.state === 'open' ? await progressOf(instance, turn) : turn;
+async function approvalsOf({ instance, conversation }: Visit, turn: Turn): Promise<ChatApproval[]> {
+  const { answer } = turn.state === 'open' ? await progressOf(instance, conversation.id, turn) : turn;
   return answer.parts.flatMap(({ type, data }) => (type === 'data-approval' ? [data as ChatApproval] : []));
 }
 

@@ -8,17 +8,19 @@ import {
 } from '../../features/conversations/contract.js';
 import { ConversationBusy } from '../../features/conversations/errors.js';
 import {
+  memoryOf,
   readTurns,
   type Submission,
   settleConversation,
   stopTurns,
+  submissionOf,
   submitTurn,
 } from '../../features/conversations/turns.js';
 import { toSpec } from '../../features/tasks/client.js';
 import type { TurnInput } from '../agent.js';
 import { finishedSteps, withResults } from '../calls.js';
-import { isRefused } from '../history.js';
 import { isForPage } from '../protocol.js';
+import { isRefused } from '../refusals.js';
 import { idOf } from './access.js';
 import { refuseWaiting } from './approvals.js';
 import type { Sending } from './requests.js';
@@ -28,7 +30,7 @@ const MAX_OPEN_TURNS = 10;
 const MAX_TITLE_CHARS = 120;
 const SEARCH_PAGE = 50;
 
-interface Plan extends Pick<Submission, 'isRefused' | 'results'> {
+interface Plan extends Pick<Submission, 'isRefused' | 'results' | 'memory'> {
   readonly task: string;
   readonly question: ChatMessage;
   /** What the answer begins with. */
@@ -111,15 +113,21 @@ async function continuation(
   return repeating(turn, idOf(conversation.id, 'results', turn.task), withResults(turn.answer, results));
 }
 
-const repeating = (turn: Turn, task: string, answer: Partial<ChatMessage>): Plan => ({
-  task,
-  question: turn.question,
-  answer,
-  replaces: turn.number,
-  ...(isRefused(turn) && { isRefused: true }),
-});
+function repeating(turn: Turn, task: string, answer: Pick<ChatMessage, 'parts'>): Plan {
+  const { calls, running } = memoryOf(turn);
+  const { kept, isRefused: wasRefused } = submissionOf(turn);
+  return {
+    task,
+    question: turn.question,
+    answer,
+    replaces: turn.number,
+    ...((isRefused(turn) || (wasRefused && answer.parts.length === kept)) && { isRefused: true }),
+    memory: { calls, running },
+  };
+}
 
-function submissionFor({ conversation, access }: Visit, { question, answer, isRefused, results }: Plan): Submission {
+function submissionFor({ conversation, access }: Visit, plan: Plan): Submission {
+  const { question, answer, isRefused, results, memory } = plan;
   const { user, tenant, data, labels, budget, priority, limits } = access;
   const input: TurnInput = {
     conversation: conversation.id,
@@ -137,6 +145,7 @@ function submissionFor({ conversation, access }: Visit, { question, answer, isRe
     kept: answer?.parts?.length ?? 0,
     isRefused,
     results,
+    memory,
   };
 }
 

@@ -1,7 +1,7 @@
 // A conversation as its page shows it.
 import { onAbort } from '../../base/async/on-abort.js';
 import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
-import { readTurns } from '../../features/conversations/turns.js';
+import { memoryOf, readTurns } from '../../features/conversations/turns.js';
 import type { Instance } from '../../features/instance.js';
 import { messageForUser } from '../../features/output/projections.js';
 import { Wakeups } from '../../features/output/wakeups.js';
@@ -26,7 +26,9 @@ export async function snapshot(visit: Visit, before?: number): Promise<Snapshot>
   const revision = await revisionOf(visit);
   const { turns, ...earlier } = await readPage(visit, before);
   const messages = turns.flatMap((turn) => messagesOf(visit, turn));
-  return { revision, messages, ...earlier, isOpen: turns.at(-1)?.state === 'open' };
+  const hasRunningTools = turns.some((turn) => memoryOf(turn).running !== undefined);
+  const isOpen = turns.at(-1)?.state === 'open';
+  return { revision, messages, ...earlier, isOpen, ...(hasRunningTools && { hasRunningTools }) };
 }
 
 export const revisionOf = async ({ instance, conversation }: Visit): Promise<number> =>

@@ -7,6 +7,7 @@ import { uiChunks } from '../../features/output/web/read.js';
 import type { TurnEvent } from '../protocol.js';
 import type { Sent } from './send.js';
 import { endingOf, messagesOf, PAGE_TURNS, readPage } from './snapshot.js';
+import { withStatus } from './status.js';
 import type { Visit } from './visit.js';
 
 /** useChat streams only the last message, so earlier answers are sent whole, at most this often. */
@@ -32,7 +33,13 @@ export async function* turnEvents(
     const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
     return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
   }
-  for await (const chunks of uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal })) {
+  const pages = uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal });
+  for await (const event of withStatus(instance, turn.task, pages)) {
+    if (event.type === 'status') {
+      yield event;
+      continue;
+    }
+    const { chunks } = event;
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
     if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
       yield { type: 'chunks', chunks };

@@ -56,7 +56,7 @@ export class Conversations {
     const turns = await readTurns(this.#instance, validate(conversationId, id, 'The conversation'), query);
     const found = await this.#instance.ports.conversations.find(id);
     await this.#markReader(found);
-    return found && { ...found, items: turns.map(({ submission: _, ...turn }) => turn) };
+    return found && { ...found, items: turns.map(({ submission: _, memory: _memory, ...turn }) => turn) };
   }
 
   /**

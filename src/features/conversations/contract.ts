@@ -37,6 +37,43 @@ export type Conversation = z.infer<typeof conversation>;
 export const TURN_STATES = ['open', 'completed', 'stopped', 'failed'] as const;
 export type TurnState = (typeof TURN_STATES)[number];
 
+/** What a model is told about a tool call, if the answer does not show it. */
+export interface ToldCall {
+  readonly id: string;
+  /** Replaces the part of the call. */
+  readonly part?: MessagePart;
+  /** Set if the tool has toModelOutput(): its result, or null if that is not recorded. */
+  readonly modelOutput?: unknown;
+}
+
+/** The numbers of the first turn that a model gets, and of the first whose files it gets. */
+export interface Cut {
+  readonly from: number;
+  readonly filesFrom: number;
+}
+
+/** The search for the part of the history that a model refuses. See src/chat/refusals.ts. */
+export interface CutSearch {
+  readonly settled: Cut;
+  /** This turn sends less than `settled`. */
+  readonly trial?: Cut | undefined;
+  /** The trial of the previous turn, which the model has accepted. */
+  readonly accepted?: Cut | undefined;
+  readonly followsRefusal?: true | undefined;
+}
+
+/** What later turns need from the history of a turn's task, which expires long before the conversation. */
+export interface TurnMemory {
+  readonly calls?: readonly ToldCall[] | undefined;
+  /** The tasks whose tools were running when their turn ended. `isWhole`: the answer lacks no call that it should have. */
+  readonly running?:
+    | readonly { readonly task: string; readonly since: number; readonly isWhole: boolean }[]
+    | undefined;
+  readonly search?: CutSearch | undefined;
+  /** The model has refused the request for its length. */
+  readonly isTooLong?: boolean | undefined;
+}
+
 export const turn = z.object({
   number: z.int().meta({ description: 'From 1, without gaps.' }),
   task: z.string().meta({ description: 'The workflow that answers.' }),
@@ -49,7 +86,7 @@ export const turn = z.object({
   replaced: z.literal(true).optional().meta({ description: 'An edit or a new answer has replaced this turn.' }),
   submission: z.record(z.string(), z.unknown()).meta({ description: 'The input and options of the workflow.' }),
 });
-export type Turn = z.infer<typeof turn>;
+export type Turn = z.infer<typeof turn> & { readonly memory?: TurnMemory | undefined };
 
 export const conversationId = z
   .string()

@@ -38,5 +38,5 @@ export const MessagesRefused = defineError(
   'MESSAGES_REFUSED',
   { status: 422, retryable: false },
   (why: string) =>
-    `The model cannot accept this request: ${why}. Later turns get these messages as shortened text, without their files.`,
+    `The model cannot accept this request: ${why}. Later turns omit this message. If the request was too long or refusals continue, they also omit earlier files and turns.`,
 );

@@ -34,7 +34,8 @@ export const aboutText = ({ chat, tenant, owner, key }: ConversationName, title:
 export const requestText = ({ task, user, question, submission }: NewTurn): string =>
   JSON.stringify({ task, user, question, submission });
 
-export const outcomeText = ({ answer, error }: Omit<TurnChange, 'state'>): string => JSON.stringify({ answer, error });
+export const outcomeText = ({ answer, error, memory }: Omit<TurnChange, 'state'>): string =>
+  JSON.stringify({ answer, error, memory });
 
 const timeText = (ms: number): string => new Date(ms).toISOString();
 

@@ -5,7 +5,7 @@ import type { Conversation, Turn, TurnState } from './contract.js';
 
 export type ConversationName = Pick<Conversation, 'id' | 'chat' | 'tenant' | 'owner' | 'key'>;
 export type NewTurn = Pick<Turn, 'task' | 'user' | 'question' | 'answer' | 'submission'>;
-export type TurnChange = Pick<Turn, 'state' | 'answer' | 'error'>;
+export type TurnChange = Pick<Turn, 'state' | 'answer' | 'error' | 'memory'>;
 
 export interface Appending {
   /** Used only for the first turn. */

@@ -1,7 +1,7 @@
 // Keeps the turns of a conversation in step with their tasks.
 //
-// Invariant: every stored turn ends, with the message that the stream of its task had at that time. A turn is stored
-// before its task is submitted, and a cancelled or dead task runs no code, so any process may do what remains.
+// Invariant: every stored turn ends, with the message of its task's stream as the history corrects it (memory.ts). A turn
+// is stored before its task is submitted, and a cancelled or dead task runs no code, so any process may do what remains.
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import type { Instance } from '../instance.js';
 import { LOST } from '../output/markers.js';
@@ -9,8 +9,10 @@ import { readMessage } from '../output/web/read.js';
 import { submitTask } from '../tasks/client.js';
 import { isFinal, type SingleTaskSpec } from '../tasks/contract.js';
 import { untrustedFrom } from '../tasks/untrusted/contract.js';
-import type { ChatMessage, Turn } from './contract.js';
+import type { ChatMessage, Turn, TurnMemory } from './contract.js';
+import { delayPart, isDelayed, withDecision } from './delays.js';
 import { TurnLost } from './errors.js';
+import { withHistory, withLateResults } from './memory.js';
 import type { TurnChange, TurnQuery } from './store.js';
 
 /** After this time, a turn without a task fails: its user has given up, or the task has run and expired. */
@@ -28,9 +30,13 @@ export type Submission = {
   readonly isRefused?: true;
   /** The results that the page had for the tool calls of the previous turn. */
   readonly results?: readonly unknown[];
+  /** What belongs to the parts that it has taken over. */
+  readonly memory?: TurnMemory;
 };
 
 export const submissionOf = (turn: Turn): Submission => turn.submission as Submission;
+
+export const memoryOf = (turn: Turn): TurnMemory => turn.memory ?? submissionOf(turn).memory ?? {};
 
 /** The answer before the turn's task has added to it. */
 export const keptOf = (turn: Turn): ChatMessage => ({
@@ -79,7 +85,7 @@ export async function stopTurn(instance: Instance, id: string, turn: Turn, by: s
   } catch (error) {
     if (propertyOf(error, 'code') !== 'TASK_NOT_FOUND') throw error;
     // If the task is being submitted, it will find its turn closed.
-    return instance.ports.conversations.change(id, turn.number, 'open', { state: 'stopped', answer: turn.answer });
+    return instance.ports.conversations.change(id, turn.number, 'open', { ...turn, state: 'stopped' });
   }
   return saveEnded(instance, id, turn);
 }
@@ -92,21 +98,26 @@ export async function stopTurns(instance: Instance, id: string, by: string, from
 }
 
 async function saveEnded(instance: Instance, id: string, turn: Turn): Promise<Turn | undefined> {
-  const change = await progressOf(instance, turn);
+  const change = await progressOf(instance, id, turn);
   return change.state === 'open' ? turn : instance.ports.conversations.change(id, turn.number, 'open', change);
 }
 
 function fail({ ports }: Instance, id: string, turn: Turn, thrown: unknown): Promise<Turn | undefined> {
   const { code, message } = errorRecord(thrown);
   return ports.conversations.change(id, turn.number, 'open', {
+    ...turn,
     state: 'failed',
-    answer: turn.answer,
     error: { code, message },
   });
 }
 
 /** The state and answer of a turn according to its task. */
-export async function progressOf(instance: Instance, turn: Turn, { isComplete = false } = {}): Promise<TurnChange> {
+export async function progressOf(
+  instance: Instance,
+  id: string,
+  turn: Turn,
+  { isComplete = false } = {},
+): Promise<TurnChange> {
   const kept = keptOf(turn);
   const withLoss = () => ({ ...kept, parts: [...kept.parts, LOST] });
   const options = { ...ANSWER, start: kept, isComplete };
@@ -123,11 +134,35 @@ export async function progressOf(instance: Instance, turn: Turn, { isComplete = 
   const isEmpty = end !== undefined && read.parts.length === kept.parts.length;
   const content = isEmpty && (await wasRecovered(instance, turn)) ? withLoss() : read;
   const error = end?.state === 'dead' && end.error ? { code: end.error.code, message: end.error.message } : undefined;
-  return {
-    state: end === undefined ? 'open' : STATES[end.state],
-    answer: { id: kept.id, role: 'assistant', ...content },
-    ...(error && { error }),
-  };
+  const state = end === undefined ? 'open' : STATES[end.state];
+  const answer: ChatMessage = { id: kept.id, role: 'assistant', ...content };
+  if (state === 'open' && !isComplete) return { state, answer: await withDelays(instance, turn.task, answer) };
+  // The task may have added to the memory since `turn` was read, but the kept parts still lack their late results.
+  const latest = (await instance.ports.conversations.turnOf(id, turn.task)) ?? turn;
+  const memory = { ...memoryOf(latest), running: memoryOf(turn).running };
+  const ended = await withHistory(instance, turn.task, isComplete ? 'completed' : state, { answer, memory });
+  return { state, ...ended, ...(error && { error }) };
+}
+
+async function withDelays(instance: Instance, task: string, answer: ChatMessage): Promise<ChatMessage> {
+  const parts = await Promise.all(answer.parts.map((part) => withDecision(instance, part)));
+  return { ...answer, parts: (await isDelayed(instance, task)) ? [...parts, delayPart(true)] : parts };
+}
+
+/** Adds to the memory of an open turn. Only its own task may call it. */
+export async function remember({ ports }: Instance, id: string, task: string, added: TurnMemory): Promise<void> {
+  const turn = await ports.conversations.turnOf(id, task);
+  if (turn === undefined) return;
+  await ports.conversations.change(id, turn.number, 'open', { ...turn, memory: { ...memoryOf(turn), ...added } });
+}
+
+/** Stores the results of tools that have ended after their turn. An outdated write still lists them as running. */
+export async function saveLateResults(instance: Instance, id: string, turn: Turn): Promise<Turn> {
+  const before = { answer: turn.answer, memory: memoryOf(turn) };
+  if (before.memory.running === undefined) return turn;
+  const after = await withLateResults(instance, before);
+  if (JSON.stringify(after) === JSON.stringify(before)) return turn;
+  return (await instance.ports.conversations.change(id, turn.number, turn.state, { ...turn, ...after })) ?? turn;
 }
 
 /** Whether Redis has lost the task of a turn that had started. If it ends before a replay, its stream is empty. */
@@ -140,8 +175,8 @@ async function wasRecovered({ ports }: Instance, { task }: Turn): Promise<boolea
 export async function readTurns(instance: Instance, id: string, query: TurnQuery): Promise<Turn[]> {
   const { conversations } = instance.ports;
   const current = async (turn: Turn): Promise<Turn> => {
-    if (turn.state !== 'open') return turn;
-    const change = await progressOf(instance, turn);
+    if (turn.state !== 'open') return saveLateResults(instance, id, turn);
+    const change = await progressOf(instance, id, turn);
     const saved = change.state === 'open' ? undefined : await conversations.change(id, turn.number, 'open', change);
     return saved ?? { ...turn, ...change };
   };

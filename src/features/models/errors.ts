@@ -54,3 +54,6 @@ export const McpCallFailed = defineError(
   { status: 502, retryable: false },
   (tool: string, why: string) => `The MCP tool '${tool}' failed: ${why}`,
 );
+
+/** Replaces the error of a tool in a chat, whose user would see it. That error is its cause. */
+export const ToolFailed = defineError('TOOL_FAILED', { status: 502, retryable: false }, (text: string) => text);

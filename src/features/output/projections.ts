@@ -34,13 +34,17 @@ const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
   ['BUDGET_RESERVED', 'Other requests are using the rest of the usage limit. Try again later.'],
   ['MODEL_CALL_FAILED', 'The model could not answer. Try again later.'],
   ['MODEL_TIMED_OUT', 'The model took too long to answer. Try again.'],
-  ['MESSAGES_REFUSED', 'The model could not process this conversation. Try again to continue without its files.'],
+  [
+    'MESSAGES_REFUSED',
+    'The model refused this request. Write again to continue without this message. Earlier files and messages may be left out too.',
+  ],
   ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
   ['CIRCUIT_OPEN', UNAVAILABLE],
   ['STORE_UNAVAILABLE', UNAVAILABLE],
 ]);
 
-export const messageForUser = (code: string | undefined): string => MESSAGES_FOR_USERS.get(code) ?? 'The task failed.';
+export const messageForUser = (code: string | undefined, otherwise = 'The task failed.'): string =>
+  MESSAGES_FOR_USERS.get(code) ?? otherwise;
 
 /** The users of an application, whose page renders tool calls. An error's message may describe its internals. */
 export const APPLICATION_USER: Projection = {

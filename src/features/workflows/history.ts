@@ -181,6 +181,8 @@ export interface FinalEntry {
   readonly heldAt?: string;
   /** The step whose end has this position was undone. Recorded only in PostgreSQL, which outlasts the compensation task. */
   readonly undid?: number;
+  /** The code of these tool calls has stopped without a result after its task had ended. */
+  readonly halted?: readonly string[];
 }
 
 /** An attempt whose code has thrown, and how often its task had died before. */
@@ -307,6 +309,8 @@ export class Progress {
   undone = 0;
   /** See FinalEntry.undid. */
   readonly undoneEnds = new Set<number>();
+  /** See FinalEntry.halted. */
+  readonly halted = new Set<string>();
   /** The position of the last `undo` entry. */
   undoneAt = 0;
   /** The steps that were undone the last time. */
@@ -372,6 +376,7 @@ export class Progress {
         this.outdated = [];
         this.#changes(entry.step);
         this.steps.delete(entry.step);
+        this.halted.delete(entry.step);
         this.waits.set(entry.step, extended(entry, { number }));
         this.owners.add(entry.step, entry.for);
         if (entry.role !== undefined) this.#roles.set(entry.step, entry.role);
@@ -549,7 +554,11 @@ export class Progress {
     return [...this.steps.values()].find(({ number }) => number === entry) ?? { number: entry };
   }
 
-  #note({ steps, holder, handsOff, patch, mismatches = [], heldAt, undid }: FinalEntry, number: number): void {
+  #note(
+    { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, halted = [] }: FinalEntry,
+    number: number,
+  ): void {
+    for (const name of halted) this.halted.add(name);
     if (undid !== undefined) this.undoneEnds.add(undid);
     for (const name of steps) this.#final.add(name);
     if (holder !== undefined) this.owners.passTo(holder);

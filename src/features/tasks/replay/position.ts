@@ -9,14 +9,17 @@ import { pathOf } from '../lineage.js';
 const { parent, ancestors, step, detached, detached_ancestor, labels, untrusted } = taskMessage.shape;
 const fields = z.object({ parent, ancestors, step, detached, detached_ancestor, labels, untrusted });
 
+/** Any application may use a label of this name, but only the route of a chat sets this source. */
+export const conversationOfTask = ({ untrusted, labels }: z.infer<typeof fields>): string | undefined =>
+  untrusted?.source.startsWith('chat:') ? labels?.[CONVERSATION_LABEL] : undefined;
+
 /** Undefined for a task without a parent or a conversation, and for a body that is no task message. */
 export function positionIn(id: string, body: Buffer | string | undefined): TreePosition | undefined {
   if (body === undefined || !(body.includes('"parent"') || body.includes(`"${CONVERSATION_LABEL}"`))) return undefined;
   const read = readJson(body);
   const message = 'problem' in read ? undefined : fields.safeParse(read.value).data;
   if (message === undefined) return undefined;
-  // Any application may use a label of this name, but only the route of a chat sets this source.
-  const conversation = message.untrusted?.source.startsWith('chat:') ? message.labels?.[CONVERSATION_LABEL] : undefined;
+  const conversation = conversationOfTask(message);
   if (message.parent === undefined && conversation === undefined) return undefined;
   const detachedAt = message.detached === true ? id : message.detached_ancestor;
   return {

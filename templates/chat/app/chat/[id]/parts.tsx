@@ -1,11 +1,12 @@
 // Renders the parts of a message: text, tool calls with their sub-agents and approvals, and an early ending.
 import { getToolName, isToolUIPart, type UIMessage } from 'ai';
-import type { ChatApproval, ChatEnding } from 'muster/chat/browser';
+import type { ChatApproval, ChatDelay, ChatEnding } from 'muster/chat/browser';
 
 export type Message = UIMessage<
   unknown,
   {
     approval: ChatApproval;
+    delay: ChatDelay;
     ending: ChatEnding;
     omitted: { reason: string };
     agent: { toolCallId: string; parts: unknown[] };
@@ -43,6 +44,7 @@ function PartView({ part, parts, onDecide }: Props & { part: Part }) {
   if (part.type === 'text') return <p>{part.text}</p>;
   if (part.type === 'data-approval') return <Approval approval={part.data} onDecide={onDecide} />;
   if (part.type === 'data-omitted') return <p className="note">Part of this answer is missing.</p>;
+  if (part.type === 'data-delay') return part.data.isDelayed && <p className="note">{part.data.message}</p>;
   if (part.type === 'data-ending')
     return part.data.state === 'stopped' ? (
       <p className="note">Stopped</p>
