@@ -4,6 +4,8 @@ import { isToolUIPart, lastAssistantMessageIsCompleteWithToolCalls, validateUIMe
 import fc from 'fast-check';
 import { type Client, connect } from 'muster';
 import { chatHandler } from 'muster/chat';
+import { Ancestry } from '../../src/features/tasks/replay/ancestry.js';
+import { findSupersededTask } from '../../src/features/tasks/replay/superseded.js';
 import { eventually } from '../support/eventually.js';
 import { agency, CARD, INTERNAL, type Moment, VERBS } from './agency.js';
 import { type Handler, linesOf, openTab, stored } from './tab.js';
@@ -98,9 +100,7 @@ async function checkRequests(client: Client, id: string, requests: readonly Requ
       expect(tabs[0]!.lines().at(-1)).toBe('Nothing to do.');
     }
     for (const { id: task } of await client.tasks({ states: ['dead'] }))
-      await expect(
-        client.instance.taskCommands.redrive({ id: task }).then(() => 'replayed', String),
-      ).resolves.toBeDefined();
+      expect(await findSupersededTask(new Ancestry(client.instance.ports), task)).toBeDefined();
     await eventually(
       () => client.tasks({ states: ['ready', 'running', 'suspended'] }),
       ({ length }) => length === 0,
