@@ -25,6 +25,8 @@ const SINCE = {
   streamsBudgetQuestions: '0.3',
   cancelledKeepsSlots: '0.3',
   hidesToolErrors: '0.3',
+  regeneratesWithSteps: '0.3',
+  runsPageToolsOnce: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;
 
 export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;

@@ -2,17 +2,21 @@
 import type { UIMessage } from 'ai';
 import { z } from 'zod';
 import type { Attempt } from '../agent/attempt/attempt.js';
+import type { Context } from '../agent/attempt/context.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
+import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
 import { type Durable, durable, streamAnswer, withholdResults } from '../ai/durable.js';
+import { turnOf } from '../ai/in-chat.js';
 import { errorMessage } from '../base/errors/record.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
 import type { Turn } from '../features/conversations/contract.js';
 import { MessagesRefused, TurnClosed } from '../features/conversations/errors.js';
-import { keptOf, progressOf, remember } from '../features/conversations/turns.js';
+import { HISTORY_STEP, SAVE_STEP } from '../features/conversations/memory.js';
+import { keptOf, progressOf, remember, submissionOf } from '../features/conversations/turns.js';
 import type { Instance } from '../features/instance.js';
 import { isFinal } from '../features/tasks/contract.js';
 import { type Recalled, recall } from './recall.js';
@@ -87,7 +91,8 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const { instance } = flow.context.client;
     const turn = await admit(instance, conversation, flow.id);
     const read = (): unknown => recall(instance, conversation, turn!, window, flow.context.signal);
-    const { modelOutputs = [], ...recalled } = (await flow.step('history', read)) as Recalled;
+    const { modelOutputs = [], steps = [], ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
+    (flow as RunningFlow).inherit(steps);
     const ai = durable(flow);
     withholdResults(flow, recalled.messages, modelOutputs);
     const seen = recalled as unknown as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
@@ -99,10 +104,24 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
       if (turn !== undefined) await remember(instance, conversation, flow.id, { isTooLong: refusal === 'too long' });
       throw MessagesRefused(errorMessage(cause), { cause });
     });
-    await flow.step('save answer', () => save(flow.context as Attempt, conversation, turn!));
+    await flow.step(SAVE_STEP, () => save(flow.context as Attempt, conversation, turn!));
     return text;
   }
   return workflow(capability(name, { ...described, input: turnInput }), run, { version, previous, errors, strict });
+}
+
+/** The end user of a turn, as the route's `authorize` returned them. */
+export type ChatUser<Data = unknown> = Pick<ChatTurn<UIMessage, Data>, 'conversation' | 'user' | 'tenant' | 'data'>;
+
+/**
+ * For a sub-agent at any depth: whose message the task works on. Resolves to undefined outside a chat. A workflow calls
+ * it in a step: `flow.step('user', () => chatUser(flow.context))`.
+ */
+export async function chatUser<Data = unknown>(context: Context): Promise<ChatUser<Data> | undefined> {
+  const turn = await turnOf(context);
+  if (turn === undefined) return undefined;
+  const { conversation, user, tenant, data } = submissionOf(turn).spec.input as TurnInput;
+  return { conversation, user, tenant, data: data as Data };
 }
 
 /**

@@ -5,6 +5,7 @@
 //   GET  ?id=ID&before=N       a Snapshot of earlier turns
 //   GET  ?id=ID&turn=TASK      the TurnEvents of that turn, from its beginning. 'latest': of the open turn, of one that
 //                              waits for the page's tools, or 204
+//   &tab=TAB                   in any request of a page that follows the conversation: a random id of that page
 //   POST a Command             for 'send', the TurnEvents of the new turn, or 204 if there is nothing to answer
 import type { ChatMessage, MessagePart } from '../features/conversations/contract.js';
 import type { UiChunk } from '../features/output/web/parts.js';
@@ -33,6 +34,8 @@ export type TurnEvent =
   | { readonly type: 'chunks'; readonly chunks: readonly UiChunk[] }
   /** Changes of data parts while no agent writes to the stream. Another connection need not repeat them. */
   | { readonly type: 'status'; readonly chunks: readonly UiChunk[] }
+  /** Precedes the chunks of calls that another tab has received first, and may run. */
+  | { readonly type: 'taken'; readonly calls: readonly unknown[] }
   /** Some of the chunks so far were discarded. */
   | { readonly type: 'reset' };
 

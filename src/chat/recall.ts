@@ -1,7 +1,7 @@
 // The first step of a turn: ends the work of earlier turns, and reads what they have left for this one.
 import type { ModelOutput } from '../ai/durable.js';
 import { sleep } from '../base/time/clock.js';
-import type { ChatMessage, Turn } from '../features/conversations/contract.js';
+import type { ChatMessage, KeptStep, Turn } from '../features/conversations/contract.js';
 import { TurnClosed } from '../features/conversations/errors.js';
 import {
   memoryOf,
@@ -26,6 +26,8 @@ export interface Recalled {
   readonly isTruncated: boolean;
   /** Absent in the histories of earlier releases. */
   readonly modelOutputs?: readonly ModelOutput[];
+  /** From the turn whose answer this one continues or repeats. */
+  readonly steps?: readonly KeptStep[] | undefined;
 }
 
 export async function recall(instance: Instance, id: string, given: Turn, window: number, signal: AbortSignal) {
@@ -51,10 +53,12 @@ export async function recall(instance: Instance, id: string, given: Turn, window
       modelOutput === undefined ? [] : { id, modelOutput },
     ),
   );
+  const steps = submissionOf(turn).memory?.steps;
   const recalled: Recalled = {
     messages: historyOf(sent, turn, cut),
     isTruncated: sent.length < settled.length,
     ...(modelOutputs.length > 0 && { modelOutputs }),
+    ...(steps && { steps }),
   };
   return recalled;
 }

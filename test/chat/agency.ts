@@ -2,7 +2,7 @@
 import { convertToModelMessages, stepCountIs, streamText, type ToolSet, tool } from 'ai';
 import { agent, capability, workflow } from 'muster';
 import { type Durable, type DurableToolOptions, durable } from 'muster/ai';
-import { chat } from 'muster/chat';
+import { chat, chatUser } from 'muster/chat';
 import { type ScriptedReply, type ScriptedRequest, scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 
@@ -27,6 +27,8 @@ export const httpError = (statusCode: number, message: string): ScriptedReply =>
 
 export function agency(hooks: Hooks) {
   const effects: string[] = [];
+  /** Whom the sub-agents have served. */
+  const users = new Set<string | undefined>();
   /** It repeats what it is told, and calls a tool unless the prompt has the receipt. */
   async function reply({ text, toolResults, prompt, tools }: ScriptedRequest): Promise<ScriptedReply> {
     const known = JSON.stringify(prompt);
@@ -54,9 +56,10 @@ export function agency(hooks: Hooks) {
   const delegate = (ai: Durable, prompt: string, tools: ToolSet) =>
     ai.stream(() => streamText({ ...loop, model: ai.model(model), tools, prompt }));
   const options = { input: inputSchema, retry: { max_attempts: 1 }, breaker: false } as const;
-  const hotel = workflow(capability('hotel', options), ({ order }, flow) =>
-    delegate(durable(flow), `pay ${order}`, durable(flow).tools({ pay })),
-  );
+  const hotel = workflow(capability('hotel', options), async ({ order }, flow) => {
+    users.add((await flow.step('user', () => chatUser(flow.context)))?.user);
+    return delegate(durable(flow), `pay ${order}`, durable(flow).tools({ pay }));
+  });
   const broker = workflow(capability('broker', options), ({ order }, flow) =>
     delegate(durable(flow), `hotel ${order}`, durable(flow).tools({}, { capabilities: [hotel] })),
   );
@@ -76,5 +79,10 @@ export function agency(hooks: Hooks) {
     },
     { retry: options.retry, breaker: false },
   );
-  return { model, effects, agent: agent('agency', [travel, hotel, broker], { concurrency: 8, defaults: '0.3' }) };
+  return {
+    model,
+    effects,
+    users,
+    agent: agent('agency', [travel, hotel, broker], { concurrency: 8, defaults: '0.3' }),
+  };
 }

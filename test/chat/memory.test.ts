@@ -1,4 +1,4 @@
-// Invariant: whatever ends a turn, no order is paid twice, the conversation agrees with the bank, and neither a provider
+// Invariant: whatever ends a turn, no effect repeats, the conversation agrees with the bank, and neither a provider
 // nor a browser receives what is not meant for it.
 import { isToolUIPart, lastAssistantMessageIsCompleteWithToolCalls, validateUIMessages } from 'ai';
 import fc from 'fast-check';
@@ -36,7 +36,7 @@ const recording =
 async function checkRequests(client: Client, id: string, requests: readonly Request[]): Promise<void> {
   let current: Partial<Request> = {};
   let resume: (() => void) | undefined;
-  const { model, effects, agent } = agency({
+  const { model, effects, users, agent } = agency({
     isDown: () => current.isDown === true,
     async reach(moment) {
       if (moment !== current.stopAt) return;
@@ -106,9 +106,9 @@ async function checkRequests(client: Client, id: string, requests: readonly Requ
       ({ length }) => length === 0,
     );
 
-    const counted = effects.filter((effect) => effect.startsWith('pay'));
-    expect(counted).toEqual([...new Set(counted)]);
+    expect(effects).toEqual([...new Set(effects)]);
     expect(JSON.stringify(model.requests)).not.toMatch(new RegExp(`${CARD}|${INTERNAL}`));
+    expect([...users].filter((user) => user !== 'ann')).toEqual([]);
     expect(received.join('')).not.toContain(INTERNAL);
     const { messages } = await stored(handler, id);
     await validateUIMessages({ messages });

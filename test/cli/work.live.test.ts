@@ -143,7 +143,6 @@ describe('submit', () => {
       capability('mail').handle((_, context) => context.approval('send', { question })),
     );
     const { id } = await w.client.submit('mail', {});
-    // A list that is read while the task is being suspended can miss it.
     await eventually(
       () => w.client.task(id),
       (task) => task?.status === 'suspended',

@@ -13,6 +13,8 @@ export interface Receiver {
   readonly continues: boolean;
   readonly signal: AbortSignal;
   onChunk(chunk: UiChunk): void;
+  /** Another tab runs these calls. */
+  onTaken(calls: readonly unknown[]): void;
   onMessages(event: Extract<TurnEvent, { type: 'messages' }>): void;
 }
 
@@ -47,6 +49,7 @@ async function receive(response: Response, delivered: string[], receiver: Receiv
   for await (const event of eventsOf(response, receiver.signal)) {
     if (event.type === 'reset') return false;
     if (event.type === 'messages') receiver.onMessages(event);
+    if (event.type === 'taken') receiver.onTaken(event.calls);
     if (event.type === 'start')
       opening = [{ type: 'start', messageId: event.id }, ...(receiver.continues ? [] : event.kept)];
     if (event.type !== 'chunks' && event.type !== 'status') continue;

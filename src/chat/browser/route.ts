@@ -55,6 +55,8 @@ export function pause(failures: number, signal?: AbortSignal): Promise<void> {
 }
 
 export class Route {
+  /** Set while a page follows the conversation. */
+  tab: string | undefined;
   readonly #options: RouteOptions;
 
   constructor(options: RouteOptions) {
@@ -97,7 +99,8 @@ export class Route {
     const timer = setTimeout(() => silence.abort(new Error("The chat's route does not respond.")), SILENCE_MS);
     try {
       const either = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
-      const response = await send(url, { ...init, headers, credentials, signal: either });
+      const query = this.tab === undefined ? '' : `${url.includes('?') ? '&' : '?'}tab=${this.tab}`;
+      const response = await send(url + query, { ...init, headers, credentials, signal: either });
       if (!response.ok) throw new ChatError(response.status, Object(await response.json().catch(() => ({}))));
       // Typically a redirect to the login form.
       if (response.headers.get('content-type')?.startsWith('text/html'))

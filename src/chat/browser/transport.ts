@@ -58,6 +58,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     const page = new Page(chat as FollowedChat);
     const following = new AbortController();
     this.#page = page;
+    this.#route.tab ??= randomId();
     this.#revision = undefined;
     void this.#follow(page, following.signal);
     return () => {
@@ -173,10 +174,16 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         continues,
         signal,
         onChunk: (chunk) => {
-          if (chunk.type === 'tool-input-available') this.#calls.add(chunk.toolCallId);
+          const isCall = chunk.type === 'tool-input-available';
+          if (isCall) this.#calls.add(chunk.toolCallId);
           // useChat stops reading at an error, and the replaced streams must end before that.
           if (chunk.type === 'error') errors.push(chunk);
+          // useChat passes every call to `onToolCall`, except a provider's.
+          else if (isCall && taken.has(chunk.toolCallId)) chunks.enqueue({ ...chunk, providerExecuted: true });
           else chunks.enqueue(chunk);
+        },
+        onTaken: (calls) => {
+          for (const call of calls) taken.add(call);
         },
         onMessages: ({ messages, before }) => this.#page?.show(messages, before, true),
       });
@@ -184,6 +191,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       throw new Error('STREAM_INTERRUPTED: The answer has changed. Call follow(), or resume the stream.');
     };
     const errors: UiChunk[] = [];
+    const taken = new Set<unknown>();
     const deliver = async (chunks: ReadableStreamDefaultController<UiChunk>): Promise<void> => {
       const [outcome] = await Promise.allSettled([receive(chunks)]);
       if (this.#stream === stream && this.#endReplaced()) await new Promise((resolve) => setTimeout(resolve));

@@ -84,8 +84,9 @@ export function chatHandler(
     let client: Client | undefined;
     try {
       client = typeof given === 'function' ? await given() : given;
+      const tab = new URL(request.url).searchParams.get('tab') ?? undefined;
       return await serve(
-        { client, instance: client.instance, conversation, access, hide, retentionMs },
+        { client, instance: client.instance, conversation, access, hide, retentionMs, tab },
         asked,
         request,
       );

@@ -114,7 +114,7 @@ async function continuation(
 }
 
 function repeating(turn: Turn, task: string, answer: Pick<ChatMessage, 'parts'>): Plan {
-  const { calls, running } = memoryOf(turn);
+  const { calls, running, steps } = memoryOf(turn);
   const { kept, isRefused: wasRefused } = submissionOf(turn);
   return {
     task,
@@ -122,7 +122,7 @@ function repeating(turn: Turn, task: string, answer: Pick<ChatMessage, 'parts'>)
     answer,
     replaces: turn.number,
     ...((isRefused(turn) || (wasRefused && answer.parts.length === kept)) && { isRefused: true }),
-    memory: { calls, running },
+    memory: { calls, running, steps },
   };
 }
 

@@ -5,6 +5,7 @@ import { ANSWER, keptOf, settleConversation } from '../../features/conversations
 import { chunksOf, hiddenParts, type UiChunk } from '../../features/output/web/parts.js';
 import { uiChunks } from '../../features/output/web/read.js';
 import type { TurnEvent } from '../protocol.js';
+import { Claims } from './claims.js';
 import type { Sent } from './send.js';
 import { endingOf, messagesOf, PAGE_TURNS, readPage } from './snapshot.js';
 import { withStatus } from './status.js';
@@ -33,6 +34,7 @@ export async function* turnEvents(
     const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
     return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
   }
+  const claims = new Claims(visit, turn, isFirst);
   const pages = uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal });
   for await (const event of withStatus(instance, turn.task, pages)) {
     if (event.type === 'status') {
@@ -40,6 +42,8 @@ export async function* turnEvents(
       continue;
     }
     const { chunks } = event;
+    const calls = await claims.takenAmong(chunks);
+    if (calls.length > 0) yield { type: 'taken', calls };
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
     if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
       yield { type: 'chunks', chunks };

@@ -12,4 +12,6 @@ export interface Visit {
   readonly access: ChatAccess;
   readonly hide: readonly Hidden[];
   readonly retentionMs: number;
+  /** Identifies the page, if it follows the conversation. */
+  readonly tab: string | undefined;
 }

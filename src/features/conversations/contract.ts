@@ -62,6 +62,14 @@ export interface CutSearch {
   readonly followsRefusal?: true | undefined;
 }
 
+/** The fields of a step's entry in the history. */
+export interface KeptStep {
+  readonly name: string;
+  readonly output?: unknown;
+  readonly types?: readonly (readonly [path: readonly (string | number)[], type: string, names?: readonly string[]])[];
+  readonly undo?: true | undefined;
+}
+
 /** What later turns need from the history of a turn's task, which expires long before the conversation. */
 export interface TurnMemory {
   readonly calls?: readonly ToldCall[] | undefined;
@@ -69,6 +77,8 @@ export interface TurnMemory {
   readonly running?:
     | readonly { readonly task: string; readonly since: number; readonly isWhole: boolean }[]
     | undefined;
+  /** The steps that preceded the answer. A turn that continues or repeats the answer does not run them again. */
+  readonly steps?: readonly KeptStep[] | undefined;
   readonly search?: CutSearch | undefined;
   /** The model has refused the request for its length. */
   readonly isTooLong?: boolean | undefined;

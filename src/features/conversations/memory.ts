@@ -2,11 +2,14 @@
 //
 // Invariant: the history decides what became of each tool call. The answer holds only values that have passed the
 // application's stream, whose transforms may mask them. What only a model may see is in the turn's memory.
+import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import type { Instance } from '../instance.js';
 import { compact, isToolPart } from '../output/web/builder.js';
 import { CLOSING_TEXTS, isClosingText, isOpenCall } from '../output/web/closing.js';
+import { isInternal, type Progress } from '../workflows/history.js';
 import {
+  loadedEntry,
   progressOfCancelled,
   progressOfTask,
   type RecordedCall,
@@ -14,8 +17,11 @@ import {
   withInner,
 } from '../workflows/tool-calls.js';
 import { effectsText, toolFailureOf } from '../workflows/tool-failures.js';
-import type { ChatMessage, MessagePart, ToldCall, TurnMemory, TurnState } from './contract.js';
+import type { ChatMessage, KeptStep, MessagePart, ToldCall, TurnMemory, TurnState } from './contract.js';
 
+/** The first and the last step of every turn. */
+export const HISTORY_STEP = 'history';
+export const SAVE_STEP = 'save answer';
 /** Replaces a result that the stream of the answer did not receive. */
 const UNSHOWN = '[The tool finished after the answer had ended.]';
 /** A call that has no result after this time has probably lost its agent. */
@@ -35,7 +41,33 @@ export async function withHistory(instance: Instance, task: string, state: TurnS
   // In a whole answer, a call is missing only if the application has removed it.
   const isWhole = state === 'completed' && !before.answer.parts.some(({ type }) => type === 'data-omitted');
   const since = instance.ports.clock.now();
-  return withCalls(before, calls, { task, since, isWhole });
+  const { answer, memory } = withCalls(before, calls, { task, since, isWhole });
+  const level = (await instance.ports.workflows.find(task))?.defaults ?? BASE_LEVEL;
+  const keepsSteps = defaultsAt(level).regeneratesWithSteps || answer.parts.some(isOpenCall);
+  const own = keepsSteps ? await stepsBeforeAnswer(instance, progress, answer, calls) : [];
+  const steps = [...new Map([...(memory.steps ?? []), ...own].map((step) => [step.name, step])).values()];
+  // A turn that does not complete is compensated.
+  const lasting = steps.filter(({ name, undo }) => !undo || state === 'completed' || !progress.knows(name));
+  return { answer, memory: compact({ ...memory, steps: keepsSteps ? unlessEmpty(lasting) : undefined }) };
+}
+
+/** A later step may depend on the text of the answer, so it runs again for another one. */
+async function stepsBeforeAnswer(instance: Instance, progress: Progress, answer: ChatMessage, calls: RecordedCall[]) {
+  const ends = [...progress.steps.values()].filter(({ within, error }) => within === undefined && error === undefined);
+  const firstCall = calls.find(({ id }) => answer.parts.some(({ toolCallId }) => toolCallId === id));
+  const hasAnswered = progress.unfinished().every((name) => progress.roleOf(name) !== 'model');
+  const lastModel = hasAnswered ? ends.findLast(({ name }) => progress.roleOf(name) === 'model') : undefined;
+  const answeredAt = firstCall?.askedAt ?? lastModel?.number ?? Number.POSITIVE_INFINITY;
+  const steps: KeptStep[] = [];
+  for (const entry of ends) {
+    const { name, kind, number, undo } = entry;
+    if (number > answeredAt || (kind !== 'step' && kind !== 'task') || progress.roleOf(name) !== 'application')
+      continue;
+    if (isInternal(name) || name === HISTORY_STEP || name === SAVE_STEP) continue;
+    const { output, types, output_blob } = await loadedEntry(instance, entry);
+    if (output_blob === undefined) steps.push(compact({ name, output, types, undo }));
+  }
+  return steps;
 }
 
 /** Reads the histories again in which calls were running when their turn ended. */

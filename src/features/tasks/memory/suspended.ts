@@ -49,7 +49,7 @@ export function suspend(
   moveTo(record, 'suspended');
   for (const target of awaited ?? []) record.open.add(target);
   const asks = awaited?.some((target) => target.startsWith(`${APPROVAL}:`)) === true;
-  if (asks) record.asksSince = model.now;
+  if (asks) record.asksSince ??= model.now;
   record.waits = { any, until };
   // The task that asks for a larger budget resumes to update its question, which no rate may delay.
   record.awaitsBudget = !asks && awaited?.some((target) => target.startsWith('#budget:')) === true;

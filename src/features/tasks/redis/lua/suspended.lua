@@ -113,7 +113,8 @@ local function suspend(id, targets, any, after)
   end
   for _, target in ipairs(awaited or {}) do
     if string.sub(target, 1, 10) == '#approval:' then
-      ask_for_approval(id, now)
+      -- A reader of the index would miss a task whose entry moves.
+      if (tonumber(redis.call('HGET', key_of('task', id), TASK.approval)) or 0) == 0 then ask_for_approval(id, now) end
       -- The task that asks for a larger budget resumes to update its question, which no rate may delay.
       redis.call('HDEL', key_of('task', id), TASK.awaits_budget)
       break
