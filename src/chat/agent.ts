@@ -120,7 +120,7 @@ export type ChatUser<Data = unknown> = Pick<ChatTurn<UIMessage, Data>, 'conversa
 export async function chatUser<Data = unknown>(context: Context): Promise<ChatUser<Data> | undefined> {
   const turn = await turnOf(context);
   if (turn === undefined) return undefined;
-  const { conversation, user, tenant, data } = submissionOf(turn).spec.input as TurnInput;
+  const { conversation, user, tenant, data } = submissionOf(turn).spec.parameters as TurnInput;
   return { conversation, user, tenant, data: data as Data };
 }
 

@@ -108,7 +108,8 @@ async function checkRequests(client: Client, id: string, requests: readonly Requ
 
     expect(effects).toEqual([...new Set(effects)]);
     expect(JSON.stringify(model.requests)).not.toMatch(new RegExp(`${CARD}|${INTERNAL}`));
-    expect([...users].filter((user) => user !== 'ann')).toEqual([]);
+    const reachesHotel = requests.some(({ verb, stopAt }) => ['hotel', 'broker'].includes(verb) && !stopAt);
+    if (reachesHotel || users.size > 0) expect([...users]).toEqual(['ann']);
     expect(received.join('')).not.toContain(INTERNAL);
     const { messages } = await stored(handler, id);
     await validateUIMessages({ messages });
