@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Effect, Entry, Evidence, Report } from './judges/evidence.js';
 import { judge, type Symptom } from './judges/verdict.js';
-import { KNOWN_FAULTS } from './known-faults.js';
+import type { KNOWN_FAULTS } from './known-faults.js';
 import { drawPlans, PAIRS, parsePlan, planText } from './plan.js';
 import { classify } from './result.js';
 
@@ -120,15 +120,19 @@ describe('the judges', () => {
   });
 });
 
-it('fails a witness that no longer shows its fault', () => {
-  for (const [name, { witness, symptoms, detail }] of Object.entries(KNOWN_FAULTS).filter(
-    ([, { isRace }]) => !isRace,
-  )) {
-    const plan = parsePlan(witness);
-    const struck = plan.disturbances.map((each) => each.name);
-    expect(classify(plan, struck, []).failures).toContainEqual(expect.stringContaining(name));
-    expect(classify(plan, struck, [{ symptom: symptoms[0]!, detail: detail?.source ?? '' }]).failures).toEqual([]);
-  }
+it('excuses a known fault only in its cells, and fails a witness that no longer shows it', () => {
+  const witness = 'chat cancel@credit';
+  const symptom = 'finished effect repeated';
+  const known: typeof KNOWN_FAULTS = {
+    planted: { description: '', ways: ['chat'], under: ['cancel'], symptoms: [symptom], witness },
+  };
+  const failures = (plan: string, symptoms: Symptom[]) => {
+    const found = symptoms.map((each) => ({ symptom: each, detail: 'x' }));
+    return classify(parsePlan(plan), ['cancel'], found, known).failures;
+  };
+  expect(failures(witness, [symptom])).toEqual([]);
+  expect(failures(witness, [])).toEqual([expect.stringContaining("'planted' did not occur")]);
+  expect(failures('workflow cancel@credit', [symptom])).toEqual([`${symptom} (x)`]);
 });
 
 it.each(Object.keys(BROKEN) as Symptom[])("fails an undisturbed workflow with '%s'", (symptom) => {

@@ -11,15 +11,7 @@ export interface KnownFault extends Cells {
   readonly isRace?: true;
 }
 
-export const KNOWN_FAULTS: Record<string, KnownFault> = {
-  'stopped-tool-forgotten': {
-    description: 'A chat forgets the result of a tool that was running at Stop, and calls the tool again.',
-    ways: ['chat'],
-    under: ['cancel'],
-    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
-    witness: 'chat cancel@credit',
-  },
-};
+export const KNOWN_FAULTS: Record<string, KnownFault> = {};
 
 /** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */
 export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [

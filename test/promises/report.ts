@@ -53,7 +53,7 @@ export function summary(results: readonly Result[]): string {
     table([['Way', ...columns], ...ways.map((way) => [way, ...byDisturbance(way)])]),
     table([['Way', ...PROMISES], ...ways.map((way) => [way, ...PROMISES.map((promise) => cell(of(way), [promise]))])]),
     'Known faults:',
-    FAULT_NAMES.map((name, i) => `${i + 1}. ${name}: ${KNOWN_FAULTS[name]!.description}`).join('\n'),
+    FAULT_NAMES.map((name, i) => `${i + 1}. ${name}: ${KNOWN_FAULTS[name]!.description}`).join('\n') || 'None.',
     'Not promised, or not applicable:',
     [...NOT_PROMISED.map(({ reason }, i) => `- (${letter(i)}) ${reason}`), `- ${CANNOT_COMBINE}`].join('\n'),
   ].join('\n\n');

@@ -32,22 +32,27 @@ export const covers = ({ ways, under }: Cells, way: WayName, struck: readonly Di
 export const witnesses = (): Plan[] =>
   [...new Set(Object.values(KNOWN_FAULTS).flatMap(({ witness, isRace }) => (isRace ? [] : witness)))].map(parsePlan);
 
-export function classify(plan: Plan, struck: readonly DisturbanceName[], found: readonly Violation[]) {
+export function classify(
+  plan: Plan,
+  struck: readonly DisturbanceName[],
+  found: readonly Violation[],
+  known = KNOWN_FAULTS,
+) {
   function explains(cells: Cells, { symptom, detail, customer = TARGET }: Violation): boolean {
     const suffered = struck.filter((name) => customer === TARGET || !TARGETED.includes(name));
     return (
       covers(cells, plan.way, suffered) && cells.symptoms.includes(symptom) && (cells.detail?.test(detail) ?? true)
     );
   }
-  const names = Object.keys(KNOWN_FAULTS);
+  const names = Object.keys(known);
   const violations = found
     .filter((violation) => !NOT_PROMISED.some((cells) => explains(cells, violation)))
     .map((violation) => ({
       ...violation,
-      faults: names.filter((name) => explains(KNOWN_FAULTS[name]!, violation)),
+      faults: names.filter((name) => explains(known[name]!, violation)),
     }));
   const fixed = names.filter((name) => {
-    const { witness, symptoms, isRace } = KNOWN_FAULTS[name]!;
+    const { witness, symptoms, isRace } = known[name]!;
     if (isRace) return false;
     return (
       planText(parsePlan(witness)) === planText(plan) && !violations.some(({ symptom }) => symptom === symptoms[0])

@@ -13,8 +13,16 @@ afterAll(stopLaunchers);
 
 const seed = seedOr(1);
 const KILLS = 'kill@plan kill@credit kill@decide kill@refund kill@answer';
+/** Effects that end beside a failure, or after the end of their turn. */
+const UNFINISHED_WORK = [
+  'chat outage@answer',
+  'chat cancel@credit',
+  'python-langgraph outage@answer',
+  ...['handler', 'langgraph-js', 'python-langgraph'].map((way) => `${way} failing-tool@credit`),
+];
 const plans = [
   ...witnesses(),
+  ...UNFINISHED_WORK.map(parsePlan),
   // Every way undisturbed, and every disturbance with one way.
   ...WAY_NAMES.flatMap((way, i) => {
     const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);
