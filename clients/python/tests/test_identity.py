@@ -124,7 +124,7 @@ def test_a_key_allows_new_instructions_which_a_check_reports(
 @pytest.mark.parametrize(
     ("level", "options", "after"),
     [
-        ("0.2", {}, ["cy", "bob"]),
+        ("0.3", {}, ["cy", "bob"]),
         ("0.2", {}, ["bob", "ann"]),
         *(
             ("0.3", {"key": name_of, "changed_prompt": "reuse"}, after)
@@ -155,6 +155,22 @@ def test_a_deployment_gives_no_customer_the_record_of_another(
         else:
             held(muster_world, task)
     assert paid == ["ann", "bob"]
+
+
+def test_a_workflow_whose_deps_vary_resumes_at_level_0_2(muster_world: World) -> None:
+    agent = Agent("desk", defaults="0.2")
+    clerk = pydantic_ai.Agent(TestModel(custom_output_text="Done."), deps_type=int, capabilities=[MusterDurability()])
+    request_ids = itertools.count()
+
+    @agent.workflow
+    async def refund(flow: Flow) -> str:
+        result = await clerk.run("Refund.", deps=next(request_ids))
+        await flow.sleep("close", 3600)
+        return result.output
+
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("refund")) == "Done."
+    assert next(request_ids) == 2
 
 
 def test_a_check_reports_other_inputs_and_missing_fields(

@@ -92,7 +92,9 @@ class Conversations:
     def label(self, start: Start, what: str) -> str:
         """Identifies a run in the name of a step that may precede its first request."""
         same = (past.identity for past in self._records.own if past.identity["messages"] == start.messages)
-        is_taken = any(each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same)
+        is_taken = self._records.is_handler_retry and any(
+            each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same
+        )
         if self._is_exact(start) or is_taken:
             return (
                 f"{digest_of([start.series, start.keyed or [start.messages, start.deps], what])[:8]} {start.uses + 1}"

@@ -45,7 +45,7 @@ class _Matcher:
             self._guard_new(start)
             if similar := [each for each in self._records.unclaimed if each.identity["messages"] == start.messages]:
                 self._warn(similar[0], "is not")
-        elif not reuses and past.identity["all"] != request:
+        elif not reuses and (past.identity["all"] != request or not _has_deps(past, start)):
             self._warn(past, "is")
         return past
 
@@ -70,7 +70,8 @@ class _Matcher:
 
     def _recorded(self, start: Start, request: str, reuses: bool) -> Past | None:
         series = [past for past in reversed(self._records.own) if past.series == start.series]
-        series = [past for past in series if _has_deps(past, start)]
+        if self._records.is_handler_retry:
+            series = [past for past in series if _has_deps(past, start)]
         similar = [past for past in series if past.identity["messages"] == start.messages]
         rivals = {(known, other.repeats) for other, known in self._unresolved.items()}
         copies = [past for past in similar if past.identity["all"] == request]
