@@ -111,12 +111,27 @@ export interface Requested {
 export type Outcome = Pick<ToolRecord, 'output' | 'told'>;
 type Kind = 'abort' | 'answer' | 'approve' | 'ask' | 'check' | `input${number | ''}` | 'policy' | 'report' | 'tool';
 
+const NOT_APPROVED = {
+  expired: 'nobody approved it in time',
+  refused: 'a person refused it',
+  approved: 'a person approved it only with other input',
+};
+
 /** What the model is told about a call that was not approved. */
 class NotApproved extends Error {
   constructor({ outcome }: Decision, comment: string | undefined) {
-    const why = outcome === 'expired' ? 'nobody approved it in time' : 'a person refused it';
-    super(`The tool was not called, because ${why}${comment ? `: ${comment}` : '.'}`);
+    super(`The tool was not called, because ${NOT_APPROVED[outcome]}${comment ? `: ${comment}` : '.'}`);
   }
+}
+
+/** The fields of an approver's data that contradict the input, as JSON. Undefined if there are none. */
+function editsOf(input: unknown, data: unknown): string | undefined {
+  if (!isPlain(input) || !isPlain(data)) return undefined;
+  const given = new Map(Object.entries(input).map(([name, value]) => [name, fingerprintOf(value)]));
+  const edits = Object.entries(data).filter(
+    ([name, value]) => given.has(name) && given.get(name) !== fingerprintOf(value),
+  );
+  return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
 export class ToolRun {
@@ -272,6 +287,8 @@ export class ToolRun {
         });
     await this.#reportApproval(decision.outcome);
     if (!decision.approved) throw new NotApproved(decision, await this.#reasonFor(decision));
+    const edits = isPast ? undefined : editsOf(input, decision.data);
+    if (edits !== undefined) throw new NotApproved(decision, edits);
   }
 
   /** In a chat, the model would repeat a staff member's reason to the user. */

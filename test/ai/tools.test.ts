@@ -84,6 +84,17 @@ describe.each([
     expect(paid).toEqual([]);
   });
 
+  it.each([
+    [{ usd: 1, ticket: 7 }, 0, 'a person approved it only with other input: {"usd":1}'],
+    [{ ticket: 7 }, 1, 'paid 1'],
+  ])('never runs a call with input that the data %j of its approver contradicts', async (data, payments, told) => {
+    const paid: unknown[] = [];
+    const { id } = await run({ tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
+    await world.until(world.client.approve(id, { data }));
+    expect(await result(id)).toContain(told);
+    expect(paid).toHaveLength(payments);
+  });
+
   it('tells the model that an approval has expired', async () => {
     const { id } = await run({
       tools: refund([]),
