@@ -528,7 +528,7 @@ def test_branches_that_change_their_order_keep_their_answers(muster_world: World
         turn = asyncio.Event()
         await asyncio.gather(serve(first, None, turn), serve(second, turn, asyncio.Event()))
 
-    def decide() -> bool:
+    def decide(id: str) -> bool:
         for approval in muster_world.client.approvals():
             if approval.question == "Pay ann?":
                 muster_world.client.approve(id, key=approval.key)
@@ -538,5 +538,5 @@ def test_branches_that_change_their_order_keep_their_answers(muster_world: World
 
     with deployed(main):
         id = muster_world.client.submit("graph", {})
-        muster_world.until(decide)
+        muster_world.until(lambda: decide(id))
     assert set(did) == {"ann"}
