@@ -341,6 +341,7 @@ export class RequestContext implements Context {
       traceparent: this.traceparent,
       ...this.#chain,
       ...this.#sponsor,
+      isResponder: true,
       defaults: this.defaults,
       priority: this.priority,
       get untrusted() {

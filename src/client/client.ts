@@ -70,6 +70,7 @@ import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contra
 import { findGuard } from '../features/tasks/untrusted/guard.js';
 import { forOperators, requireOwnWork, requireTrusted } from '../features/tasks/untrusted/operator-actions.js';
 import { chainText } from '../features/tasks/untrusted/rules.js';
+import { duringCurrentWork } from '../features/tasks/untrusted/work.js';
 import { listApprovals } from '../features/tasks/views/approvals.js';
 import type { WaitingApproval } from '../features/tasks/views/contract.js';
 import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../features/tasks/views/list.js';
@@ -84,8 +85,6 @@ import { checkInput, failureOfOutcome, outcomeOf, withOutputTypes } from './type
 import { waitWith } from './wait-options.js';
 
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
-
-const plainWait: Await = (_id, wait, signal) => wait(signal);
 
 const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
   String((run as Partial<RunHandle> | undefined)?.id ?? run);
@@ -126,7 +125,7 @@ export class Client {
     instance: Instance,
     close: () => Promise<void>,
     origin?: Origin,
-    during: Await = plainWait,
+    during: Await = duringCurrentWork,
     holder?: LockHolder,
     calls: Calls = directCalls,
   ) {
@@ -392,7 +391,12 @@ export class Client {
     const storing = this.#calls.storeOutput?.();
     if (storing !== undefined) await storing;
     const submit = async (): Promise<TaskHandle> => {
-      const how = { idempotencyKey, after: after?.map(String), parent, ...this.marks.carriedTo(spec.tenant) };
+      const carried = this.marks.carriedTo({
+        parent,
+        tenant: spec.tenant,
+        hasBudget: (spec.budget ?? after?.[0]) !== undefined,
+      });
+      const how = { idempotencyKey, after: after?.map(String), parent, ...carried };
       const task = await submitTask(this.#instance, spec, this.#origin, how);
       if (!task.deduplicated) this.marks.recordStarted([task.id]);
       return task;
@@ -419,6 +423,11 @@ export class Client {
     const { taskCommands, ports, config } = this.#instance;
     const origin =
       checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);
+    const carried = this.marks.carriedTo({
+      parent: checked.parent,
+      tenant: checked.tasks.every(({ tenant }) => tenant !== undefined) ? checked.tasks[0]?.tenant : undefined,
+      hasBudget: checked.budget !== undefined,
+    });
     const parent = checked.traceparent ?? origin?.traceparent;
     const about = {
       run: checked.id,
@@ -429,7 +438,7 @@ export class Client {
       workflowType: checked.labels?.workflow_type,
     };
     return submitSpan(about, ports.random, async (traceparent) => {
-      const from = { ...origin, traceparent, ...carriedBy(origin, this.marks.carried) };
+      const from = { ...origin, traceparent, ...carriedBy(origin, carried) };
       const { run, tasks } = await taskCommands.submissions.submitRun(checked, from);
       this.marks.recordStarted(tasks);
       submittedRun(run);
@@ -738,6 +747,7 @@ export class Client {
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
     const { hops = 0, asked = 0, source, parent, payer = parent } = this.#origin ?? {};
+    this.marks.requireTreeBudget();
     const { mark: untrusted, tenant } = this.marks;
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
     if (asked > maxHops)

@@ -85,7 +85,9 @@ const addingMeter = (method: Method): Method =>
     if (call === undefined || meter === undefined) return method.call(this, inherited, own, ...rest);
     call.meter = undefined;
     const handlersOf = (given: unknown): unknown[] => (Array.isArray(given) ? given : (Object(given).handlers ?? []));
-    const added = handlersOf(inherited).includes(meter) ? [] : [meter];
+    // The config of a node names its handler's meter, even if a shared queue makes the call in another's context.
+    const isMetered = [...handlersOf(inherited), ...handlersOf(own)].some((each) => Object(each).name === meter.name);
+    const added = isMetered ? [] : [meter];
     return method.call(this, inherited, [...handlersOf(own), ...added], ...rest);
   };
 

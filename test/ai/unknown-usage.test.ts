@@ -1,12 +1,14 @@
 // However calls end, the ledger has at least what the provider bills, and the bill stays within the budget.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, AIMessageChunk } from '@langchain/core/messages';
 import { ChatGenerationChunk } from '@langchain/core/outputs';
 import { streamText } from 'ai';
 import fc from 'fast-check';
-import { agent, type Client, type Context, capability, connect } from 'muster';
+import { agent, type Client, type Context, capability, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { contextOf, graphCapability, MeteredEmbeddings } from 'muster/langgraph';
+import { ManualWorld } from 'muster/testing';
 import { FAST_RETRY, parallel } from '../langgraph/stage.js';
 import { caseCount } from '../support/seeds.js';
 
@@ -91,6 +93,8 @@ const vectors = new MeteredEmbeddings({
   embedQuery: async () => [bill.calls++],
 });
 
+let borrow: (inContext: typeof inOtherContext, end: (value: null) => void) => void;
+let inOtherContext: <T>(code: () => T) => T;
 const once = { retry: { max_attempts: 1 }, breaker: false } as const;
 const askChain = (options?: object) => new ChainModel({}).invoke('Hi', options).then(() => ({}));
 const askSdk = async (_: unknown, context: Context) => {
@@ -111,6 +115,8 @@ let retries: string[] = [];
 const retrying = () =>
   new RetryingModel({ maxRetries: 10, onFailedAttempt: () => (ending = ENDINGS[retries.shift() ?? 'answered']!) });
 const OTHERS = [
+  capability('borrowing', once).handle(() => new Promise((resolve) => borrow(AsyncLocalStorage.snapshot(), resolve))),
+  graphCapability('queued', parallel({ ask: (_, config) => inOtherContext(() => askChain(config)) }), once),
   capability('retried', once).handle(() =>
     retrying()
       .invoke('Hi')
@@ -280,3 +286,67 @@ it.each(['request-old-sdk', 'request-old-graph'])(
     expect(await run(way, ['answered'])).toEqual({ total: 7, estimated: 0 });
   },
 );
+
+it("charges a call with a node's config to its task, even in the context of another handler", async () => {
+  const borrowed = new Promise<(value: null) => void>((resolve) => {
+    borrow = (inContext, end) => {
+      inOtherContext = inContext;
+      resolve(end);
+    };
+  });
+  await client.submit('borrowing', {}, { tenant: 'bystander' });
+  const end = await borrowed;
+  expect((await run('queued', ['answered'])).total).toBe(INPUT + SEEN);
+  end(null);
+  expect((await client.costs({ tenant: 'bystander' })).total).toEqual({});
+});
+
+describe('on virtual time', () => {
+  let world: ManualWorld;
+  beforeEach(async () => {
+    world = await ManualWorld.open();
+    bill = { calls: 0, reported: 0, unreported: 0 };
+    ending = ENDINGS.answered!;
+  });
+  afterEach(() => world.close());
+
+  it.each([
+    [10_000, undefined],
+    [600_000, 'BUDGET_RESERVED'],
+  ])("a model call waits briefly for its task's reservation of %i ms", async (ms, code) => {
+    const offer = capability('hold', once).handle(async (_, context) => {
+      const { release } = await context.reserve({ tokens: BUDGET });
+      world.client.instance.ports.clock.after(ms, () => void release());
+      return askChain();
+    });
+    const worker = await world.until(agent('worker', offer, { defaults: '0.3' }).start(world.client));
+    const task = await world.until(world.client.submit('hold', {}, { budget: { tokens: BUDGET } }));
+    expect((await world.until(world.client.outcome(task), 60_000)).error?.code).toBe(code);
+    await world.until(worker.stop());
+  });
+
+  it.each([
+    ['0.2', 1],
+    ['0.3', 0],
+  ] as const)('at level %s, compensation makes %i model calls beyond the budget', async (defaults, calls) => {
+    let isRefunded = false;
+    const saga = workflow('saga', async (_, flow) => {
+      await flow.step('write', () => null, { undo: (_, context) => askSdk(null, context) });
+      await flow.step('pay', () => null, {
+        async undo(_, { reserve }) {
+          await reserve({ tokens: 1 });
+          isRefunded = true;
+        },
+      });
+      await flow.context.spend({ tokens: BUDGET + 1 });
+    });
+    const worker = await world.until(agent('worker', saga, { defaults }).start(world.client));
+    const { id } = await world.until(world.client.submit('saga', {}, { budget: { tokens: BUDGET } }));
+    await world.until(world.client.outcome(id));
+    await world.advance(1000);
+    const undone = await world.until(world.client.outcome(`${id}.undo-1`));
+    expect([isRefunded, bill.calls, undone.status]).toEqual([true, calls, calls === 0 ? 'dead' : 'completed']);
+    expect(JSON.stringify(undone).includes('budget raise')).toBe(calls === 0);
+    await world.until(worker.stop());
+  });
+});

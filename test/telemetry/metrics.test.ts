@@ -101,12 +101,14 @@ it('counts workflows by type: the tasks of runs as steps, and finished runs', as
     expect(active).toContain(`workflows_active{workflow_type="${type}"} ${n}`);
 });
 
-it('counts model calls, and keeps savings apart from usage', async () => {
+it('counts model calls, and keeps savings and estimates apart from usage', async () => {
   const { tell, samples } = setUp();
   tell('model.called', { model: 'small', reason: 'preferred', outcome: 'cached' });
   tell('cost.recorded', { ...task, used: { usd: 0 }, saved: { usd: 2 } });
+  tell('cost.recorded', { ...task, used: { usd: 5 }, estimated: true });
   expect([...(await samples('muster_model_')), ...(await samples('muster_cost_'))]).toEqual([
     'muster_model_calls_total{model="small",reason="preferred",outcome="cached"} 1',
+    'muster_cost_estimated_total{capability="summarise",unit="usd"} 5',
     'muster_cost_saved_total{capability="summarise",unit="usd"} 2',
     'muster_cost_total{capability="summarise",unit="usd"} 0',
   ]);

@@ -2,15 +2,19 @@
 
 import asyncio
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import httpx
 import pytest
 from langchain_core.embeddings import Embeddings
+from langchain_core.language_models import FakeListChatModel
 from langgraph.checkpoint.base import empty_checkpoint
 from pydantic_ai import Agent as Assistant
 from pydantic_ai import Embedder
+from pydantic_ai.direct import model_request
 from pydantic_ai.embeddings import TestEmbeddingModel as ScriptedEmbedder
+from pydantic_ai.messages import ModelRequest
 from pydantic_ai.models.test import TestModel as Scripted
 
 from muster import Agent, AsyncClient, Client, Context, MusterError, Retry, TaskFailed
@@ -20,6 +24,7 @@ from muster.testing import World
 
 agent = Agent("desk", defaults="0.3")
 outer = AsyncClient()
+pool = ThreadPoolExecutor(1)
 plain = Assistant(Scripted(model_name="plain"))
 lead = Assistant(Scripted(model_name="lead"), capabilities=[MusterDurability()])
 
@@ -44,13 +49,26 @@ async def hop(path: list[str], context: Context) -> Any:
     client = outer if path[0].startswith("outer") else context.client
     if path[0].endswith("request"):
         return await client.request("hop", "hop", {"path": path[1:]})
-    return await client.result(await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path)))
+    return await client.result(await client.submit("hop", {"path": path[1:]}, idempotency_key=f"{context.tenant} {path}"))
+
+
+@agent.capability
+async def whose(context: Context) -> Any:
+    return context.tenant
 
 
 @agent.capability
 async def call(way: str, context: Context) -> None:
     if way == "request":
         await context.client.request("call", "call", {"way": "agent"})
+    elif way == "direct":
+        await model_request(Scripted(model_name="direct"), [ModelRequest.user_text_prompt("Help.")])
+    elif way == "thread":
+        await asyncio.to_thread(plain.run_sync, "Help.")
+    elif way == "pool":
+        pool.submit(plain.run_sync, "Help.").result()
+    elif way == "chain-pool":
+        await asyncio.get_running_loop().run_in_executor(pool, FakeListChatModel(responses=["Yes"]).invoke, "Help.")
     elif way == "embedder":
         await Embedder(ScriptedEmbedder("vectors")).embed_query("Some words")
     elif way == "embeddings":
@@ -71,11 +89,44 @@ def client(muster_world: World) -> Iterator[Client]:
         yield opened
 
 
-def test_the_tenant_follows_every_client(client: Client) -> None:
+def test_the_tenant_follows_every_client(muster_world: World) -> None:
+    earlier = Agent("earlier", defaults="0.2")
+    earlier.capability(hop)
+    with earlier, Client() as client:
+        for tenant in ("acme", "bits"):
+            path = ["outer task", "own request", "outer request", "own task", "own task"]
+            assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
+
+
+def test_tenants_have_their_own_names(client: Client) -> None:
     for tenant in ("acme", "bits"):
-        path = ["outer task", "own request", "outer request", "own task", "own task"]
-        assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
         assert client.result(client.submit("plan", tenant=tenant)) == tenant
+
+
+@pytest.mark.parametrize("way", ["outer task", "outer request"])
+@pytest.mark.parametrize("options", [{"tenant": "acme"}, {"budget": {"usd": 1}}])
+def test_level_0_3_refuses_a_shared_client(client: Client, way: str, options: Any) -> None:
+    with pytest.raises(TaskFailed, match=r"use context\.client"):
+        client.result(client.submit("hop", {"path": [way]}, **options))
+
+
+@pytest.mark.parametrize("way", ["async", "blocking", "thread", "pool"])
+def test_a_wait_through_any_client_lends_the_tenants_slot(client: Client, way: str) -> None:
+    earlier = Agent("earlier", defaults="0.2")
+
+    @earlier.capability
+    async def wait() -> Any:
+        if way == "async":
+            return await outer.call("whose")
+        if way == "blocking":
+            return client.call("whose")
+        if way == "thread":
+            return await asyncio.to_thread(client.call, "whose")
+        return await asyncio.get_running_loop().run_in_executor(pool, client.call, "whose")
+
+    client.limits.set("tenant:acme", concurrency=1)
+    with earlier:
+        assert client.result(client.submit("wait", tenant="acme"), timeout=20) == "acme"
 
 
 def test_every_model_call_is_charged(muster_world: World, client: Client) -> None:
@@ -83,6 +134,10 @@ def test_every_model_call_is_charged(muster_world: World, client: Client) -> Non
         "agent": ["plain"],
         "delegate": ["lead", "plain"],
         "request": ["plain"],
+        "direct": ["direct"],
+        "thread": ["plain"],
+        "pool": ["plain"],
+        "chain-pool": ["fakelistchatmodel"],
         "embedder": ["vectors"],
         "embeddings": ["Vectors"],
     }
@@ -92,6 +147,18 @@ def test_every_model_call_is_charged(muster_world: World, client: Client) -> Non
         assert sorted(item["key"] for item in costs.json()["items"]) == models
         with pytest.raises(TaskFailed, match="budget"):
             client.result(client.submit("call", {"way": way}, budget={"tokens": 1}))
+
+
+def test_a_model_call_leaves_room_for_the_reservation_of_its_task(client: Client) -> None:
+    holder = Agent("holder", defaults="0.3")
+
+    @holder.capability
+    async def hold(context: Context) -> None:
+        async with context.reserve(tokens=20_000):
+            await plain.run("Help.", model_settings={"max_tokens": 100})
+
+    with holder:
+        client.result(client.submit("hold", budget={"tokens": 21_000}), timeout=20)
 
 
 def test_level_0_2_charges_only_the_durable_runs_of_tasks(muster_world: World) -> None:

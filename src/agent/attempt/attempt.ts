@@ -174,6 +174,16 @@ export class Attempt implements Context, Host {
     return this.#client;
   }
 
+  /** The waits of other clients. They outlast the attempt, because cleanup code and shared queues make them too. */
+  get outerWait(): Await {
+    const keepsSlot = !this.client.marks.defaults.outerWaitsLendSlot;
+    return (id, wait, signal) => {
+      if (this.#lifetime.isAborted) return wait(signal);
+      this.#resources.steps?.onEffect();
+      return this.#waits.withClient(id, () => wait(signal), signal, keepsSlot);
+    };
+  }
+
   /** Deduplicates the writes of `client` across attempts. */
   get calls(): RecordedCalls {
     const { tasks, clock, emitter } = this.#deps;
@@ -379,6 +389,7 @@ export class Attempt implements Context, Host {
       spender: () => this.spender,
       lineage: this.#task.message,
       isResumed: this.attempt > 1,
+      capsCompensation: this.client.marks.defaults.capsCompensationModels,
       ifInterrupted: this.client.marks.defaults.chargesLostReservations ? this.attempt : undefined,
       signal: this.signal,
       isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,

@@ -11,7 +11,7 @@ import { type Reservation, releaseInAll } from '../../features/budgets/reservati
 import { isSpent, leftOf, stalledError, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
-import { type Charge, type Spender, totalOf } from '../../features/costs/rules.js';
+import type { Charge, Spender } from '../../features/costs/rules.js';
 import type { Instance } from '../../features/instance.js';
 import { BudgetPolicy, type BudgetPolicyDeps, type BudgetStop } from '../../features/tasks/budget/policy.js';
 import type { BudgetedAttempt } from '../../features/tasks/budget/question.js';
@@ -29,7 +29,7 @@ const DRAIN_MS = 5 * 60_000;
 const DRAIN_POLL_MS = 20;
 const RELEASE_BATCH_SIZE = 250;
 
-export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until'> {
+export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until' | 'capsCompensation'> {
   readonly instance: Instance;
   readonly attempt: BudgetedAttempt;
   /** Depends on the step whose code is calling. */
@@ -87,20 +87,21 @@ export class AttemptBudget {
   readonly #deps: AttemptBudgetDeps;
   /** The reservations that may be stored, except those of calls in progress, which end their own. */
   readonly #stored = new Set<string>();
-  /** By id: the reservations of fixed amounts, which the handler may hold while it makes other calls. */
+  /** By id: the reservations of fixed amounts, which an interruption may charge. */
   readonly #fixed = new Map<string, Charge>();
   readonly #handler: Section = { stopped: 0, sawBudgetSpent: false };
   readonly #sections = new Set<Section>();
   #held = 0;
 
   constructor(deps: AttemptBudgetDeps) {
-    const { instance, attempt, lineage, signal, isResumed, until } = deps;
+    const { instance, attempt, lineage, signal, isResumed, until, capsCompensation } = deps;
     this.#deps = deps;
     this.#policy = new BudgetPolicy({
       instance,
       attempt,
       isResumed,
       until,
+      capsCompensation,
       lineage: () => lineage,
       checkRunning: () => this.#checkRunning(),
       retry: (call) => throughOutages(instance, signal, call),
@@ -149,16 +150,14 @@ export class AttemptBudget {
     // Of several attempts in a deadlock, one gives up first, and the others continue.
     const holderStallMs = HOLDER_STALL_MS * (1 + random() / 2);
     const stallMs = (): number => timeoutMs ?? (this.#held > 0 ? holderStallMs : STALL_MS);
-    const held = (): Amounts => totalOf([...this.#fixed.values()]);
-    const upTo = most && { most, held };
     const givesUp = (ms: number): boolean => ms >= stallMs();
     this.#checkRunning();
     this.#stored.add(id);
-    const answer = await this.#policy.reserve({ id, holder: instance.id, needed, upTo, signal, givesUp, ...ifLost });
+    const answer = await this.#policy.reserve({ id, holder: instance.id, needed, most, signal, givesUp, ...ifLost });
     if ('granted' in answer) {
       if (this.#deps.isOver()) await this.#release([id]);
       this.#checkRunning();
-      if (upTo === undefined) this.#fixed.set(id, estimate);
+      if (most === undefined) this.#fixed.set(id, estimate);
       else this.#stored.delete(id);
       return this.#granted(id, estimate.id, answer.granted);
     }

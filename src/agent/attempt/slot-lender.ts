@@ -5,7 +5,6 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { type Priority, toClass } from '../../base/priority.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Await } from '../../base/waiting.js';
 import { TooManyWaiting } from '../../features/tasks/errors.js';
 import type { Slot } from '../intake/slots.js';
 import type { LimitLoan } from './limit-loan.js';
@@ -43,7 +42,10 @@ export class SlotLender {
   readonly #deps: SlotLenderDeps;
   /** The ids being waited for. An id may appear more than once. */
   #ids: string[] = [];
-  /** Fires first to lend the slot, and then to record the wait. */
+  /** How many of those waits lend the agent's slot. */
+  #slotWaits = 0;
+  #slotTimer: Cancel | undefined;
+  /** Fires first to lend the limit slots, and then to record the wait. */
   #timer: Cancel | undefined;
   #renewal: Cancel | undefined;
   #isRecorded = false;
@@ -57,10 +59,18 @@ export class SlotLender {
     return this.#ids;
   }
 
-  /** Rejects with TOO_MANY_WAITING, with the attempt's abort reason, or with the error of `wait`. */
-  readonly during: Await = async (id, wait, signal) => {
+  /**
+   * With `keepsSlot`, it lends only the limit slots that `id` needs. Rejects with TOO_MANY_WAITING, with the attempt's
+   * abort reason, or with the error of `wait`.
+   */
+  readonly during = async <T>(
+    id: string,
+    wait: (signal: AbortSignal | undefined) => Promise<T>,
+    signal?: AbortSignal,
+    keepsSlot = false,
+  ): Promise<T> => {
     if (this.#isOver) return wait(signal);
-    this.#begin(id);
+    this.#begin(id, keepsSlot);
     let hasGivenUp = false;
     try {
       return await (signal === undefined ? wait(this.#deps.signal) : this.#withBothSignals(signal, wait));
@@ -68,7 +78,7 @@ export class SlotLender {
       hasGivenUp = signal?.aborted === true || (error instanceof MusterError && error.code === 'WAIT_TIMEOUT');
       throw error;
     } finally {
-      const back = this.#end(id, hasGivenUp);
+      const back = this.#end(id, keepsSlot, hasGivenUp);
       if (back !== undefined) await back;
     }
   };
@@ -84,34 +94,41 @@ export class SlotLender {
     }
   }
 
-  #begin(id: string): void {
+  #begin(id: string, keepsSlot: boolean): void {
     const { agent, maxWaiting, waiting, clock, slot, limits, onLent } = this.#deps;
-    if (this.#ids.length === 0) {
-      if (maxWaiting > 0 && waiting() >= maxWaiting) throw TooManyWaiting(agent, maxWaiting);
+    const lendsSlot = !keepsSlot && this.#slotWaits === 0 && maxWaiting > 0;
+    if (lendsSlot && waiting() >= maxWaiting) throw TooManyWaiting(agent, maxWaiting);
+    if (this.#ids.length === 0)
       this.#timer = clock.after(LEND_AFTER_MS, () => {
         this.#recordLater();
         void limits?.set(true, this.#ids);
         if (limits !== undefined) this.#renewIn(MIN_RENEWAL_MS);
-        if (maxWaiting === 0) return;
+      });
+    if (lendsSlot)
+      this.#slotTimer = clock.after(LEND_AFTER_MS, () => {
         slot.lend();
         onLent();
       });
-    }
+    if (!keepsSlot) this.#slotWaits += 1;
     this.#ids.push(id);
   }
 
   /** Resolves once the handler has a slot again. Returns undefined if there is nothing to wait for. */
-  #end(id: string, hasGivenUp: boolean): Promise<void> | undefined {
+  #end(id: string, keepsSlot: boolean, hasGivenUp: boolean): Promise<void> | undefined {
     const { slot, limits, signal, priority } = this.#deps;
     this.#ids.splice(this.#ids.indexOf(id), 1);
-    if (this.#ids.length > 0 || this.#isOver) return undefined;
-    this.#timer?.();
-    this.#renewal?.();
-    if (this.#isRecorded) this.#deps.recordWait(undefined);
-    this.#isRecorded = false;
+    if (!keepsSlot) this.#slotWaits -= 1;
+    if (this.#slotWaits > 0 || this.#isOver) return undefined;
+    this.#slotTimer?.();
+    if (this.#ids.length === 0) {
+      this.#timer?.();
+      this.#renewal?.();
+      if (this.#isRecorded) this.#deps.recordWait(undefined);
+      this.#isRecorded = false;
+    }
     // The attempt has ended. Its handler only has to clean up and return, which needs no slot.
     if (signal.aborted) return undefined;
-    const back = slot.back(toClass(priority));
+    const back = keepsSlot ? undefined : slot.back(toClass(priority));
     const takeLimitsBack = (): Promise<void> | undefined => {
       const taken = this.#ids.length === 0 ? limits?.set(false) : undefined;
       // The awaited task may have the slot, and the handler must be able to cancel it.
@@ -143,6 +160,7 @@ export class SlotLender {
   /** Called when the handler has returned. Its remaining waits no longer affect the slot. */
   stop(): void {
     this.#isOver = true;
+    this.#slotTimer?.();
     this.#renewal?.();
     this.#timer?.();
   }

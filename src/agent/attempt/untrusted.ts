@@ -1,6 +1,7 @@
 // The mark of one attempt's task, which its handler may acquire by reading untrusted work.
 import { markHandled } from '../../base/async/mark-handled.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
+import type { Await } from '../../base/waiting.js';
 import type { Instance } from '../../features/instance.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Origin } from '../../features/tasks/origin.js';
@@ -57,7 +58,8 @@ export function withLiveMark(
 }
 
 type WorkHost = Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'> & {
-  readonly message: { readonly tenant?: string | undefined };
+  readonly message: Pick<Origin, 'tenant' | 'budgeted'>;
+  readonly outerWait: Await;
 };
 
 /** An attempt, for the clients that its handler uses besides `context.client`. */
@@ -87,6 +89,14 @@ export class AttemptWork implements Work {
 
   get tenant(): string | undefined {
     return this.#host.message.tenant;
+  }
+
+  get isBudgeted(): boolean {
+    return this.#host.message.budgeted === true;
+  }
+
+  get during(): Await {
+    return this.#host.outerWait;
   }
 
   get defaults(): DefaultsLevel {

@@ -56,13 +56,19 @@ export class AttemptWaits {
     return this.#clientWaits > 0;
   }
 
-  /** A wait of `context.client` for the task, run or vote `id`. */
-  async withClient<T>(id: string, wait: (signal?: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
+  /** A wait of a client for the task, run or vote `id`. See SlotLender.during for `keepsSlot`. */
+  async withClient<T>(
+    id: string,
+    wait: (signal?: AbortSignal) => Promise<T>,
+    signal?: AbortSignal,
+    keepsSlot = false,
+  ): Promise<T> {
     this.#clientWaits += 1;
     try {
-      const read = () => this.lend(id, this.#unlessBehind(id, wait), signal);
+      const lender = this.#lender ?? this.#createLender();
+      const read = () => lender.during(id, this.#unlessBehind(id, wait), signal, keepsSlot);
       const outcome = await read();
-      if (!isFailure(propertyOf(outcome, 'status'))) return outcome;
+      if (!isFailure(propertyOf(outcome, 'status')) || this.#lifetime.isAborted) return outcome;
       await this.#recordFailure(id);
       this.#deps.outcomes.invalidate(id);
       return await read();

@@ -72,6 +72,7 @@ export function budgetPolicyFor(
   return new BudgetPolicy({
     instance,
     isResumed: task.attempt > 1,
+    capsCompensation: defaultsAt(task.defaults ?? BASE_LEVEL).capsCompensationModels,
     drain,
     attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
     lineage: async () => JSON.parse((await tasks.body(task.id)) ?? '{}') as TaskMessage,
@@ -144,7 +145,7 @@ export class HttpBudgets {
     return {
       id: reservationId(payer, key),
       needed: amounts,
-      upTo: call && { most: call.most, held: () => ({}) },
+      most: call?.most,
       estimate: { ...spenderFor(payer, usage), id: chargeId(payer, key), at: clock.now(), used: usage.used },
       givesUp: () => clock.monotonic() >= until,
     };

@@ -68,6 +68,7 @@ const claimed = gives(
           untrusted: true,
           defaults: true,
         }).shape,
+        budgeted: z.boolean().optional().meta({ description: 'Set if the root of the task has a budget.' }),
         limits: z
           .array(z.string())
           .optional()

@@ -36,14 +36,17 @@ export async function storeCharge(store: BudgetStore, charge: Charge, settles: s
     tenant === undefined ? [] : [await chargeIn((each) => store.spendOfTenant({ ...each, tenant }, settles), charge)];
   const ofTree = await chargeIn((each) => store.spend(each, settles), charge);
   const budgets: readonly StoredBudget[] = [...ofTenant, ofTree];
-  return { ...tightest(budgets), isRepeated: ofTree.isRepeated, budgets };
+  return { ...tightest(budgets), isRepeated: ofTree.isRepeated, replaced: ofTree.replaced, budgets };
 }
 
 /** A report replaces the estimate that this budget has counted under its id. It still counts as repeated. */
-async function chargeIn(add: (charge: Charge) => Promise<ChargedBudget>, charge: Charge): Promise<ChargedBudget> {
+async function chargeIn(
+  add: (charge: Charge) => Promise<ChargedBudget>,
+  charge: Charge,
+): Promise<ChargedBudget & { readonly replaced?: Amounts }> {
   let budget = await add(charge);
   const { estimate } = budget;
   if (estimate === undefined || estimateIn(charge) !== undefined) return budget;
   for (const correction of correctionsOf(charge, estimate)) budget = await add(correction);
-  return { ...budget, isRepeated: true };
+  return { ...budget, isRepeated: true, ...(!budget.isRepeated && { replaced: estimate.used }) };
 }

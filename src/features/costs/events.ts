@@ -4,7 +4,7 @@ import { event } from '../../base/telemetry/define-event.js';
 export const costEvents = {
   /**
    * A handler reported usage. `used`: amounts by unit. `saved`: what a cached answer would have cost. `estimated`: the
-   * call ended without reporting it. See docs/guides/cost.md.
+   * call ended without reporting it. `replaces`: the estimate that this late report replaces. See docs/guides/cost.md.
    */
   'cost.recorded': event<{
     readonly task: string;
@@ -15,6 +15,7 @@ export const costEvents = {
     readonly model?: string | undefined;
     readonly tenant?: string | undefined;
     readonly estimated?: true;
+    readonly replaces?: Readonly<Record<string, number>>;
     readonly used: Readonly<Record<string, number>>;
     readonly saved?: Readonly<Record<string, number>> | undefined;
   }>({

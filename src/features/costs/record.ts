@@ -31,6 +31,8 @@ export interface ChargeOptions {
 /** The root's budget after a charge. */
 interface Charged {
   readonly isRepeated: boolean;
+  /** The estimate that this charge has just replaced. */
+  readonly replaced?: Amounts | undefined;
   readonly limits: Amounts;
   readonly spent: Amounts;
 }
@@ -54,16 +56,16 @@ export async function recordCharge<Result extends Charged>(
     },
   );
   // After a retry, the earlier call that recorded the charge was this function's own.
-  const isNew = !result.isRepeated || calls > 1;
+  const isNew = !result.isRepeated || result.replaced !== undefined || calls > 1;
   if (!isNew || Object.keys(used).length === 0) return result;
-  announceCharge(emitter, charge, isEstimated);
+  announceCharge(emitter, charge, isEstimated, result.replaced);
   const { task, root, capability } = spender;
   for (const units of misspeltUnits(used, result, spender.model !== undefined))
     emitter.emit('cost.unit_mismatched', { task, root, capability, ...units });
   return result;
 }
 
-export function announceCharge(emitter: Emitter, charge: Charge, isEstimated = false): void {
+export function announceCharge(emitter: Emitter, charge: Charge, isEstimated = false, replaces?: Amounts): void {
   const { innerStep: _step, id: _id, at: _at, isOpen: _isOpen, ...fields } = charge;
-  emitter.emit('cost.recorded', { ...fields, ...(isEstimated && { estimated: true }) });
+  emitter.emit('cost.recorded', { ...fields, ...(isEstimated && { estimated: true }), ...(replaces && { replaces }) });
 }

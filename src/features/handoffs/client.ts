@@ -60,7 +60,7 @@ export class Handoffs {
     instance: Instance,
     identity: string,
     calls: Calls = directCalls,
-    marks = new CallerMark(instance.ports.tasks),
+    marks = new CallerMark(instance.ports.tasks, {}),
   ) {
     this.#marks = marks;
     this.#calls = calls;

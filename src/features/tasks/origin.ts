@@ -30,6 +30,8 @@ export interface Origin {
   readonly isAgent?: boolean;
   /** The scope of an HTTP caller, which restricts what it may submit. */
   readonly scope?: Scope | undefined;
+  /** It is the origin of a request's handler, whose tenant applies even if it has none. */
+  readonly isResponder?: boolean;
   /** The task whose handler makes the call. */
   readonly parent?: string;
   /** What the new tasks inherit from `parent`; see originBelow(). */

@@ -47,6 +47,8 @@ export interface HttpTask {
   readonly step?: string;
   readonly tenant?: string | undefined;
   readonly labels?: Readonly<Record<string, string>>;
+  /** Set if its root has a budget. */
+  readonly budgeted?: boolean | undefined;
   /** Its own limits and those that its capability declares. */
   readonly limits?: readonly string[] | undefined;
   readonly untrusted?: Untrusted | undefined;
@@ -122,6 +124,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     step,
     tenant: message.tenant,
     labels,
+    ...(message.budgeted && { budgeted: true }),
     limits: grant.limits ?? message.limits,
     untrusted: markOfClaimed(claimed),
     ...levelField(levelOfTask(grant.defaults, message)),

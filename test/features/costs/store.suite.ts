@@ -146,9 +146,16 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
       const [root, at] = [`late${round}`, START + DAY_MS * round++];
       const charge = aCharge({ root, task: root, tenant: root, at, used, model: 'large' });
       const estimate = asEstimated({ ...charge, used: guess, model: undefined, innerStep: 'ask', isOpen: true });
-      const send = (isReport: boolean) => storeCharge(world.budgets, isReport ? charge : estimate, undefined);
+      const replaced: unknown[] = [];
+      const send = async (isReport: boolean) => {
+        const stored = await storeCharge(world.budgets, isReport ? charge : estimate, undefined);
+        if (stored.replaced !== undefined) replaced.push(stored.replaced);
+        return stored;
+      };
       if (races) await Promise.all(order.map(send));
       else for (const isReport of order) await send(isReport);
+      if (!races) expect(replaced).toEqual(!order[0] && order.includes(true) ? [guess] : []);
+      expect(replaced.length).toBeLessThanOrEqual(1);
       const [spent, estimated] = order.includes(true) ? [used, 0] : [guess, guess.usd];
       expect((await world.budgets.find(root))?.spent).toEqual(spent);
       for (const rows of [await world.costs.ofRoot(root), await world.costs.ofDay(dayOf(at))]) {

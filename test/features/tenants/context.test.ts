@@ -160,3 +160,82 @@ it('a trigger with a constant unique key starts one task for all tenants', async
   await world.advance(5000);
   expect((await client.tasks({ capability: 'rebuild' })).map(({ tenant }) => tenant)).toEqual([undefined]);
 });
+
+describe('a client that handlers share', () => {
+  const whose = capability('whose').handle((_, { tenant }) => tenant ?? 'nobody');
+
+  it.each(['0.2', '0.3'] as const)("lends the tenant's slot while it waits, with defaults %s", async (defaults) => {
+    const tenant = `single-${defaults}`;
+    await world.until(client.tenants.create({ name: tenant, concurrency: 1 }));
+    const waits = capability('waits').handle(async (ways, context) => {
+      const clients = (ways as boolean[]).map((isOuter) => (isOuter ? client : context.client));
+      return Promise.all(clients.map(async (one) => one.result(await one.submit('whose', {}, { tenant }))));
+    });
+    const concurrency = defaults === '0.2' ? 2 : 1;
+    const worker = await world.until(agent('waiter', [waits, whose], { defaults, concurrency }).start(client));
+    const property = fc.asyncProperty(fc.array(fc.boolean(), { minLength: 1, maxLength: 4 }), async (ways) => {
+      const task = await world.until(client.submit('waits', ways, { tenant }));
+      expect(await world.until(client.result(task), 60_000)).toEqual(ways.map(() => tenant));
+    });
+    await fc.assert(property, { numRuns: 1 + caseCount(8), examples: [[[true]]] });
+    await world.until(worker.stop());
+  });
+
+  it("with defaults 0.2, keeps the agent's slot, and still waits after a cancellation", async () => {
+    const seen: unknown[] = [];
+    const later = await world.until(client.submit('whose', {}));
+    const waits = capability('waits').handle(async (name) => void seen.push(name, await client.result(later)));
+    const starts = capability('starts').handle(() => void seen.push('started'));
+    const worker = await world.until(agent('waiter', [waits, starts], { concurrency: 1 }).start(client));
+    const task = await world.until(client.submit('waits', 'waited'));
+    await world.advance(100);
+    await world.until(client.submit('starts', {}));
+    await world.advance(1000);
+    expect(seen).toEqual([]);
+    await world.until(client.cancel(task));
+    const other = await world.until(agent('other', whose).start(client));
+    await world.advance(10_000);
+    expect(seen).toEqual(expect.arrayContaining(['waited', 'nobody']));
+    await world.until(Promise.all([worker.stop(), other.stop()]));
+  });
+
+  it("with defaults 0.3, never acts for the handler in whose context a queue runs another's job", async () => {
+    const contexts = new Map<string, { own: Client; enter: ReturnType<typeof AsyncLocalStorage.snapshot> }>();
+    const holds = capability('holds').handle(async (name, { client: own, signal }) => {
+      contexts.set(String(name), { own, enter: AsyncLocalStorage.snapshot() });
+      await once(signal, 'abort');
+    });
+    const worker = await world.until(agent('holder', holds, { defaults: '0.3', concurrency: 8 }).start(client));
+    const held = await world.until(
+      Promise.all([
+        client.submit('holds', 'acme', { tenant: 'acme' }),
+        client.submit('holds', 'bits', { tenant: 'bits' }),
+        client.submit('holds', 'capped', { budget: { usd: 1 } }),
+      ]),
+    );
+    const request = client.request('holds', 'holds', 'request', { timeoutMs: 600_000 }).catch(() => undefined);
+    await world.advance(100);
+    const tenantOf = async (within: string, submit: () => Promise<{ id: string }>) =>
+      (await client.task((await world.until(contexts.get(within)!.enter(submit))).id))!.tenant;
+    for (const within of ['acme', 'bits', 'capped']) {
+      for (const hop of within === 'capped' ? ['task', 'run', 'request', 'broadcast'] : Object.keys(HOPS))
+        await expect(world.until(contexts.get(within)!.enter(() => HOPS[hop]!(client, [])))).rejects.toThrow(
+          'context.client',
+        );
+      for (const [name, { own }] of contexts)
+        expect(await tenantOf(within, () => own.submit('idle'))).toBe({ acme: 'acme', bits: 'bits' }[name]);
+      expect(await tenantOf(within, () => client.submit('idle', {}, { tenant: 'core', budget: { usd: 1 } }))).toBe(
+        'core',
+      );
+      expect(await tenantOf(within, () => client.submit('idle', {}, { parent: held[2].id }))).toBeUndefined();
+    }
+    const heard: unknown[] = [];
+    const listen = () => contexts.get('bits')!.own.subscribe('news', ({ data }) => void heard.push(data));
+    await world.until(contexts.get('acme')!.enter(listen));
+    for (const name of ['acme', 'bits']) await world.until(contexts.get(name)!.own.publish('news', name));
+    await world.advance(100);
+    expect(heard).toEqual(['bits']);
+    for (const task of held) await world.until(client.cancel(task));
+    await world.until(Promise.all([worker.stop(), request]));
+  });
+});

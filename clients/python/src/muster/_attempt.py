@@ -2,16 +2,20 @@
 
 import asyncio
 import contextvars
+import functools
+import os
 import threading
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager
 from typing import Any
 
 from ._defaults import BASE_LEVEL, is_default
 from ._loan import Loan
 from ._loop import unobserved
 from ._output import Output
+from ._pools import metering
 from ._session import Session
+from ._settings import Endpoint
 from ._transport import Transport, segment
 from ._untrusted import Mark, current_work, passed_on, tenant_headers
 from .errors import LeaseLost, Suspended, TaskTimeout
@@ -19,6 +23,12 @@ from .errors import LeaseLost, Suspended, TaskTimeout
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
 before_handler: list[Callable[["Attempt"], object]] = []
 """Integrations set their context variables here."""
+metering.append(current_attempt)
+
+
+@functools.cache
+def _shared_transport(pid: int, endpoint: Endpoint, retry_for: float) -> Transport:
+    return Transport(endpoint, retry_for, is_shared=True)
 
 
 class Failed(BaseException):
@@ -28,6 +38,7 @@ class Failed(BaseException):
 class Attempt:
     requester: str | None = None
     """The caller, if this is a request and not a task."""
+    has_own_client = True
     is_checked = False
     """Whether a check is following the code, so that no step may run."""
 
@@ -122,30 +133,48 @@ class Attempt:
         if not even_if_ended:
             self.check()
         fenced = {**body, **self.fence}
+        transport, is_on_loop = self.session.transport, asyncio.get_running_loop() is self.loop
+        # A blocking Client has its own loop, and the handler that waits for it may be blocking the agent's.
+        if not is_on_loop:
+            transport = _shared_transport(os.getpid(), transport.endpoint, transport.retry_for)
         try:
-            return await self.session.transport.call("POST", f"{self.path}/{verb}", fenced, wait=wait)
+            return await transport.call("POST", f"{self.path}/{verb}", fenced, wait=wait)
         except (LeaseLost, Suspended) as reason:
-            self.abort(reason)
+            if is_on_loop:
+                self.abort(reason)
+            else:
+                self.loop.call_soon_threadsafe(self.abort, reason)
             raise
+
+    @asynccontextmanager
+    async def waiting_for(self, task: str) -> AsyncIterator[None]:
+        """Lends its limit slots during the wait of any client."""
+        if self.loan is None or self.has_ended:
+            yield
+            return
+        async with (self.loan if asyncio.get_running_loop() is self.loop else self._loan_on_this_loop()).during(task):
+            yield
+
+    def _loan_on_this_loop(self) -> Loan:
+        async def send(body: Mapping[str, Any]) -> Any:
+            try:
+                return await self.call("lend", body, even_if_ended=True)
+            except LeaseLost:
+                loan.close()
+                raise
+
+        loan = Loan(send)
+        return loan
 
     async def read_untrusted(self, mark: Mark) -> None:
         """Marks the task. Await it before the handler gets untrusted data."""
         self.untrusted = self.untrusted or mark
-        if self.has_returned:
-            return
-        if asyncio.get_running_loop() is self.loop:
+        if not self.has_returned:
             await self.call("untrusted", mark)
-            return
-        # A blocking Client has its own loop, and the handler that waits for it may be blocking the agent's.
-        transport = Transport(self.session.transport.endpoint, self.session.transport.retry_for)
-        fenced = {**mark, "token": self.token, "instance": self.instance}
-        try:
-            await transport.call("POST", f"{self.path}/untrusted", fenced)
-        except (LeaseLost, Suspended) as reason:
-            self.loop.call_soon_threadsafe(self.abort, reason)
-            raise
-        finally:
-            await transport.close()
+
+    @property
+    def is_budgeted(self) -> bool:
+        return bool(self.task.get("budgeted"))
 
     @property
     def headers(self) -> Mapping[str, str]:

@@ -23,7 +23,7 @@ from ._stream import Chunk, Reset, read_stream
 from ._threads import SyncThreads
 from ._time import Duration, seconds
 from ._transport import Transport, idempotent, segment
-from ._untrusted import MarkedTransport
+from ._untrusted import MarkedTransport, current_work
 from ._votes import SyncVotes
 from ._workflows import SyncWorkflows, Workflows
 from .errors import TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
@@ -196,8 +196,8 @@ class AsyncClient(Messaging, Operating):
         return response.content
 
     def _waiting_for(self, task: str) -> AbstractAsyncContextManager[None]:
-        loan = None if self._attempt is None else self._attempt.loan
-        return nullcontext() if loan is None else loan.during(task)
+        work = self._attempt or current_work.get()
+        return work.waiting_for(task) if isinstance(work, Attempt) else nullcontext()
 
     async def _mark_reader(self, tasks: set[str]) -> None:
         """Marks the handler if one of the tasks is marked. Call it after reading, since a task may acquire a mark."""

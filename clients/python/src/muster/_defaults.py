@@ -19,6 +19,7 @@ _SINCE = {
     "records_whole_runs": "0.3",
     "refuses_unrecorded_limits": "0.3",
     "refuses_unused_approval_data": "0.3",
+    "refuses_outer_clients": "0.3",
     "refuses_own_checkpointer": "0.3",
     "refuses_late_calls": "0.3",
     "strict_workflows": "0.3",

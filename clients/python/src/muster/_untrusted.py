@@ -20,6 +20,7 @@ Guard = Literal["ask", "refuse"]
 Mark = Mapping[str, Any]
 
 _MAX_VIA = 8
+_STARTS_WORK = re.compile("/api/v1/(tasks|runs|workflows|conversations|requests(/.*)?)")
 _TENANT = re.compile("[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}")
 
 
@@ -37,6 +38,17 @@ class Work(Protocol):
     @property
     def headers(self) -> Mapping[str, str]:
         """Say for which tenant its calls are made."""
+
+    @property
+    def has_own_client(self) -> bool:
+        """Whether its code has `context.client`."""
+
+    @property
+    def is_budgeted(self) -> bool:
+        """Whether the root of its task has a budget."""
+
+    def has_default(self, behaviour: str) -> bool:
+        """Whether its level of defaults has this behaviour of _defaults.py."""
 
     async def read_untrusted(self, mark: Mark) -> None:
         """Await it before the handler gets untrusted data."""
@@ -66,13 +78,46 @@ def _refuse_if_late() -> None:
         )
 
 
+def _refuse_in_handler(path: str, stated: Mapping[str, Any]) -> None:
+    """A queue that handlers share may run one handler's code in the context of another, and nothing shows that.
+
+    So from level 0.3, a handler that has a tenant or budget must use its own client, or state them in the call.
+    """
+    work = current_work.get()
+    if work is None or work.has_ended or not work.has_own_client or not work.has_default("refuses_outer_clients"):
+        return
+    if stated.get("parent"):
+        return
+    if "muster-tenant" in work.headers and not _names_tenant(stated):
+        option = "tenant"
+    elif work.is_budgeted and _STARTS_WORK.fullmatch(path) and not stated.get("budget"):
+        option = "budget"
+    else:
+        return
+    raise MusterError(
+        f"A handler that has a {option} cannot make this call through a client that other handlers share. "
+        f"Next: use context.client, or submit a task with its own `{option}`.",
+        code="NOT_SUPPORTED",
+    )
+
+
+def _names_tenant(stated: Mapping[str, Any]) -> bool:
+    return all(task.get("tenant") for task in stated.get("tasks") or [stated])
+
+
 class Delivery:
     """One call of a listener, with the mark and tenant of its event, message or vote."""
 
+    has_own_client = is_budgeted = False
+
     def __init__(self, record: Mapping[str, Any], defaults: str | None) -> None:
+        self._level = defaults or BASE_LEVEL
         self.has_ended = False
         self.headers = tenant_headers(record.get("tenant"), defaults)
         self.outgoing_mark: Mark | None = record.get("untrusted")
+
+    def has_default(self, behaviour: str) -> bool:
+        return is_default(behaviour, self._level)
 
     def enter(self) -> None:
         """Makes it the work of the current asyncio task, with which it ends."""
@@ -99,9 +144,15 @@ def passed_on(task: str, mark: Mark) -> Mark:
 
 
 class MarkedTransport:
-    """The calls of a client. They carry the mark of the calling work, and mark it with what they return."""
+    """The calls of a client. They carry the mark of the calling work, and mark it with what they return.
 
-    def __init__(self, transport: Transport | ClientTransport, own: Work | None = None) -> None:
+    `infers_tenant` is for an object that is created before any handler, and so cannot have `context.client`.
+    """
+
+    def __init__(
+        self, transport: Transport | ClientTransport, own: Work | None = None, *, infers_tenant: bool = False
+    ) -> None:
+        self._infers_tenant = infers_tenant
         self._transport = transport
         self._own = own
 
@@ -115,8 +166,12 @@ class MarkedTransport:
 
     async def call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
         """Like Transport.call()."""
-        if self._own is None and method != "GET" and not (isinstance(body, Mapping) and body.get("tenant")):
-            _refuse_if_late()
+        if self._own is None and method != "GET":
+            stated = body if isinstance(body, Mapping) else {}
+            if not _names_tenant(stated):
+                _refuse_if_late()
+            if not self._infers_tenant:
+                _refuse_in_handler(path, stated)
         response = await self.send(method, path, None if body is None else dumps(body), **options)
         answer = json.loads(response.content) if response.content else None
         # An API of an earlier version has no header for it.

@@ -39,6 +39,8 @@ export interface BudgetPolicyDeps {
   readonly drain?: () => Promise<void>;
   /** The task has had earlier attempts, which may have left reservations. */
   readonly isResumed?: boolean;
+  /** The model calls of compensation must fit the budget. */
+  readonly capsCompensation?: boolean;
   /** For a request, which cannot be suspended: when it will have ended, in Unix ms. */
   readonly until?: number | undefined;
 }
@@ -51,8 +53,8 @@ export interface ReservationRequest
   readonly holder: string;
   /** What must fit the budget. */
   readonly needed: Amounts;
-  /** For a call whose cost is uncertain: it reserves `most`, or else all that is left beside the amounts in `held`. */
-  readonly upTo?: { readonly most: Amounts; readonly held: () => Amounts } | undefined;
+  /** For a call whose cost is uncertain: it reserves this, or else all that is left beside its task's fixed reservations. */
+  readonly most?: Amounts | undefined;
 }
 
 /** `blockedBy`: the budget in which other reservations were still in the way when the wait ended. */
@@ -62,13 +64,16 @@ export type ReservationAnswer =
   | { readonly blockedBy: string };
 
 const MAX_RESERVATIONS_READ = 1000;
+/** How long a model call waits for its own task's reservations. Shorter than the 30 s for which a Python agent polls. */
+const OWN_STALL_MS = 25_000;
+const TASK_HOLDS_IT = 'the task that makes this model call holds it, although the call makes its own reservation';
 const SENDER_HOLDS_IT =
   'the task that sent this request holds it, although its responder reserves and charges model calls itself';
 
 /** Includes a budget whose question was refused. */
 const maySuspend = ({ onSpent }: StoredBudget): boolean => onSpent !== 'fail';
 
-/** No method stops compensation. All may reject with LEASE_LOST, or with an outage. */
+/** Nothing stops compensation, except `capsCompensation`. All methods may reject with LEASE_LOST, or with an outage. */
 export class BudgetPolicy {
   readonly #deps: BudgetPolicyDeps;
 
@@ -89,7 +94,7 @@ export class BudgetPolicy {
   /** Call before the code of a step or effect. */
   async beforeWork(): Promise<BudgetStop | undefined> {
     const obstacle = await this.obstacleToWork();
-    return obstacle === 'ask' ? this.#stopIfSpent({}, maySuspend) : obstacle;
+    return obstacle === 'ask' ? this.#stopIfSpent({}, { applies: maySuspend }) : obstacle;
   }
 
   /**
@@ -104,7 +109,7 @@ export class BudgetPolicy {
       // The work is paid for, so a budget that suspends lets it finish. It stops only code that continues to spend.
       const mustStop = suspends(budget) ? isSpent(budget) && (await sawBudgetSpent(budget)) : isExceeded(budget);
       if (!mustStop || (await this.#isCompensating(budget.tenant !== undefined))) continue;
-      if (suspends(budget)) return this.#stopIfSpent({}, maySuspend);
+      if (suspends(budget)) return this.#stopIfSpent({}, { applies: maySuspend });
       await this.#call(() => announceStop(this.#deps.instance, budget));
       return spentError(this.#deps.attempt.root, budget);
     }
@@ -115,45 +120,54 @@ export class BudgetPolicy {
     id,
     holder,
     needed,
-    upTo,
+    most,
     estimate,
     ifInterrupted,
     ...wait
   }: ReservationRequest): Promise<ReservationAnswer> {
-    const { instance, attempt, checkRunning, isResumed, until } = this.#deps;
+    const { instance, attempt, checkRunning, isResumed, until, capsCompensation } = this.#deps;
     const { id: task, token, root } = attempt;
     if (isResumed) await this.#call(() => endAbandoned(instance.ports, root, { task, emitter: instance.emitter }));
-    let amounts = upTo?.most ?? needed;
+    let amounts = most ?? needed;
     for (const forced = new Set<string>(); ; await checkRunning()) {
       const reservation = { id, task, token, holder, amounts, estimate, ifInterrupted, until };
       const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, forced));
       if (refusal === undefined) return { granted: amounts };
-      const ofSender = await this.#reservedBySender();
-      const budgets = upTo === undefined ? [] : await this.#find();
-      const fitting =
-        upTo === undefined
-          ? amounts
-          : withinBudget(tightest(budgets), addAmounts(upTo.held(), ofSender), needed, upTo.most);
-      if (!isDeepStrictEqual(fitting, amounts)) amounts = fitting;
-      else if (await this.#isCompensating(refusal.by !== attempt.root)) forced.add(refusal.by);
+      const held = most === undefined ? {} : await this.#fixedReservations();
+      const budgets = most === undefined ? [] : await this.#find();
+      const fitting = most === undefined ? amounts : withinBudget(tightest(budgets), held, needed, most);
+      if (!isDeepStrictEqual(fitting, amounts)) {
+        amounts = fitting;
+        continue;
+      }
+      const isCompensating = await this.#isCompensating(refusal.by !== root);
+      if (isCompensating && !(capsCompensation && most !== undefined)) forced.add(refusal.by);
       else if (refusal.fit === 'spent') {
-        const stop = await this.#stopIfSpent(needed);
+        const stop = await this.#stopIfSpent(needed, { mayWait: !isCompensating });
         if (stop !== undefined) return { stop };
-      } else if (budgets.some((budget) => fitOf({ ...budget, reserved: ofSender }, needed) === 'blocked'))
-        return { stop: BudgetReserved(ownerOf(refusal.by), SENDER_HOLDS_IT) };
-      else if (!(await waitForRoom(instance, refusal.by, { ...wait, amounts }))) return { blockedBy: refusal.by };
+      } else {
+        const isOwn = budgets.some((budget) => fitOf({ ...budget, reserved: held }, needed) === 'blocked');
+        if (isOwn && until !== undefined) return { stop: BudgetReserved(ownerOf(refusal.by), SENDER_HOLDS_IT) };
+        // A concurrent step may be about to settle it.
+        let isStuck = false;
+        const givesUp = (stalledMs: number): boolean => {
+          isStuck = isOwn && stalledMs >= OWN_STALL_MS;
+          return isStuck || wait.givesUp(stalledMs);
+        };
+        if (await waitForRoom(instance, refusal.by, { ...wait, givesUp, amounts })) continue;
+        return isStuck ? { stop: BudgetReserved(ownerOf(refusal.by), TASK_HOLDS_IT) } : { blockedBy: refusal.by };
+      }
     }
   }
 
   /**
-   * The sender of a request may keep its fixed reservations until it has the response, so the responder must not wait
-   * for them. Nor may it use them: they may be for another purchase.
+   * A task may keep these until its model call or its request has ended, so the call cannot rely on getting them. Nor
+   * may it use them: they may be for another purchase.
    */
-  async #reservedBySender(): Promise<Amounts> {
-    const { instance, attempt, until } = this.#deps;
+  async #fixedReservations(): Promise<Amounts> {
+    const { instance, attempt } = this.#deps;
     const { budgets, tasks } = instance.ports;
     let sum: Amounts = {};
-    if (until === undefined) return sum;
     const open = await this.#call(() => budgets.reservations(attempt.root, MAX_RESERVATIONS_READ));
     for (const { task, token, holder, amounts, estimate, ifInterrupted } of open) {
       const isFixed = estimate === undefined || ifInterrupted !== undefined;
@@ -164,14 +178,18 @@ export class BudgetPolicy {
   }
 
   /** undefined: the budget was raised in the meantime. `applies` selects among the budgets of the attempt. */
-  async #stopIfSpent(wanted: Amounts, applies = (_: StoredBudget) => true): Promise<BudgetStop | undefined> {
+  async #stopIfSpent(
+    wanted: Amounts,
+    { applies = (_: StoredBudget): boolean => true, mayWait = true },
+  ): Promise<BudgetStop | undefined> {
     const { instance, attempt, checkRunning, drain } = this.#deps;
     for (let isDrained = false; ; isDrained = true) {
       await checkRunning();
       const budget = firstSpent((await this.#find()).filter(applies), wanted);
       if (budget === undefined) return undefined;
       await this.#call(() => announceStop(instance, budget));
-      if (!suspends(budget) || this.#deps.until !== undefined) return spentError(attempt.root, budget, wanted);
+      if (!suspends(budget) || !mayWait || this.#deps.until !== undefined)
+        return spentError(attempt.root, budget, wanted);
       if (!isDrained && drain !== undefined) {
         await drain();
         continue;

@@ -20,6 +20,12 @@ export const marked = (untrusted: Untrusted | undefined): Marked => (untrusted =
 /** Call it after reading output of these tasks and before returning it, since a running task may acquire a mark. */
 export type OnRead = (tasks: readonly string[]) => Promise<void>;
 
+interface Stated extends Owned {
+  readonly parent: string | undefined;
+  /** The tasks have a budget, or join a run and share its budget. */
+  readonly hasBudget: boolean;
+}
+
 /** Bounds the memory of a loop that a handler has left running. */
 const MAX_STARTED = 100_000;
 
@@ -47,14 +53,47 @@ export class CallerMark {
     return this.#origin?.untrusted ?? currentWork()?.untrusted;
   }
 
+  /** The client is that of a handler or tenant, whichever work is running. */
+  get #isBound(): boolean {
+    return (this.#origin?.tenant ?? this.#origin?.parent ?? this.#origin?.isResponder) !== undefined;
+  }
+
   /**
-   * The tenant of the work that calls. The client of a task has that task's, wherever it is used.
+   * The tenant of the work that calls.
+   *
+   * A queue that handlers share may run one handler's code in the asynchronous context of another, and nothing shows
+   * that. So from level 0.3 this throws NOT_SUPPORTED in a tenant's handler, unless the client is bound. It throws for
+   * every call, so that the first test finds the fault, and not the first two concurrent customers.
+   */
+  get tenant(): string | undefined {
+    const { inferredTenant } = this;
+    if (inferredTenant !== undefined) this.#refuseInHandler('tenant');
+    return inferredTenant;
+  }
+
+  /** Call before starting work that would not draw on the budget of the handler's tree. See `tenant`. */
+  requireTreeBudget(): void {
+    const work = currentWork();
+    if (work?.isBudgeted && !work.hasReturned) this.#refuseInHandler('budget');
+  }
+
+  #refuseInHandler(option: 'tenant' | 'budget'): void {
+    if (this.#origin !== undefined || currentWork()?.context === undefined || !this.defaults.refusesOuterClients)
+      return;
+    throw NotSupported(
+      `A handler that has a ${option} cannot make this call through a client that other handlers share`,
+      `Use context.client, or submit a task with its own '${option}'`,
+    );
+  }
+
+  /**
+   * Like `tenant`, for an object that is created before any handler, and so cannot have `context.client`.
    *
    * Code that outlives its handler may continue that tenant's work, or may serve all tenants, as a lazily started poller
    * does. It never gets the tenant, and from level 0.3 this throws NOT_SUPPORTED, so that it does not escape it either.
    */
-  get tenant(): string | undefined {
-    if ((this.#origin?.tenant ?? this.#origin?.parent) !== undefined) return this.#origin!.tenant;
+  get inferredTenant(): string | undefined {
+    if (this.#isBound) return this.#origin!.tenant;
     const work = currentWork();
     if (work?.tenant === undefined || !work.hasReturned) return work?.tenant;
     if (!this.defaults.refusesLateCalls) return undefined;
@@ -74,13 +113,15 @@ export class CallerMark {
   }
 
   get carried(): Carried & { readonly defaults: DefaultsLevel } {
-    return this.carriedTo(undefined);
+    return { untrusted: this.mark, tenant: this.tenant, defaults: this.#callerLevel };
   }
 
-  /** For new work that may name its own tenant, which even code that outlives its handler can do. */
-  carriedTo(named: string | undefined): Carried & { readonly defaults: DefaultsLevel } {
-    const isLate = named !== undefined && currentWork()?.hasReturned === true;
-    return { untrusted: this.mark, tenant: isLate ? this.#origin?.tenant : this.tenant, defaults: this.#callerLevel };
+  /** For new tasks. What their submission states wins over the running work. */
+  carriedTo({ parent, tenant, hasBudget }: Stated): Carried {
+    const isNamed = (parent ?? tenant) !== undefined;
+    const inherited = isNamed ? this.#origin?.tenant : this.tenant;
+    if (parent === undefined && !hasBudget) this.requireTreeBudget();
+    return { untrusted: this.mark, tenant: inherited, defaults: this.#callerLevel };
   }
 
   /** The records of a list that are not another tenant's. */
@@ -126,8 +167,9 @@ export class CallerMark {
     handler: (record: R) => void | Promise<void>,
     { isShared = false, tenantOf = (record: R) => record.tenant } = {},
   ): (record: R) => void | Promise<void> {
-    const registrar = currentWork();
     const bound = { tenant: this.#origin?.tenant };
+    const work = currentWork();
+    const registrar = this.#isBound && work?.tenant !== bound.tenant ? undefined : work;
     return (record) => {
       const owner = registrar?.isOver === false ? registrar : undefined;
       const isOfOther = isForeign(record, owner ?? bound);

@@ -5,6 +5,7 @@
 // unaffected because Muster sets the context again wherever it calls a program's code.
 import { ContextVariable } from '../../../base/async/context-variable.js';
 import type { DefaultsLevel } from '../../../base/defaults.js';
+import type { Await } from '../../../base/waiting.js';
 import type { Untrusted } from './contract.js';
 
 export interface Work {
@@ -14,6 +15,10 @@ export interface Work {
   readonly tasks: readonly string[];
   /** The tenant of its task, request or event. */
   readonly tenant?: string | undefined;
+  /** The root of its task has a budget. */
+  readonly isBudgeted?: boolean;
+  /** Runs a wait of a client other than `context.client`. Unset if the work has no slots to lend. */
+  readonly during?: Await;
   /** The level of defaults of its task or request. */
   readonly defaults?: DefaultsLevel | undefined;
   /** It has ended, although an aborted handler may still run. Code that the handler has left behind still carries its mark. */
@@ -31,6 +36,12 @@ export interface Work {
 const current = new ContextVariable<Work | undefined>();
 
 export const currentWork = (): Work | undefined => current.getStore();
+
+/** The waits of a client that belongs to no handler. */
+export const duringCurrentWork: Await = (id, wait, signal) => {
+  const work = currentWork();
+  return work?.during === undefined || work.isOver ? wait(signal) : work.during(id, wait, signal);
+};
 
 export const runAs = <T>(work: Work, code: () => T): T => current.run(work, code);
 

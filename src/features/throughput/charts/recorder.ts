@@ -154,9 +154,10 @@ const READ: Readonly<Record<string, (data: EventData) => Measures | undefined>> 
     undoes === undefined ? { [MEASURE.completed]: 1, ...timed(MEASURE.runTime, duration_ms) } : undefined,
   'task.retrying': () => ({ [MEASURE.retried]: 1 }),
   'task.dead': ({ reason }) => (reason === 'dependency_failed' ? undefined : { [MEASURE.dead]: 1 }),
-  'cost.recorded': ({ used }) =>
+  // A series cannot decrease, so it keeps an estimate that a late report replaces.
+  'cost.recorded': ({ used, replaces }) =>
     Object.fromEntries(
-      entriesOf(used).flatMap(([unit, amount]) =>
+      entriesOf(replaces === undefined ? used : {}).flatMap(([unit, amount]) =>
         NAME_PATTERN.test(unit) && typeof amount === 'number' && amount > 0 && amount <= 1e12
           ? [[MEASURE.cost + unit, amount]]
           : [],

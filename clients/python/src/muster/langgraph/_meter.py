@@ -21,6 +21,7 @@ from langgraph.constants import TAG_NOSTREAM
 from .._attempt import Attempt, before_handler, current_attempt
 from .._current import current
 from .._model_calls import ModelCall
+from .._pools import metering
 from .._step_code import running_step
 from ._link import LinkedAttempt, result_of, start, widen_executor
 from ._metering import model_of, prompt_of, usage_in, usage_of
@@ -146,6 +147,7 @@ class Meter(BaseCallbackHandler):
 current_meter: ContextVar[Meter | None] = ContextVar("muster.meter", default=None)
 
 register_configure_hook(current_meter, inheritable=True, handle_class=Meter)
+metering.append(current_meter)
 before_handler.append(lambda attempt: current_meter.set(Meter(attempt)))
 # A handler is importing this module.
 if (_importer := current_attempt.get()) is not None:

@@ -1,7 +1,8 @@
-"""Charges the agents without MusterDurability, and the embedders, that a handler uses.
+"""Charges the agents without MusterDurability, the embedders and the direct requests that a handler uses.
 
 Pydantic AI has no hook for all runs of a process, so this module wraps its public methods Agent.iter() and
-Embedder.embed(), through which all others go. Outside a handler they behave as before.
+Embedder.embed(), through which all others go, and the function that finds the model of a direct request. Outside a
+handler they behave as before.
 """
 
 import functools
@@ -11,7 +12,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from pydantic_ai import Agent, Embedder
+from pydantic_ai import Agent, Embedder, direct
 from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.embeddings import EmbeddingResult, infer_embedding_model
 from pydantic_ai.models import Model
@@ -24,7 +25,7 @@ from ._durability import MusterDurability
 from ._metered import metered, on_loop_of
 
 _enclosing: ContextVar[MusterDurability | None] = ContextVar("muster.pydantic_ai.enclosing", default=None)
-_iter, _embed = Agent.iter, Embedder.embed
+_iter, _embed, _prepare_model = Agent.iter, Embedder.embed, direct._prepare_model
 
 
 @dataclass
@@ -85,5 +86,12 @@ async def _metered_embed(embedder: Embedder, inputs: str | Sequence[str], **opti
     return result
 
 
+@functools.wraps(_prepare_model)
+def _metered_model(*args: Any, **options: Any) -> Model:
+    model, metering = _prepare_model(*args, **options), _metering()
+    return model if metering is None else metering.get_wrapper_model(model)
+
+
+direct._prepare_model = _metered_model
 Agent.iter = _metered_iter  # type: ignore[method-assign,assignment]
 Embedder.embed = _metered_embed  # type: ignore[method-assign,assignment]

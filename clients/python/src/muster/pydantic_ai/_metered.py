@@ -21,6 +21,7 @@ from .._attempt import Attempt
 from .._failure import failure_of
 from .._json import present
 from .._model_calls import Charge, ModelCall, Prices, Usage, node_name
+from .._pools import is_pooled
 from .._step_code import running_step
 from ..errors import RateLimited
 from ._messages import prompt_of, written_in
@@ -207,7 +208,7 @@ class _Metered(WrapperModel):
 
 async def on_loop_of(attempt: Attempt, work: Coroutine[Any, Any, T]) -> T:
     """run_sync() in a synchronous step has a loop of its own."""
-    if asyncio.get_running_loop() is attempt.loop:
+    if asyncio.get_running_loop() is attempt.loop or is_pooled.get():
         return await work
     return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, attempt.loop))
 
