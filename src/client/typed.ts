@@ -58,8 +58,9 @@ export function outcomeOf(task: TaskHandle | string, outcome: TaskOutcome): Task
 export function failureOfOutcome({ id, status, error, reason = 'unknown' }: TaskOutcome, step?: string): Error {
   // Fingerprints ignore a quoted string, provided that it has no quote or line break in it.
   const name = step?.replace(/\s+/g, ' ').replaceAll("'", '’');
-  if (status === 'cancelled') return TaskCancelled(name === undefined ? id : `${name} (${id})`, reason);
+  if (status === 'cancelled')
+    return TaskCancelled(name === undefined ? id : `${name} (${id})`, reason, { details: { task: id } });
   // TaskDead ends the sentence itself.
   const message = error?.message.replace(/\.$/, '') ?? reason;
-  return TaskDead(id, reason, message, name ?? id, { cause: error, details: { error, reason } });
+  return TaskDead(id, reason, message, name ?? id, { cause: error, details: { task: id, error, reason } });
 }

@@ -29,7 +29,8 @@ export async function waitWith<T>(
   try {
     return await wait(controller.signal);
   } catch (error) {
-    throw error === TIMED_OUT ? WaitTimeout(id, timeoutMs, await describeState(instance, stateOf)) : error;
+    if (error !== TIMED_OUT) throw error;
+    throw WaitTimeout(id, timeoutMs, await describeState(instance, stateOf), { details: { task: id } });
   } finally {
     cancel();
     off();

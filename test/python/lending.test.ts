@@ -41,7 +41,7 @@ const completion = (output: unknown) => ({ status: 'completed', attempt: 1, outp
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_DRAIN_MS: 0 } });
-  fleet.note('lender', ['page', 'gathers', 'blocks', 'streams', 'awaits', 'delegates', 'gives_up']);
+  fleet.note('lender', ['page', 'gathers', 'blocks', 'streams', 'awaits', 'delegates', 'falls_back', 'gives_up']);
   fleet.note('ann', ['manual', 'unlimited']);
   await fleet.manager();
   await fleet.client.limits.set('model', { concurrency: 1 });
@@ -123,6 +123,18 @@ test('a subtask whose failure the handler has read is superseded', async () => {
   const { body } = await http.ask(`GET /api/v1/dead-letters/${subtask.id}`);
   expect(body.superseded).toMatchObject({ by: id, cause: 'resubmits' });
 });
+
+test.each([false, true])(
+  'a task that dies after its wait timed out is superseded (shared client: %s)',
+  async (shared) => {
+    const id = await submit('falls_back', { shared });
+    await fleet.client.result(id);
+    const late = await manual.one({ capabilities: ['manual'] });
+    await manual.say('fail', late, { error: { code: 'DOWN', message: 'down' }, retryable: false });
+    const { body } = await http.ask(`GET /api/v1/dead-letters/${late.id}`);
+    expect(body.superseded).toMatchObject({ by: id, cause: 'continued' });
+  },
+);
 
 test('a subtask whose failure only another caller has read is not superseded', async () => {
   const id = await submit('delegates');

@@ -1,6 +1,8 @@
 // Invariant: after an outage, replaying all dead letters pays each order exactly once, and only what was approved.
 import fc from 'fast-check';
+import { sleep } from '../../src/base/time/clock.js';
 import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { Holds } from '../../src/features/dead-letters/holds.js';
 import type { ReplayOptions } from '../../src/features/dead-letters/replay.js';
 import { Failures } from '../../src/features/overview/failures.js';
 import { storeReader } from '../../src/features/stores.js';
@@ -9,7 +11,7 @@ import { positionIn } from '../../src/features/tasks/replay/position.js';
 import { replayIfWanted } from '../../src/features/tasks/replay/superseded.js';
 import { setPaused } from '../../src/features/tasks/views/queues.js';
 import { explain } from '../../src/features/tasks/views/why.js';
-import type { Context } from '../../src/index.js';
+import type { Context, RunSpec } from '../../src/index.js';
 import { agent, capability, workflow } from '../../src/index.js';
 import { ManualWorld } from '../../src/testing/index.js';
 import { caseCount } from '../support/seeds.js';
@@ -19,8 +21,10 @@ const ONCE = { retry: { max_attempts: 1 } };
 
 /** One task on the way from an order down to its card payment: how it calls the next, and what it does on a failure. */
 interface Link {
-  readonly calls: 'flow' | 'subtask' | 'client';
-  readonly does: 'throws' | 'falls back' | 'falls back and waits' | 'does not wait' | 'asks first';
+  readonly calls: 'flow' | 'subtask' | 'client' | 'keyed' | 'outer' | 'outer-keyed';
+  readonly does: 'throws' | 'falls back' | 'falls back and waits' | 'races' | 'does not wait' | 'asks first';
+  /** After its fallback, it fails because of the outage of another service. */
+  readonly dies?: 'in its code' | 'of a task' | undefined;
 }
 interface Order {
   readonly links: readonly Link[];
@@ -42,34 +46,56 @@ async function openShop() {
   const world = await ManualWorld.open();
   const paid: string[] = [];
   let isDown = true;
+  let cardMs = 0;
+  const debit = ({ usd }: { usd: number }): void => void (paid.includes(`debit ${usd}`) || paid.push(`debit ${usd}`));
+  const mail = (): void => {
+    if (isDown) throw new Error('the mail server is down');
+  };
   const follow = async (input: unknown, context: Context, call: (name: string, next: Order) => Promise<unknown>) => {
     const { links, usd } = input as Order;
-    const { does } = links[0]!;
+    const { calls, does, dies } = links[0]!;
     const next = { links: links.slice(1), usd };
     if (does === 'asks first') await context.approval('pay', { question: 'Pay?' });
     if (does === 'does not wait') return void (await context.client.submit(capabilityOf(next), next, ONCE));
-    await call(capabilityOf(next), next).catch(async (error) => {
-      if (!does.startsWith('falls back') || error.code === 'SUSPENDED') throw error;
-      await context.subtask('debit', 'debit', next);
-      if (does === 'falls back and waits') await context.sleep('delivery', 30 * DAY);
+    const paying = call(capabilityOf(next), next).then(() => true);
+    const late = () => (calls === 'flow' ? context.sleep('late', 300) : sleep(world.clock, 300));
+    const isPaid = await (does === 'races' ? Promise.race([paying, late()]) : paying).catch((error) => {
+      if (does === 'throws' || does === 'asks first' || error.code === 'SUSPENDED') throw error;
     });
+    if (isPaid) return;
+    await (calls === 'flow' ? context.subtask('debit', 'debit', next) : debit(next));
+    if (does === 'falls back and waits') await context.sleep('delivery', 30 * DAY);
+    if (dies === 'of a task') await context.subtask('mail', 'mail', {}, ONCE);
+    if (dies === 'in its code') mail();
   };
-  const worker = await agent('shop', [
-    capability('card').handle((input) => {
-      if (isDown) throw new Error('the bank is down');
-      paid.push(`card ${(input as { usd: number }).usd}`);
-    }),
-    capability('debit').handle((input) => void paid.push(`debit ${(input as { usd: number }).usd}`)),
-    workflow('flow', (input, flow) => follow(input, flow.context, (name, next) => flow.task('pay', name, next, ONCE))),
-    capability('subtask').handle((input, context) =>
-      follow(input, context, (name, next) => context.subtask('pay', name, next, ONCE)),
-    ),
-    capability('client').handle((input, context) =>
-      follow(input, context, async (name, next) =>
-        context.client.result(await context.client.submit(name, next, ONCE)),
+  const throughClient = (name: Link['calls']) =>
+    capability(name).handle((input, context) =>
+      follow(input, context, async (target, next) => {
+        const client = name.startsWith('outer') ? world.client : context.client;
+        const key = name.endsWith('keyed') ? { idempotencyKey: `pay ${context.id}` } : {};
+        return client.result(await client.submit(target, next, { ...ONCE, ...key }));
+      }),
+    );
+  const worker = await agent(
+    'shop',
+    [
+      capability('card').handle(async (input) => {
+        if (isDown && cardMs > 0) await sleep(world.clock, cardMs);
+        if (isDown) throw new Error('the bank is down');
+        paid.push(`card ${(input as { usd: number }).usd}`);
+      }),
+      capability('debit').handle((input) => debit(input as { usd: number })),
+      capability('mail').handle(mail),
+      workflow('flow', (input, flow) =>
+        follow(input, flow.context, (name, next) => flow.task('pay', name, next, ONCE)),
       ),
-    ),
-  ]).start(world.client);
+      capability('subtask').handle((input, context) =>
+        follow(input, context, (name, next) => context.subtask('pay', name, next, ONCE)),
+      ),
+      ...(['client', 'keyed', 'outer', 'outer-keyed'] as const).map(throughClient),
+    ],
+    { concurrency: 10 },
+  ).start(world.client);
   const letters = await DeadLetters.of(world.client.instance, 'ann');
   return {
     world,
@@ -82,6 +108,7 @@ async function openShop() {
     /** Places an order during an outage. Resolves to the id of its dead card payment. */
     async fail(links: readonly Link[], options = {}): Promise<string> {
       isDown = true;
+      cardMs = links.some(({ does }) => does === 'races') ? 1500 : 0;
       const order = { links, usd: 10 };
       const task = await world.client.submit(capabilityOf(order), order, { ...ONCE, ...options });
       await world.advance(2000);
@@ -101,28 +128,154 @@ async function openShop() {
 const FALLS_BACK: Link = { calls: 'flow', does: 'falls back' };
 const THROWS: Link = { calls: 'flow', does: 'throws' };
 
-it('pays once, whichever task of a tree handles the failure', async () => {
-  const link = fc.record<Link>({
-    calls: fc.constantFrom('flow', 'subtask', 'client'),
-    does: fc.constantFrom('throws', 'throws', 'throws', 'falls back', 'falls back and waits', 'does not wait'),
-  });
+const DOES = fc.constantFrom<Link['does']>(
+  ...([
+    'throws',
+    'throws',
+    'throws',
+    'throws',
+    'falls back',
+    'falls back and waits',
+    'races',
+    'does not wait',
+  ] as const),
+);
+
+it.each([
+  [
+    'whichever task of a tree handles the failure',
+    fc.record<Link>({
+      calls: fc.constantFrom('flow', 'subtask', 'client', 'keyed', 'outer', 'outer-keyed'),
+      does: DOES,
+    }),
+  ],
+  // A handler that submits without a key pays again whenever it runs again, with or without a replay.
+  [
+    'although a task fails after its fallback',
+    fc.record<Link>({
+      calls: fc.constantFrom('flow', 'subtask', 'keyed', 'outer-keyed'),
+      does: DOES,
+      dies: fc.constantFrom('in its code', 'of a task'),
+    }),
+  ],
+])('pays once, %s', async (_, link) => {
   await fc.assert(
     fc.asyncProperty(fc.array(link, { minLength: 1, maxLength: 4 }), (links) =>
-      withShop(async ({ world, fail, replay, paid }) => {
+      withShop(async ({ world, letters, fail, replay, paid }) => {
         const card = await fail(links);
         const isUnpaid = paid.length === 0;
         const { instance } = world.client;
         const { failures } = await new Failures().read(instance.ports, instance.ports.overviews, 0);
-        expect(failures.length > 0).toBe(isUnpaid);
+        if (links[0]!.dies === undefined) expect(failures.length > 0).toBe(isUnpaid);
         if (!isUnpaid) expect((await explain(storeReader(instance), card)).action).toBeUndefined();
         await replay();
-        await replay();
         expect(paid).toEqual([isUnpaid ? 'card 10' : 'debit 10']);
+        const dead = await world.until(letters.judge(await world.until(letters.select({}))));
+        expect(dead.filter(({ superseded }) => superseded === undefined)).toEqual([]);
+        await replay();
+        expect(paid).toHaveLength(1);
       }),
     ),
-    { numRuns: caseCount(90) },
+    { numRuns: caseCount(80) },
   );
 });
+
+it.each<[string, (context: Context, amounts: number[]) => Promise<unknown>]>([
+  [
+    'subtasks',
+    (context, amounts) =>
+      context.subtasks(
+        'pay',
+        'card',
+        amounts.map((usd) => ({ usd })),
+        ONCE,
+      ),
+  ],
+  [
+    'Promise.all',
+    (context, amounts) => Promise.all(amounts.map((usd) => context.subtask(`pay ${usd}`, 'card', { usd }, ONCE))),
+  ],
+  [
+    'its client',
+    ({ client }, amounts) =>
+      Promise.all(
+        amounts.map(async (usd) =>
+          client.result(await client.submit('card', { usd }, { ...ONCE, idempotencyKey: `pay ${usd}` })),
+        ),
+      ),
+  ],
+])('completes a handler that died while it awaited several tasks through %s', (_, pay) =>
+  withShop(async ({ world, replay, paid, setBankDown }) => {
+    const order = capability('order').handle((_, context) =>
+      pay(context, [1, 2, 3]).catch(async (cause) => {
+        if (cause.code === 'SUSPENDED') throw cause;
+        await context.once('notify', () => sleep(world.clock, 500));
+        throw new Error('not paid', { cause });
+      }),
+    );
+    const worker = await agent('orders', order).start(world.client);
+    const task = await world.client.submit('order', {}, { retry: { max_attempts: 2 } });
+    await world.advance(60_000);
+    setBankDown(false);
+    await replay();
+    expect([(await world.client.task(task))?.status, paid.sort()]).toEqual([
+      'completed',
+      ['card 1', 'card 2', 'card 3'],
+    ]);
+    await world.until(worker.stop());
+  }),
+);
+
+it.each<[string, object[], string[]]>([
+  ['skips a task whose cleanup has run', [{ task: 'card', on_failure: 'continue' }], ['debit 10']],
+  ['skips a task after whose dependent the cleanup has run', [{ task: 'ship', on_failure: 'continue' }], ['debit 10']],
+  ['runs a task whose cleanup still waits', [{ task: 'ship', on_failure: 'continue' }, { task: 'slow' }], ['card 10']],
+])('in a run, %s', (_, after, payments) =>
+  withShop(async ({ world, replay, paid, setBankDown }) => {
+    const tasks = [
+      { key: 'card', capability: 'card', parameters: { usd: 10 }, ...ONCE },
+      { key: 'ship', capability: 'mail', after: ['card'] },
+      { key: 'slow', capability: 'nobody' },
+      { key: 'cleanup', capability: 'debit', parameters: { usd: 10 }, after },
+    ];
+    await world.client.run({ tasks } as RunSpec);
+    await world.advance(5000);
+    setBankDown(false);
+    await replay();
+    expect(paid).toEqual(payments);
+  }),
+);
+
+it('runs a task that follows the one that a handler awaited', () =>
+  withShop(async ({ world, replay, paid, setBankDown }) => {
+    const order = capability('order').handle(async (_, { client }) => {
+      const first = await client.submit('debit', { usd: 1 });
+      await client.submit('card', { usd: 10 }, { ...ONCE, after: [first] });
+      await client.result(first);
+    });
+    const worker = await agent('orders', order).start(world.client);
+    await world.client.submit('order', {}, ONCE);
+    await world.advance(5000);
+    setBankDown(false);
+    await replay();
+    expect(paid).toEqual(['debit 1', 'card 10']);
+    await world.until(worker.stop());
+  }));
+
+it('skips a task of a run whose dependent a handler has replaced', () =>
+  withShop(async ({ world, replay, paid, setBankDown }) => {
+    const order = capability('order').handle(async (_, { client }) => {
+      const card = await client.submit('card', { usd: 10 }, ONCE);
+      await client.result(await client.submit('mail', {}, { after: [card] })).catch(() => paid.push('debit 10'));
+    });
+    const worker = await agent('orders', order).start(world.client);
+    await world.client.submit('order', {}, ONCE);
+    await world.advance(5000);
+    setBankDown(false);
+    await replay();
+    expect(paid).toEqual(['debit 10']);
+    await world.until(worker.stop());
+  }));
 
 it.each<[string, Link[], string]>([
   ['skips a step that was replaced', [FALLS_BACK, THROWS], 'debit 10'],
@@ -167,31 +320,6 @@ describe('a replay of all dead letters', () => {
       expect(paid).toEqual(['book', 'release', 'book', 'card 3']);
       await world.until(worker.stop());
     }));
-
-  it.each<[string, (context: Context, paid: string[]) => Promise<unknown>]>([
-    ['once', (context, paid) => context.once('debit', () => void paid.push('debit 10'))],
-    [
-      'its client',
-      async ({ client }) => client.result(await client.submit('debit', { usd: 10 }, { idempotencyKey: 'd' })),
-    ],
-  ])('skips a subtask that a handler replaced through %s before it failed', (_, fallBack) =>
-    withShop(async ({ world, replay, paid, setBankDown }) => {
-      const order = capability('order').handle(async (_, context) => {
-        await context.subtask('pay', 'card', { usd: 10 }, ONCE).catch((error) => {
-          if (error.code === 'SUSPENDED') throw error;
-          return fallBack(context, paid);
-        });
-        throw new Error('the mail server is down');
-      });
-      const worker = await agent('orders', order).start(world.client);
-      await world.client.submit('order', {}, ONCE);
-      await world.advance(5000);
-      setBankDown(false);
-      await replay();
-      expect(paid).toEqual(['debit 10']);
-      await world.until(worker.stop());
-    }),
-  );
 
   it('skips a task that died after its handler had stopped waiting', () =>
     withShop(async ({ world, replay, paid, setBankDown }) => {
@@ -280,6 +408,16 @@ describe.each(['step', 'client'])('a parent that learns of a failure through its
     }),
   );
 });
+
+it('says that a pause holds the replayed tasks', () =>
+  withShop(async ({ world, fail, replay }) => {
+    const { instance } = world.client;
+    await fail([THROWS]);
+    await setPaused(instance, 'card', true);
+    const holds = new Holds();
+    await replay({ onReplayed: holds.add });
+    expect(await holds.describe(storeReader(instance))).toEqual([expect.stringContaining('queue resume card')]);
+  }));
 
 it('replays a superseded task only by id and by force', () =>
   withShop(async ({ world, letters, fail, replay, paid }) => {

@@ -47,6 +47,7 @@ import type { Lifetime } from './lifetime.js';
 import type { AttemptHolder } from './lock-holder.js';
 import type { OfferedTask } from './offered-task.js';
 import { RecordedCalls } from './recorded-calls.js';
+import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
 import { AttemptWaits, type WaitDeps } from './waits.js';
@@ -164,10 +165,7 @@ export class Attempt implements Context, Host {
   get client(): Client {
     this.#client ??= this.#deps.clientFor(
       withLiveMark(originBelow(this.id, this.#task), this),
-      (id, wait, signal) => {
-        this.#resources.steps?.onEffect();
-        return this.#waits.withClient(id, wait, signal);
-      },
+      (id, wait, signal) => this.#waits.withClient(id, wait, signal),
       this.lockHolder,
       this.calls,
     );
@@ -179,7 +177,6 @@ export class Attempt implements Context, Host {
     const keepsSlot = !this.client.marks.defaults.outerWaitsLendSlot;
     return (id, wait, signal) => {
       if (this.#lifetime.isAborted) return wait(signal);
-      this.#resources.steps?.onEffect();
       return this.#waits.withClient(id, () => wait(signal), signal, keepsSlot);
     };
   }
@@ -207,6 +204,10 @@ export class Attempt implements Context, Host {
   get #waits(): AttemptWaits {
     this.#resources.waits ??= new AttemptWaits(this.#deps, this.#offered, this.#lifetime);
     return this.#resources.waits;
+  }
+
+  get recordedWaits(): RecordedWaits {
+    return this.#waits.recorded;
   }
 
   get waitsWithClient(): boolean {
@@ -364,7 +365,6 @@ export class Attempt implements Context, Host {
     // Likewise if a library has swallowed the error that fails this attempt, and returned an incomplete result.
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
-    this.#resources.steps?.onEffect();
     const guard = this.workGuard;
     if (guard === undefined) return once(key);
     const guarded = async (idempotencyKey: string): Promise<T> => {

@@ -16,6 +16,7 @@ import { type EndedAttempt, failureOf, settleAttempt, unstarted } from '../../fe
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
 import type { TaskBackup } from '../../features/tasks/recovery/backup.js';
+import { tasksBlamedBy } from '../../features/tasks/replay/blame.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
@@ -178,6 +179,7 @@ export class Executor {
     if (values.isLarge(output)) await values.throughOutages(() => values.checkSize(what, output), this.attempt.signal);
     if (resources.chunks !== undefined && !this.#lifetime.isAborted) await resources.chunks.completed();
     if (resources.steps !== undefined) await resources.steps.completed();
+    if (resources.waits !== undefined) await this.#closeWaits([]);
     return { kind: 'returned', output };
   }
 
@@ -191,8 +193,17 @@ export class Executor {
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
     if (recorded !== undefined) await recorded;
+    const blamed = tasksBlamedBy(error);
+    if (resources.waits !== undefined || blamed.length > 0) await this.#closeWaits(blamed);
     this.attempt.explain?.(failure);
     return failureOf(failure, this.#deps.clock.now());
+  }
+
+  async #closeWaits(blamed: readonly string[]): Promise<void> {
+    if (this.#lifetime.isAborted) return;
+    await this.attempt.recordedWaits
+      .close(blamed)
+      .catch((error) => reportFailure(this.#deps.emitter, 'record a wait', error));
   }
 
   /** A handler that PostgreSQL has failed runs again once, after the outage, so that it does not keep repeating its work. */

@@ -3,19 +3,17 @@
 
 import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground } from '../../base/async/service.js';
-import { propertyOf } from '../../base/errors/record.js';
 import { toPriority } from '../../base/priority.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../../features/emitter.js';
 import type { Outcomes } from '../../features/tasks/outcomes.js';
-import { isIdOfKey } from '../../features/tasks/prepare.js';
-import { isFailure, recordFailedWait } from '../../features/tasks/replay/failed-waits.js';
 import type { TaskStore } from '../../features/tasks/store.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
 import type { OfferedTask } from './offered-task.js';
 import { refuseWaitBehind } from './order-guard.js';
+import { RecordedWaits } from './recorded-waits.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 
 export interface WaitDeps extends LimitLoanDeps {
@@ -32,6 +30,7 @@ export interface WaitDeps extends LimitLoanDeps {
 export class AttemptWaits {
   /** The last report of the handler, which is restored after a wait. */
   progress: { readonly fraction: number; readonly note?: string | undefined } = { fraction: 0 };
+  readonly recorded: RecordedWaits;
   readonly #deps: WaitDeps;
   readonly #offered: OfferedTask;
   readonly #lifetime: Lifetime;
@@ -42,6 +41,7 @@ export class AttemptWaits {
     this.#deps = deps;
     this.#offered = offered;
     this.#lifetime = lifetime;
+    this.recorded = new RecordedWaits(deps, offered.task.grant, lifetime);
   }
 
   get lend(): Await {
@@ -67,16 +67,7 @@ export class AttemptWaits {
     try {
       const lender = this.#lender ?? this.#createLender();
       const read = () => lender.during(id, this.#unlessBehind(id, wait), signal, keepsSlot);
-      const outcome = await read();
-      if (!isFailure(propertyOf(outcome, 'status')) || this.#lifetime.isAborted) return outcome;
-      await this.#recordFailure(id);
-      this.#deps.outcomes.invalidate(id);
-      return await read();
-    } catch (error) {
-      // A handler that stops waiting may do the work in another way too.
-      const hasGivenUp = signal?.aborted === true || propertyOf(error, 'code') === 'WAIT_TIMEOUT';
-      if (hasGivenUp && !this.#lifetime.isAborted) await this.#recordFailure(id);
-      throw error;
+      return await this.recorded.during(id, read, signal);
     } finally {
       this.#clientWaits -= 1;
     }
@@ -99,14 +90,6 @@ export class AttemptWaits {
   /** The attempt has ended. */
   stop(): void {
     this.#lender?.stop();
-  }
-
-  async #recordFailure(target: string): Promise<void> {
-    const { tasks, clock, emitter } = this.#deps;
-    const { grant } = this.#offered.task;
-    const retrying = { what: 'record a failed wait', clock, emitter, isOver: () => this.#lifetime.signal.aborted };
-    const wait = { isKeyed: isIdOfKey(target), attempt: grant.attempt };
-    await untilStored(retrying, () => recordFailedWait(tasks, grant, target, wait));
   }
 
   #unlessBehind<T>(target: string, wait: (signal: AbortSignal | undefined) => Promise<T>): typeof wait {

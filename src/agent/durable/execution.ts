@@ -606,15 +606,9 @@ export class Execution implements Engine {
     return name !== undefined && this.#asked.get(name)?.step.kind === 'step' ? name : undefined;
   }
 
-  /** A plain handler begins an effect that is no step. It may replace a failed task, which must then not be replayed. */
-  onEffect(): void {
-    if (this.#isOver) return;
-    this.#finalizeFailures(this.#enclosingStep(), (name) => this.progress.steps.get(name)?.task !== undefined);
-  }
-
-  #finalizeFailures(within: string | undefined, counts: (step: string) => boolean = () => true): void {
+  #finalizeFailures(within: string | undefined): void {
     const { progress } = this.#history;
-    const seen = this.#failures.takeSeen((name) => counts(name) && this.#nested.mayReactTo(name, within));
+    const seen = this.#failures.takeSeen((name) => this.#nested.mayReactTo(name, within));
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([{ kind: 'final', steps }]).catch(this.#interrupt);

@@ -2,14 +2,12 @@
 // be retried.
 import { errorMessage } from '../../base/errors/record.js';
 import { FailureIsFinal } from '../../features/workflows/errors.js';
-import type { Numbered, StepEntry } from '../../features/workflows/history.js';
-import type { Failures } from './failures.js';
-import type { History } from './history.js';
+import { abandonTasks, type ThrownCode } from './abandoned.js';
 import type { Host } from './host.js';
 import { tagOfFailure } from './lost-failure.js';
 import { repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask, withoutRetry } from './run-code.js';
-import type { CodeStep, Step } from './step.js';
+import type { CodeStep } from './step.js';
 import type { TaskView } from './task-view.js';
 
 /** What an HTTP agent reports about the steps of code that has thrown. */
@@ -22,15 +20,9 @@ export interface ReportedFailures {
   readonly retried: readonly string[];
 }
 
-export interface FailedAttempt {
+export interface FailedAttempt extends ThrownCode {
   readonly host: Host;
-  readonly history: History;
   readonly view: TaskView;
-  readonly failures: Failures;
-  readonly isWorkflow: boolean;
-  /** The steps that the code has begun in this attempt. */
-  readonly asked: ReadonlyMap<string, { readonly step: Step }>;
-  readonly lastDelivered: Numbered<StepEntry> | undefined;
   /** The steps whose results have caused the error, and which must therefore run again. */
   readonly unusable: () => readonly string[];
 }
@@ -39,25 +31,27 @@ export interface FailedAttempt {
 export async function endFailedAttempt(
   error: unknown,
   reported: ReportedFailures | undefined,
-  { host, history, view, failures, isWorkflow, asked, lastDelivered, unusable }: FailedAttempt,
+  attempt: FailedAttempt,
 ): Promise<unknown> {
+  const { host, history, view, failures, isWorkflow, asked, lastDelivered, unusable } = attempt;
   const { progress } = history;
   const hasFailed = (name: string): boolean => progress.steps.get(name)?.error !== undefined;
   // A report that is repeated finds its failures dropped.
   const causes = reported?.causes.filter(hasFailed) ?? failures.stepsIn(error);
-  const failed = [...(reported?.begun ?? asked.keys())].filter(hasFailed);
+  const begun = [...(reported?.begun ?? asked.keys())];
+  const failed = begun.filter(hasFailed);
   // A failure may have become final in a write that is still in progress.
   if (failed.length > 0) await history.append([]);
   const names = isWorkflow
     ? repeatsOfWorkflow(progress, failed, causes, lastDelivered)
     : repeatsOfHandler(progress, failed, causes);
   names.push(...unusable());
+  const entries = abandonTasks(error, begun, causes, attempt);
   if (names.length > 0) {
     const tag = await tagOfFailure(host, view, error);
-    await history.append([
-      { kind: 'repeat', names, keepsKeys: true, ...(isWorkflow && { keepsPlaces: true }), ...tag },
-    ]);
+    entries.push({ kind: 'repeat', names, keepsKeys: true, ...(isWorkflow && { keepsPlaces: true }), ...tag });
   }
+  if (entries.length > 0) await history.append(entries);
 
   const final = causes.find((name) => !names.includes(name));
   const wasReplayed = async (): Promise<boolean> =>

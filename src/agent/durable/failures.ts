@@ -3,14 +3,12 @@
 // effect.
 
 import { MusterError } from '../../base/errors/muster-error.js';
-import { errorRecord, propertyOf } from '../../base/errors/record.js';
+import { errorRecord } from '../../base/errors/record.js';
+import { errorsIn } from '../../features/tasks/replay/blame.js';
 import { StepFailed } from '../../features/workflows/errors.js';
 import type { StepEntry } from '../../features/workflows/history.js';
 import type { StepEnd } from './step.js';
 import { decodeValue, ErrorClasses, encodeError } from './values.js';
-
-const MAX_DEPTH = 10;
-const MAX_INNER_ERRORS = 1000;
 
 /** Reports its first subscriber. `await` calls `then` only on a subclass of Promise. */
 class ExposedPromise<T> extends Promise<T> {
@@ -74,15 +72,7 @@ export class Failures {
 
   /** The steps whose errors are the thrown value or among its causes. */
   stepsIn(thrown: unknown): string[] {
-    const found = new Set<unknown>();
-    const visit = (error: unknown, depth: number): void => {
-      if (found.has(error) || depth > MAX_DEPTH) return;
-      found.add(error);
-      const errors = propertyOf(error, 'errors');
-      const inner = [propertyOf(error, 'cause'), ...(Array.isArray(errors) ? errors.slice(0, MAX_INNER_ERRORS) : [])];
-      for (const each of inner) if (each !== undefined) visit(each, depth + 1);
-    };
-    visit(thrown, 0);
+    const found = errorsIn(thrown);
     return [...this.#errors].flatMap(([step, error]) => (found.has(error) ? [step] : []));
   }
 }

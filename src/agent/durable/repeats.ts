@@ -1,6 +1,6 @@
 // Decides which failed steps run again after the code has thrown.
 import type { StepKind } from '../../features/workflows/contract.js';
-import type { Numbered, Progress, StepEntry } from '../../features/workflows/history.js';
+import type { Numbered, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
 
 /** Whether the end of such a step commonly makes the code give up on other work. */
 export const canOutrun = (kind: StepKind): boolean => kind === 'sleep' || kind === 'event' || kind === 'approval';
@@ -37,8 +37,21 @@ export function repeatsOfWorkflow(
   return failed.filter((name) => {
     const step = progress.steps.get(name)!;
     // A task whose result does not fit has taken effect, and compensation must find it.
-    return !progress.isFinal(name) && step.undo !== true && !hasLost(step);
+    if (progress.isFinal(name) || step.undo === true || hasLost(step)) return false;
+    return step.task === undefined || causes.includes(name) || !isOutrun(progress, step, causes);
   });
 }
 
-const beganAt = ({ at = 0, ms = 0 }: StepEntry): number => at - ms;
+/** Whether another wait ended while this one was open, and all of the steps `later` began only after that. */
+export function isOutrun(progress: Progress, wait: Numbered<StepEntry | WaitEntry>, later: readonly string[]): boolean {
+  const [from, until] = wait.kind === 'wait' ? [wait.at, Infinity] : [beganAt(wait), wait.number];
+  const next = Math.min(...later.map((name) => beganAt(progress.steps.get(name)!)));
+  return (
+    later.length > 0 &&
+    [...progress.steps.values()].some(
+      ({ kind, number, at = 0 }) => canOutrun(kind) && number < until && at > from && at <= next,
+    )
+  );
+}
+
+export const beganAt = ({ at = 0, ms = 0 }: StepEntry): number => at - ms;

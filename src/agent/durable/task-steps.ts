@@ -41,11 +41,6 @@ export class TaskSteps {
     this.#open?.execution.skipReplay();
   }
 
-  /** See Execution.onEffect. */
-  onEffect(): void {
-    if (this.workflow === undefined) this.#open?.execution.onEffect();
-  }
-
   /** Calls `use` once the history is open. Calls keep their order. */
   with<T>(use: (open: OpenSteps) => Promise<T>): Promise<T> {
     if (this.#open !== undefined) return use(this.#open);

@@ -3,11 +3,14 @@
 import { z } from 'zod';
 import { runId, taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
+import { missingPermission } from '../../features/access/rules.js';
 import { isFinal, run, taskOutcome, taskState } from '../../features/tasks/contract.js';
 import { TaskNotFound } from '../../features/tasks/errors.js';
-import { isFailure, recordFailureReadOverHttp } from '../../features/tasks/replay/failed-waits.js';
+import { forgetWait, recordWaitOverHttp } from '../../features/tasks/replay/client-waits.js';
+import { areInScope } from '../../features/tasks/scope.js';
 import { VALUE_ERRORS } from '../../features/values/errors.js';
 import { OF_TASK, ofRun } from '../../operations/scoping.js';
+import { namedAgent } from '../actor.js';
 import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
 
@@ -36,38 +39,38 @@ export const taskResult = route({
   errors: ['TASK_NOT_FOUND', 'CLOSED', ...VALUE_ERRORS],
   async handle(call) {
     const { client, params, query } = call;
+    const waiter = await recordWait(call, params.task_id);
     const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
-    return ended === undefined
-      ? currentState(call, params.task_id)
-      : respond(call, params.task_id, ended, currentState);
+    if (waiter !== undefined && ended?.status === 'completed')
+      await forgetWait(client.instance.ports.tasks, waiter, params.task_id);
+    return ended === undefined ? currentState(call, params.task_id) : ok(ended);
   },
 });
 
-type Reader = Pick<Call, 'client' | 'headers'>;
-
-/** If a handler is reading a failure, records that and responds with `current()`, since a replay may have come first. */
-async function respond(
-  { client, headers }: Reader,
+/** Records the wait of a handler, and resolves to its task. A replay may have come first, so it drops a cached failure. */
+async function recordWait(
+  { client, headers, principal }: Pick<Call, 'client' | 'headers' | 'principal'>,
   id: string,
-  ended: { readonly status: string },
-  current: (reader: Reader, id: string) => Promise<RouteResponse>,
-): Promise<RouteResponse> {
+): Promise<string | undefined> {
   const { ports, outcomes } = client.instance;
-  const agent = headers['muster-agent'];
-  if (!isFailure(ended.status) || typeof agent !== 'string') return ok(ended);
-  if (!(await recordFailureReadOverHttp(ports.tasks, id, agent))) return ok(ended);
-  outcomes.invalidate(id);
-  return current({ client, headers: {} }, id);
+  const named = missingPermission(principal, 'agent') ? undefined : taskId.safeParse(headers['muster-submitter']).data;
+  const isOwn =
+    named !== undefined && (principal.scope === undefined || (await areInScope(ports.tasks, principal.scope, [named])));
+  const waiter = await recordWaitOverHttp(ports.tasks, id, {
+    agent: namedAgent(headers),
+    submitter: isOwn ? named : undefined,
+  });
+  if (waiter !== undefined) outcomes.invalidate(id);
+  return waiter;
 }
 
 /** The response after a timeout: the task's state, or its outcome if it has just finished. */
-async function currentState(call: Reader, id: string): Promise<RouteResponse> {
-  const { client } = call;
+async function currentState({ client }: Pick<Call, 'client'>, id: string): Promise<RouteResponse> {
   const task = await client.instance.ports.tasks.find(id);
   if (task === undefined) throw TaskNotFound(id);
   // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
   if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
-  if (isFinal(task.status)) return respond(call, id, await client.outcome(id), currentState);
+  if (isFinal(task.status)) return ok(await client.outcome(id));
   return { status: 202, body: { id, status: task.status } };
 }
 
@@ -89,16 +92,16 @@ export const runResult = route({
   async handle(call) {
     const { client, params, query } = call;
     const { run_id: id } = params;
+    await recordWait(call, id);
     const ended = await longPoll(call, query.wait, (signal) => client.runOutcome(id, signal));
-    return ended === undefined ? currentRunState(call, id) : respond(call, id, ended, currentRunState);
+    return ended === undefined ? currentRunState(call, id) : ok(ended);
   },
 });
 
-async function currentRunState(call: Reader, id: string): Promise<RouteResponse> {
+async function currentRunState(call: Pick<Call, 'client'>, id: string): Promise<RouteResponse> {
   const found = await call.client.runState(id);
   if (found === undefined) throw TaskNotFound(id);
   const { status, done, total } = found;
   if (status !== 'completed' && status !== 'failed') return { status: 202, body: { run: id, status, done, total } };
-  const ended = { run: id, status };
-  return respond(call, id, ended, currentRunState);
+  return ok({ run: id, status });
 }

@@ -229,6 +229,12 @@ function readsOfRuns(live: TaskStore, access: ArchiveAccess): Partial<TaskStore>
         isSure: (ids) => ids.length > 1,
         archived: (tree) => tasksOf(tree, id)?.map((task) => task.id),
       }),
+    readers: (id) =>
+      access.read(id, {
+        live: () => live.readers(id),
+        isSure: hasItems,
+        archived: (tree) => tree.run(id)?.readers?.filter((_, i) => i % 2 === 0),
+      }),
     countTasks: (id) =>
       access.read(id, {
         live: () => live.countTasks(id),

@@ -53,10 +53,10 @@ export async function replayOne(
 ): Promise<ReplayResult> {
   const id = planned.letter.task ?? '';
   const isChecked = id !== '' && !planned.isObsolete && !forcesSuperseded;
-  const position = isChecked ? positionIn(id, planned.body) : undefined;
-  const replay = await replayIfWanted({ ancestry, clock: deps.clock }, id, position, (premises) =>
-    carryOut(deps, planned, to, premises),
-  );
+  const attempt = (premises: Redrive['premises']) => carryOut(deps, planned, to, premises);
+  // Only a premise can change.
+  if (!isChecked) return (await attempt(undefined)) as ReplayResult;
+  const replay = await replayIfWanted({ ancestry, clock: deps.clock }, id, positionIn(id, planned.body), attempt);
   if (replay === 'undecided')
     return refused('UNDECIDED', 'a task above it is running and may be handling the failure; retry in a minute');
   return 'result' in replay

@@ -42,6 +42,7 @@ export interface ReplayOptions {
   readonly isPreselected?: boolean;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: ReplayProgress) => void;
+  readonly onReplayed?: (letter: DeadLetter, task: string) => void;
 }
 
 export interface ReplayProgress {
@@ -183,7 +184,8 @@ export class Replay {
       this.#step = 'replay';
       for (; from < chosen.length && !this.#aborted; from += PLAN_BATCH_SIZE) {
         const batch = await plan(chosen.slice(from, from + PLAN_BATCH_SIZE));
-        for (const generation of descendantsFirst(batch)) await this.#replayAll(generation);
+        for (const generation of descendantsFirst(batch, await this.#tasksAbove(batch)))
+          await this.#replayAll(generation);
       }
       if (this.#aborted) outcome = { ...outcome, stopped: 'aborted' };
     } catch (error) {
@@ -197,6 +199,15 @@ export class Replay {
     if (outcome.stopped === undefined || outcome.stopped === 'canary')
       await removeMessages(this.#deps, this.#settled).catch(() => undefined);
     return outcome;
+  }
+
+  async #tasksAbove(batch: readonly PlannedLetter[]): Promise<TasksAbove> {
+    const above = batch.map(async (one) => {
+      const { task, position: { ancestors = [] } = {} } = one.letter;
+      const top = ancestors[0] ?? task;
+      return [one, top === undefined ? [] : [...ancestors, ...(await this.#ancestry.adopters(top))]] as const;
+    });
+    return new Map(await Promise.all(above));
   }
 
   get #aborted(): boolean {
@@ -265,6 +276,7 @@ export class Replay {
           this.#done += 1;
           if (one.needsApproval) this.#awaitingApproval += 1;
           replayed.push({ letter, task: answer.task });
+          if (answer.task !== undefined) this.#options.onReplayed?.(letter, answer.task);
           over.push(letter);
           emitter.emit('letter.redriven', { letter: letter.id, capability: letter.capability });
         } else {
@@ -317,14 +329,16 @@ export class Replay {
   }
 }
 
+type TasksAbove = ReadonlyMap<PlannedLetter, readonly string[]>;
+
 /** Divides a batch so that a replayed parent finds its children running, instead of seeing their failures again. */
-function* descendantsFirst(batch: readonly PlannedLetter[]): Iterable<readonly PlannedLetter[]> {
-  const above = new Set(batch.flatMap(({ letter }) => letter.position?.ancestors ?? []));
+function* descendantsFirst(batch: readonly PlannedLetter[], tasks: TasksAbove): Iterable<readonly PlannedLetter[]> {
+  const above = new Set(batch.flatMap((one) => tasks.get(one)!));
   const isAbove = ({ letter }: PlannedLetter): boolean => above.has(letter.task ?? '');
   const [first, later] = [batch.filter((one) => !isAbove(one)), batch.filter(isAbove)];
   // Any client can write a dead letter, so ancestors may form a cycle.
   yield first.length > 0 ? first : later;
-  if (first.length > 0 && later.length > 0) yield* descendantsFirst(later);
+  if (first.length > 0 && later.length > 0) yield* descendantsFirst(later, tasks);
 }
 
 export const namesTasks = ({ filter, isPreselected }: ReplayOptions): boolean =>

@@ -21,9 +21,12 @@ export async function withSuperseded<Letter extends Positioned>(
   const ancestry = new Ancestry(stores);
   const judge = async (letter: Letter): Promise<Judged<Letter>> => {
     const { task, root, position } = letter;
-    if (task === undefined || (position ?? root) === undefined) return letter;
+    if (task === undefined) return letter;
     // Earlier releases index no position.
-    const superseded = await (position ? findSuperseded(ancestry, task, position) : findSupersededTask(ancestry, task));
+    const isUnplaced = position === undefined && root !== undefined;
+    const superseded = await (isUnplaced
+      ? findSupersededTask(ancestry, task)
+      : findSuperseded(ancestry, task, position));
     return superseded === undefined ? letter : { ...letter, superseded };
   };
   const judged: Judged<Letter>[] = [];

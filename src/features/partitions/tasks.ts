@@ -46,6 +46,7 @@ const BY_ID = [
   'placeInOrder',
   'progress',
   'question',
+  'readers',
   'retire',
   'runningAttempt',
   'runTasks',

@@ -287,6 +287,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   /** Counts the tasks of a run, in small batches. */
   countTasks(run: string): Promise<readonly TaskCount[]>;
   runTasks(run: string): Promise<readonly string[]>;
+  /** The readers for which taskTimes() retains a run or a standalone task. */
+  readers(run: string): Promise<readonly string[]>;
   /** Ready tasks, P0 first. Within a priority, the longest waiting task comes first. */
   readyTasks(limit: number): Promise<
     readonly {

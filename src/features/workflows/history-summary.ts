@@ -5,7 +5,7 @@ import type { StoredWorkflow, WorkflowStore } from './store.js';
 
 /**
  * received: a step has the task's result. pending: a step waits for the task, or will when the code runs again.
- * given up: its steps have ended without a result, or have other tasks now.
+ * given up: its steps have ended without a result, have other tasks now, or were abandoned by a failed attempt.
  * outdated: it may have been given the result of a step that is undone.
  */
 export type Awaited = 'received' | 'pending' | 'given up' | 'outdated';
@@ -25,7 +25,7 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
   const outdated = new Set<string>();
   let hasUndoableResult = false;
   let hasApprovals = false;
-  const { steps } = await readProgress(store, history, (entry) => {
+  const { steps, abandoned } = await readProgress(store, history, (entry) => {
     hasApprovals ||= entry.kind === 'approval' || (entry.kind === 'wait' && entry.for === 'approval');
     if (entry.kind === 'undo' && entry.names.length > 0) {
       for (const task of followUndoable) outdated.add(task);
@@ -46,6 +46,7 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
     const end = steps.get(name);
     if (end?.error === undefined && tasks.get(task) !== 'received') tasks.set(task, end ? 'received' : 'pending');
   }
+  for (const task of abandoned) if (tasks.get(task) === 'pending') tasks.set(task, 'given up');
   for (const task of outdated) if (tasks.get(task) === 'pending') tasks.set(task, 'outdated');
   return { tasks, followUndoable, hasApprovals };
 }

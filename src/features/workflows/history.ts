@@ -183,6 +183,8 @@ export interface FinalEntry {
   readonly undid?: number;
   /** The code of these tool calls has stopped without a result after its task had ended. */
   readonly halted?: readonly string[];
+  /** Replaces Progress.abandoned. */
+  readonly abandoned?: readonly string[];
 }
 
 /** An attempt whose code has thrown, and how often its task had died before. */
@@ -311,6 +313,8 @@ export class Progress {
   readonly undoneEnds = new Set<number>();
   /** See FinalEntry.halted. */
   readonly halted = new Set<string>();
+  /** The tasks of steps without a result that the code may have done without, since it then failed for another reason. */
+  abandoned: readonly string[] = [];
   /** The position of the last `undo` entry. */
   undoneAt = 0;
   /** The steps that were undone the last time. */
@@ -555,7 +559,7 @@ export class Progress {
   }
 
   #note(
-    { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, halted = [] }: FinalEntry,
+    { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, halted = [], abandoned }: FinalEntry,
     number: number,
   ): void {
     for (const name of halted) this.halted.add(name);
@@ -566,6 +570,7 @@ export class Progress {
     if (patch !== undefined) this.patches = [...this.patches, { ...patch, number }];
     for (const { step, kind } of mismatches) this.mismatches.set(step, kind);
     this.heldAt = heldAt ?? this.heldAt;
+    this.abandoned = abandoned ?? this.abandoned;
   }
 
   /** Returns the end of a step that is about to be dropped, if it has a result. */

@@ -1,7 +1,7 @@
 // Contract tests for every DeadLetterStore: a dead letter is listed only while it is current, and is settled once.
 import type { DeadLetter } from '../../../src/features/dead-letters/contract.js';
 import { type DeadLetterStore, keyOf } from '../../../src/features/dead-letters/store.js';
-import { findFailedWait, recordFailedWait } from '../../../src/features/tasks/replay/failed-waits.js';
+import { adoptersAmong, findWait, recordWait } from '../../../src/features/tasks/replay/client-waits.js';
 import { aLetter } from '../../support/letter-of.js';
 import { aTask, DIE, RETENTION, Stage, type TaskStoreWorld } from '../../support/task-stage.js';
 
@@ -84,10 +84,11 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
       await world.store.markDeadLettersPublished([{ id: letter.task!, death: 1 }]);
       await stage.submit('p');
       const wait = { isKeyed: false, attempt: 1 };
-      await recordFailedWait(world.store, await stage.claim('p'), target, wait);
+      await recordWait(world.store, await stage.claim('p'), target, wait, true);
       await stage.finish('p');
       await expire();
-      expect(await findFailedWait(world.store, 'p', letter.task!)).toMatchObject({ wait });
+      expect(await findWait(world.store, 'p', [target])).toMatchObject({ wait });
+      expect(adoptersAmong(await world.store.readers(target[0]!), [target])).toEqual(['p']);
       await letters.settle([keyOf(letter)], 'discarded');
       await expire();
       await expire();

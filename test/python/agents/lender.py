@@ -1,8 +1,9 @@
 """Handlers that wait for tasks under their own limit. test/python/lending.test.ts drives them."""
 
 import asyncio
+from contextlib import suppress
 
-from muster import Agent, Context, SyncContext
+from muster import Agent, AsyncClient, Context, SyncContext
 from muster.errors import WaitTimeout
 
 agent = Agent("lender", drain_timeout=0)
@@ -41,6 +42,17 @@ async def delegates(context: Context) -> object:
     """Waits for one subtask, while another one takes the slot."""
     await context.client.submit("manual", limits=["model"])
     return await context.client.call("unlimited")
+
+
+@agent.capability
+async def falls_back(shared: bool, context: Context) -> str:
+    """Does without a task that is late."""
+    async with AsyncClient() as outer:
+        client = outer if shared else context.client
+        task = await client.submit("manual")
+        with suppress(WaitTimeout):
+            await client.result(task, timeout=0)
+        return task
 
 
 @agent.capability(limits=["model"])

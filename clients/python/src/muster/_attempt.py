@@ -66,6 +66,8 @@ class Attempt:
         """Whether the handler has ended before its attempt. Code that it has left running cannot affect the task."""
         self.has_ended = False
         """Like `has_returned`, but also if the attempt was aborted."""
+        self.submitted: set[str] = set()
+        """The tasks that its handler has submitted, through any client."""
         self._timer: asyncio.TimerHandle | None = None
 
     def enter(self) -> None:

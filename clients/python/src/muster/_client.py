@@ -9,7 +9,7 @@ from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppr
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from . import _settings
-from ._attempt import Attempt
+from ._attempt import Attempt, current_attempt
 from ._blocking import Blocking, LoopThread, blocking
 from ._json import present
 from ._limits import Limits, SyncLimits
@@ -125,7 +125,11 @@ class AsyncClient(Messaging, Operating):
 
     async def _create(self, path: str, body: dict[str, Any], key: str | None) -> Any:
         headers = idempotent(key)
-        return await self._call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
+        created = await self._call("POST", path, {**present(parent=self._parent), **body}, headers=headers)
+        attempt = current_attempt.get()
+        if attempt is not None and not attempt.has_ended and not created.get("deduplicated"):
+            attempt.submitted.update(created.get("tasks") or [created.get("workflow_id") or created["id"]])
+        return created
 
     @overload
     async def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
@@ -137,10 +141,14 @@ class AsyncClient(Messaging, Operating):
         Raises TaskFailed, TaskCancelled, or WaitTimeout after `timeout`.
         """
         until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
+        # The handler may do without the result, and a replay of the task must then be refused.
+        attempt = current_attempt.get()
+        headers = {"muster-submitter": attempt.id} if attempt is not None and task in attempt.submitted else {}
+        path = _task(task, "/result")
         async with self._waiting_for(task):
             while True:
                 wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
-                outcome = await self._call("GET", _task(task, "/result"), query={"wait": wait}, wait=wait)
+                outcome = await self._call("GET", path, query={"wait": wait}, headers=headers, wait=wait)
                 if outcome["status"] in ("completed", "dead", "cancelled"):
                     return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
                 if time.monotonic() >= until:

@@ -10,8 +10,10 @@ import {
   type ReplayOptions,
   type ReplayReport,
 } from '../../../features/dead-letters/dead-letters.js';
+import { Holds } from '../../../features/dead-letters/holds.js';
 import { beginReplay } from '../../../features/dead-letters/replays/begin.js';
 import { currentActor } from '../../../features/journal/actor.js';
+import { storeReader } from '../../../features/stores.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
 import { chunksOf, readCount, readDuration, readName } from '../../input/option-values.js';
@@ -73,8 +75,10 @@ export async function dlqReplay(output: Output, words: Args, options: Options): 
       output.result({ id }, () => id);
       return EXITS.ok.code;
     }
-    const report = await deadLetters.replay(replay);
-    output.result(report, () => replayText(report));
+    const holds = new Holds();
+    const report = await deadLetters.replay({ ...replay, onReplayed: holds.add });
+    const held = report.stopped === 'unreachable' ? [] : await holds.describe(storeReader(instance));
+    output.result(report, () => [...held.map((why) => `${paint.yellow('held')} ${why}`), ...replayText(report)]);
     warnIfIncomplete(output, deadLetters);
     return exitOf(report, filter, interruption.isRequested);
   });

@@ -38,8 +38,10 @@ function isFailureReplayable(model: TaskModel, failed: string, run: string): boo
 
 /** The time of the next check, if a waiting handler still needs what it reads. See reads_until in expiry.lua. */
 export function readsUntil(model: TaskModel, run: string, reader: string, cutoff: number): number | undefined {
-  if (reader.startsWith(FAILURE_READER))
-    return isFailureReplayable(model, reader.slice(FAILURE_READER.length), run) ? nextNeededCheck(model) : undefined;
+  if (reader.startsWith(FAILURE_READER)) {
+    const [failed] = reader.slice(FAILURE_READER.length).split(' ');
+    return isFailureReplayable(model, failed!, run) ? nextNeededCheck(model) : undefined;
+  }
   const record = model.tasks.get(reader);
   if (record === undefined) return undefined;
   if (record.finishedAt === undefined) return nextNeededCheck(model);

@@ -531,6 +531,7 @@ class MemoryTaskStore implements TaskStore {
 
   countTasks = async (run: string): ReturnType<TaskStore['countTasks']> => countByState(this.#model, run);
 
+  readers = async (run: string): Promise<readonly string[]> => [...(this.#model.kept.get(run)?.keys() ?? [])];
   runTasks = async (run: string): Promise<readonly string[]> => runTasks(this.#model, run);
 
   readyTasks = async (limit: number): ReturnType<TaskStore['readyTasks']> => readyTasks(this.#model, limit);

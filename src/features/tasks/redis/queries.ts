@@ -270,6 +270,7 @@ export function taskQueries(connection: TaskConnection) {
   return {
     find,
     runTasks,
+    readers: (run: string): Promise<readonly string[]> => query('readers', () => redis.zrange(keys.kept(run), 0, '-1')),
     runningAttempt: batched(PAGE, (ids: readonly string[]) =>
       query('runningAttempt', () => reader.runningAttempts(ids)),
     ),

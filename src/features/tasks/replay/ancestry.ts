@@ -1,9 +1,12 @@
 // Reads the tasks above dead tasks, which may have expired and left only a history or a dead letter.
+import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { DeadLetter } from '../../dead-letters/contract.js';
 import type { Stores } from '../../stores.js';
 import { type HistorySummary, summarizeHistory } from '../../workflows/history-summary.js';
 import { deadLetterIdOf } from '../attempts/dead-letter.js';
 import type { Task } from '../contract.js';
+import { hasUndoKey } from '../rules/of-workflow.js';
+import { adoptersAmong } from './client-waits.js';
 
 export type { Awaited } from '../../workflows/history-summary.js';
 export type AncestryStores = Pick<Stores, 'tasks' | 'workflows' | 'letters' | 'conversations'>;
@@ -18,6 +21,17 @@ export interface Member {
   readonly history: HistorySummary | undefined;
 }
 
+/** What depends on a failed task within its run. */
+export interface Dependents {
+  /** The tasks that end with it, the nearest first. */
+  readonly fallen: readonly string[];
+  /** The tasks that run without it, or without one of `fallen`. */
+  readonly continuing: readonly string[];
+}
+
+/** By task: its direct dependents. */
+type Edges = ReadonlyMap<string, readonly { readonly id: string; readonly continues: boolean }[]>;
+
 const MAX_SUMMARIES = 1000;
 const ENDED_AS: Partial<Record<string, Task['status']>> = {
   completed: 'completed',
@@ -30,6 +44,7 @@ export class Ancestry {
   readonly stores: AncestryStores;
   readonly #reading = new Map<string, Promise<Member>>();
   readonly #summaries = new Map<string, { readonly version: string; readonly summary: HistorySummary }>();
+  readonly #edges = new Map<string, { readonly total: number; readonly edges: Promise<Edges> }>();
 
   constructor(stores: AncestryStores) {
     this.stores = stores;
@@ -49,6 +64,42 @@ export class Ancestry {
     if ((await letters.find(deadLetterIdOf(id, task.deaths))) !== undefined) return false;
     const now = await tasks.find(id);
     return now?.status === 'dead' && now.deaths === task.deaths && now.retired_by === undefined;
+  }
+
+  async dependents(id: string): Promise<Dependents> {
+    const edges = await this.#edgesOf(splitTaskId(id).run);
+    const [ended, continuing] = [new Set([id]), new Set<string>()];
+    for (const each of ended)
+      for (const dependent of edges.get(each) ?? []) (dependent.continues ? continuing : ended).add(dependent.id);
+    return { fallen: [...ended].slice(1), continuing: [...continuing] };
+  }
+
+  /** The tasks that have submitted this one without becoming its parent, and have waited for a part of its run. */
+  async adopters(id: string, targets?: readonly string[]): Promise<string[]> {
+    const runs = new Set([id, splitTaskId(id).run]);
+    const readers = await Promise.all([...runs].map((run) => this.stores.tasks.readers(run)));
+    return adoptersAmong(readers.flat(), targets);
+  }
+
+  async #edgesOf(run: string): Promise<Edges> {
+    const total = (await this.stores.tasks.findRun(run))?.total ?? 0;
+    if (total < 2) return new Map();
+    if (this.#edges.size >= MAX_SUMMARIES) this.#edges.clear();
+    if (this.#edges.get(run)?.total !== total) this.#edges.set(run, { total, edges: this.#readEdges(run, total) });
+    return this.#edges.get(run)!.edges;
+  }
+
+  async #readEdges(run: string, total: number): Promise<Edges> {
+    const edges = new Map<string, { id: string; continues: boolean }[]>();
+    const tasks = await this.stores.tasks.outlines({ run, limit: total });
+    // A workflow that is replayed after its compensation repeats what was undone.
+    for (const { id, after } of tasks.filter(({ id }) => !hasUndoKey(id)))
+      for (const { task, on_failure: rule } of after) {
+        const from = joinTaskId(run, task);
+        if (!edges.has(from)) edges.set(from, []);
+        edges.get(from)!.push({ id, continues: rule === 'continue' });
+      }
+    return edges;
   }
 
   async #read(id: string): Promise<Member> {

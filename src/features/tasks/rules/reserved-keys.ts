@@ -5,7 +5,10 @@
 export const MAX_EFFECTS = 1000;
 /** The prefix of effects that record SDK calls. They have a separate limit and are counted under this key. */
 export const CALL = '#call:';
-/** The prefix of a reader that stands for the dead letters of a failed task or run; see replay/failed-waits.ts. */
+/**
+ * The prefix of a reader that stands for the dead letters of an awaited task or run. Its id follows, and after a space
+ * that of the task that has adopted it, if any; see replay/client-waits.ts.
+ */
 export const FAILURE_READER = '#failure:';
 export const MAX_CALL_RECORDS = 200_000;
 

@@ -59,7 +59,7 @@ end
 -- as their tasks.
 -- -> the time of the next check | nil: this task does not need it
 local function reads_until(id, reader, cutoff)
-  local failed = string.match(reader, '^#failure:(.*)')
+  local failed = string.match(reader, '^#failure:(%S*)')
   if failed then return is_failure_replayable(failed, id) and now + NEEDED_CHECK_MS or nil end
   local task = HMGET(key_of('task', reader), TASK.state, TASK.finished_at)
   if not task.state then return nil end
