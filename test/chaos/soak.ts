@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util';
 import { capability } from '../../src/agent/capability.js';
 import { agent } from '../../src/agent/define.js';
 import { workflow } from '../../src/agent/workflow/workflow.js';
+import { many } from '../../src/base/telemetry/define-metric.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { freePorts } from '../../src/local/ports.js';
@@ -19,12 +20,21 @@ import { type Services, startServices } from '../../src/local/services.js';
 import { strangerAt } from '../support/amqp.js';
 import { growing, type Sample } from './growth.js';
 
-const SAMPLE_MS = 5000;
+const SAMPLES = 120;
+const MIN_SAMPLE_MS = 5000;
 const HEAP_MB = 96;
-/** Bounded by a retention time or count (docs/reference/redis-keys.md) that a run is too short to reach. */
-const BOUNDED = ['discarded', 'redriven', 'journal', 'feed-numbers', 'feed-sources'].map((kind) => `muster:${kind}`);
-/** The same for tables and blobs. They are reported, but may grow. */
-const LASTING = /^postgres: (rows in (journal|charges|budgets)|MB)$|^blobs|^redis: .*blob/;
+const RETENTION_MS = '20000';
+/** What has a fixed bound that a run is too short to reach. It is reported with that bound, and may grow. */
+const LASTING: readonly (readonly [name: RegExp, bound: string])[] = [
+  [/^redis: \w+ muster:(discarded|helped)/, '30 days'],
+  [/^redis: \w+ muster:feed-(numbers|sources)/, '10,000 processes'],
+  [/^redis: \w+ muster:(throughput|chart|autonomy)/, 'one key per period of a chart, for 1 hour to 30 days'],
+  [/^redis: \w+ muster:budget:charge/, '15 minutes'],
+  [/^redis: \w+ muster:journal:appended/, '1 day'],
+  [/^redis: \w+ muster:blob|^blobs/, 'about 2 hours'],
+  [/^postgres: (rows in charges|MB)$/, 'charges are kept for 90 days'],
+  [/metric series$/, `${many.cap} values per label`],
+];
 const ROOT = join(__dirname, '../..');
 
 const { values } = parseArgs({
@@ -80,13 +90,16 @@ class Soak {
     this.#settings = {
       AMQP_URL: this.#services.amqpUrl!,
       REDIS_URL: this.#services.redisUrl!,
-      MUSTER_RETENTION_MS: '60000',
+      MUSTER_RETENTION_MS: RETENTION_MS,
+      MUSTER_STREAM_RETENTION_MS: RETENTION_MS,
+      MUSTER_DEAD_LETTER_RETENTION_MS: RETENTION_MS,
+      MUSTER_JOURNAL_RETENTION_MS: RETENTION_MS,
       MUSTER_POSTGRES_URL: this.#services.postgresUrl!,
-      MUSTER_ARCHIVE_AFTER_MS: '15000',
+      MUSTER_ARCHIVE_AFTER_MS: '5000',
       MUSTER_BLOBS: pathToFileURL(join(this.#directory, 'blobs')).href,
       MUSTER_BLOB_THRESHOLD: '65536',
       MUSTER_LOG_LEVEL: 'silent',
-      MUSTER_FEED_LENGTH: '2000',
+      MUSTER_FEED_LENGTH: '500',
     };
     try {
       const main = ['-r', './test/support/register.cjs', 'src/cli/main.ts'];
@@ -128,14 +141,15 @@ class Soak {
     const stranger = await (await strangerAt(this.#services.amqpUrl!)).createConfirmChannel();
     let turns = 0;
     const errors = new Map<string, number>();
-    const every = async (ms: number, step: (n: number) => Promise<unknown>): Promise<void> => {
+    const repeat = async (ms: number, step: (n: number) => Promise<unknown>): Promise<void> => {
       for (let n = 0; Date.now() < until && this.#failures.length === 0; n++) {
         const began = Date.now();
         await step(n).catch((error: Error) => errors.set(error.message, (errors.get(error.message) ?? 0) + 1));
         turns += 1;
-        await delay(Math.max(0, Math.min(until, began + ms * Number(values.slower)) - Date.now()));
+        await delay(Math.max(0, Math.min(until, began + ms) - Date.now()));
       }
     };
+    const every: typeof repeat = (ms, step) => repeat(ms * Number(values.slower), step);
     await Promise.all([
       every(100, async (n) => client.result(await client.submit('work', { fails: n % 10 === 0 ? 1 : 0 }))),
       every(2000, () => this.#die(client)),
@@ -159,8 +173,7 @@ class Soak {
         stranger.publish('muster.task', 'task.echo.p1', message, { messageId: `stranger-${n}`, persistent: true });
         await stranger.waitForConfirms();
       }),
-      every(60_000, (n) => (n === 0 ? Promise.resolve() : this.#discard())),
-      every(SAMPLE_MS, () => this.#sample(client)),
+      repeat(Math.max(MIN_SAMPLE_MS, (until - Date.now()) / SAMPLES), () => this.#sample(client)),
     ]);
     await client.close();
     process.stderr.write(`${turns} steps of load; failed: ${JSON.stringify([...errors])}\n`);
@@ -191,35 +204,24 @@ class Soak {
     await client.close();
   }
 
-  /** Dead letters stay until an operator handles them, which this simulates. */
-  async #discard(): Promise<void> {
-    const args = [
-      '-r',
-      './test/support/register.cjs',
-      'src/cli/main.ts',
-      'dlq',
-      'discard',
-      '--all',
-      '--because',
-      'soak',
-    ];
-    const child = spawn(process.execPath, args, {
-      cwd: ROOT,
-      stdio: 'ignore',
-      env: { ...process.env, ...this.#settings },
-    });
-    await new Promise((resolve) => child.once('exit', resolve));
-  }
-
   async #sample(client: Client): Promise<void> {
     const counts: Record<string, number> = {};
     for (const [name, { child, metrics }] of this.#processes) {
       const text = await (await fetch(`http://127.0.0.1:${metrics}/metrics`)).text();
-      const figure = (metric: string): number =>
-        Number(new RegExp(`^${metric}(?:{[^}]*})? (\\S+)`, 'm').exec(text)?.[1] ?? 0);
-      counts[`${name}: heap, MB`] = figure('nodejs_heap_size_used_bytes') / 2 ** 20;
-      counts[`${name}: active resources`] = figure('nodejs_active_resources_total');
-      counts[`${name}: metric series`] = text.split('\n').filter((line) => line !== '' && !line.startsWith('#')).length;
+      const series = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
+      const sumOf = (metric: string): number =>
+        series.reduce(
+          (sum, line) => sum + (line.split(/[{ ]/, 1)[0] === metric ? Number(line.split(' ').at(-1)) : 0),
+          0,
+        );
+      counts[`${name}: heap, MB`] = sumOf('nodejs_heap_size_used_bytes') / 2 ** 20;
+      counts[`${name}: active resources`] = sumOf('nodejs_active_resources');
+      counts[`${name}: metric series`] = series.length;
+      counts[`${name}: metric series without short-lived names`] = series.filter(
+        (line) => !/review(-pr|er)-\d/.test(line),
+      ).length;
+      if (new Set(text.match(/capability="[^"]*"/g)).size > 2 * many.cap)
+        this.#failures.push(`${name} does not cap the values of a label`);
       const fds = `/proc/${child.pid}/fd`;
       if (process.platform === 'linux') counts[`${name}: open files`] = readdirSync(fds).length;
       if (process.platform === 'linux')
@@ -239,12 +241,12 @@ class Soak {
       const counts: Record<string, number> = {};
       const commands = { hash: 'hlen', zset: 'zcard', set: 'scard', list: 'llen', stream: 'xlen' } as const;
       for (const key of await redis.keys('muster:*')) {
-        const kind = key.split(':').slice(0, 2).join(':');
+        // Ids and short-lived names have digits or braces.
+        const [kind] = /^muster:[^:]+(:#?[a-z-]+(?=:|$))*/.exec(key)!;
         counts[`redis: keys ${kind}:*`] = (counts[`redis: keys ${kind}:*`] ?? 0) + 1;
         const type = (await redis.type(key)) as keyof typeof commands;
         // For singleton keys, measure their size.
-        if (key === kind && type in commands && !BOUNDED.includes(kind))
-          counts[`redis: in ${kind}`] = await redis[commands[type]](key);
+        if (key === kind && type in commands) counts[`redis: in ${kind}`] = await redis[commands[type]](key);
       }
       return counts;
     } finally {
@@ -278,14 +280,15 @@ class Soak {
   }
 
   #verdict(): number {
-    const grown = growing(this.#samples).filter(({ name }) => !LASTING.test(name));
+    const boundOf = (name: string): string | undefined => LASTING.find(([pattern]) => pattern.test(name))?.[1];
+    const grown = growing(this.#samples).filter(({ name }) => boundOf(name) === undefined);
     const last = this.#samples.at(-1)?.counts ?? {};
     process.stdout.write('After a third, two thirds and all of the time:\n');
     const shown = [1, 2, 3].map((third) => this.#samples[Math.ceil((this.#samples.length * third) / 3) - 1]);
-    for (const name of Object.keys(last).sort())
-      process.stdout.write(
-        `${name}: ${shown.map((sample) => Math.round((sample!.counts[name] ?? 0) * 10) / 10).join(', ')}\n`,
-      );
+    for (const name of Object.keys(last).sort()) {
+      const figures = shown.map((sample) => Math.round((sample!.counts[name] ?? 0) * 10) / 10).join(', ');
+      process.stdout.write(`${name}: ${figures}${boundOf(name) === undefined ? '' : ` (bound: ${boundOf(name)})`}\n`);
+    }
     for (const failure of this.#failures) process.stdout.write(`FAILED ${failure}\n`);
     for (const { name, thirds } of grown)
       process.stdout.write(`GROWS ${name}: ${thirds.map((median) => Math.round(median * 10) / 10).join(', ')}\n`);

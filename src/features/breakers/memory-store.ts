@@ -116,14 +116,13 @@ export class MemoryBreakerWorld {
       const { id, failing, outcomes } = reporter;
       window.reporters.set(id, { at: now, failing, outcomes });
     }
+    for (const at of window.slices.keys()) if (at <= since) window.slices.delete(at);
+    for (const [id, { at }] of window.reporters) if (at <= since) window.reporters.delete(id);
     if (!trip && failed === 0) return false;
     const total = { succeeded: 0, failed: 0 };
-    for (const [at, counts] of window.slices) {
-      if (at <= since) window.slices.delete(at);
-      else {
-        total.succeeded += counts.succeeded;
-        total.failed += counts.failed;
-      }
+    for (const counts of window.slices.values()) {
+      total.succeeded += counts.succeeded;
+      total.failed += counts.failed;
     }
     return (
       (trip || fails(total, rules)) &&

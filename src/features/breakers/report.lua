@@ -20,29 +20,29 @@
 -- The window is divided into slices. Its hash counts '<ms of the slice> s' (succeeded) and '<ms> f' (failed).
 -- A second hash holds each agent's latest report: '<ms> <1 if failing> <number of calls>'.
 local SLICES = 6
-local MAX_DELETED = 1000
 
+-- -> whether this has begun the count
 local function add(key, slice, letter, count)
-  if count > 0 then redis.call('HINCRBY', key, ms(slice) .. ' ' .. letter, count) end
+  return count > 0 and redis.call('HINCRBY', key, ms(slice) .. ' ' .. letter, count) == count
 end
 
--- -> the calls that succeeded and failed after `since`. Deletes older slices.
-local function sum(key, since)
-  local succeeded, failed, past = 0, 0, {}
+-- Deletes the entries from up to `since`. `at`: 0 if their names begin with the time, 1 if their values do.
+local function prune(key, since, at)
   local all = redis.call('HGETALL', key)
   for i = 1, #all, 2 do
-    local field, count = all[i], tonumber(all[i + 1])
-    local at, letter = string.match(field, '^(%S+) (.*)$')
-    if tonumber(at) <= since then
-      past[#past + 1] = field
-    elseif letter == 's' then
-      succeeded = succeeded + count
-    else
-      failed = failed + count
-    end
+    if tonumber(string.match(all[i + at], '^%S+')) <= since then redis.call('HDEL', key, all[i]) end
   end
-  if #past > 0 then redis.call('HDEL', key, unpack(past)) end
-  return succeeded, failed
+end
+
+-- -> the calls that succeeded and failed after `since`
+local function sum(key, since)
+  local calls = { s = 0, f = 0 }
+  local all = redis.call('HGETALL', key)
+  for i = 1, #all, 2 do
+    local at, letter = string.match(all[i], '^(%S+) (.*)$')
+    if tonumber(at) > since then calls[letter] = calls[letter] + all[i + 1] end
+  end
+  return calls.s, calls.f
 end
 
 -- The agents that have reported on the capability since then, but not on the tenant. An agent reports on a tenant only
@@ -60,21 +60,17 @@ end
 -- Whether most agents of a capability are failing. False if only one of several agents has reported. With several
 -- reporters, each contributes at most half of the required volume.
 local function majority_fails(name, key, since, volume)
-  local agents, failing, calls, past = 0, 0, 0, {}
+  local agents, failing, calls = 0, 0, 0
   local max = math.ceil(volume / 2)
   local all = redis.call('HGETALL', key)
   for i = 1, #all, 2 do
-    local agent, report = unpack(all, i, i + 1)
-    local at, fails, own_calls = string.match(report, '^(%S+) (%d) ?(%d*)')
-    if tonumber(at) <= since then
-      if #past < MAX_DELETED then past[#past + 1] = agent end
-    else
+    local at, fails, own_calls = string.match(all[i + 1], '^(%S+) (%d) ?(%d*)')
+    if tonumber(at) > since then
       agents = agents + 1
       calls = calls + math.min(max, tonumber(own_calls) or max)
       if fails == '1' then failing = failing + 1 end
     end
   end
-  if #past > 0 then redis.call('HDEL', key, unpack(past)) end
   local capability = string.match(name, '^%a+:([^:]+)') or ''
   if string.sub(name, 1, 7) == 'tenant:' then agents = agents + silent_agents(capability, key, since) end
   if agents == 1 and redis.call('HLEN', PREFIX .. ':offers:' .. capability) > 1 then return false end
@@ -93,8 +89,12 @@ for i = 3, #ARGV, 13 do
     local window, reporters = PREFIX .. ':breaker-window:' .. name, PREFIX .. ':breaker-reporters:' .. name
     local width = math.max(1, math.floor(window_ms / SLICES))
     local slice = now - now % width
-    add(window, slice, 's', succeeded)
-    add(window, slice, 'f', failed)
+    local begins_successes, begins_failures = add(window, slice, 's', succeeded), add(window, slice, 'f', failed)
+    -- The keys of a busy breaker never expire.
+    if begins_successes or begins_failures then
+      prune(window, now - window_ms, 0)
+      prune(reporters, now - window_ms, 1)
+    end
     if succeeded + failed > 0 then redis.call('PEXPIRE', window, ms(window_ms * 2)) end
     if reporter ~= '' then
       redis.call('HSET', reporters, reporter, ms(now) .. ' ' .. fails .. ' ' .. own_calls)

@@ -65,6 +65,21 @@ describe('the breaker store on Redis', () => {
     }
   });
 
+  it('keeps only the current window of a breaker whose calls all succeed', async () => {
+    for (let n = 0; n < 100; n++) {
+      await world.store.report([aReport({ succeeded: 1, reporter: { id: `pod-${n}`, failing: false, outcomes: 1 } })]);
+      world.pass(RULES.windowMs / 6);
+    }
+    for (const key of [world.keys.breakerWindow('billing'), world.keys.breakerReporters('billing')])
+      expect(await world.redis.hlen(key)).toBeLessThanOrEqual(7);
+  });
+
+  it('opens although an earlier version has left a day of slices in its window', async () => {
+    const slices = Array.from({ length: 17_280 }, (_, n) => [`${world.clock.now() - 60_000 - 5000 * n} s`, 1]);
+    await world.redis.hset(world.keys.breakerWindow('billing'), Object.fromEntries(slices));
+    expect(await world.store.report([aReport({ failed: 20 })])).toMatchObject([{ changed: 'open' }]);
+  });
+
   it("updates the registry when an agent's breaker opens and closes", async () => {
     const heard: unknown[] = [];
     const listener = await openRedis({ url, name: 'breaker-store-test-registry' });
