@@ -30,8 +30,10 @@ import type { LanguageModel } from './language-model.js';
 import { reviewByModel } from './model-review.js';
 import { type AddedLine, addedLines } from './patch.js';
 import { inside } from './paths.js';
+import { editedCommands } from './project/changes.js';
 import { baseBranchField, projectOf } from './project/project.js';
 import { shellIn } from './project/shell.js';
+import { treeOf } from './project/tree.js';
 import { reviewReport } from './review-report.js';
 import { type Finding, riskFindings } from './risk-rules.js';
 import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';
@@ -130,6 +132,11 @@ export async function codeReview(
   // These run first, because a checker that executes code could modify the files.
   const patterns = await patternCheck(directory, present, added);
   const content = await contentCheck(directory, present, added);
+  const commands = await editedCommands(
+    await treeOf(directory, base, signal),
+    await treeOf(directory, head, signal),
+    present,
+  );
   const checks: CheckReport[] = [];
   for (const checker of checkers) checks.push(await runChecker(checker, options));
   checks.push(patterns, content);
@@ -137,7 +144,7 @@ export async function codeReview(
 
   const byModel = model === undefined ? undefined : await reviewByModel(model, patch, present);
   const findings = [...(byModel?.findings ?? []), ...checks.flatMap((check) => check.findings)].sort(bySeverity);
-  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed)];
+  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed), ...commands];
   const review = {
     repo: source.path,
     commit: head,

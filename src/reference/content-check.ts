@@ -23,7 +23,7 @@ const MAX_GAPS = 10;
 /** A generator may turn such a script into valid code. */
 const TEMPLATE = /\{\{|\{%|<%|<\?/;
 const COMMAND_KEY =
-  /(?:^|[\s{,-])["']?(?:run|uses|\w*script|commands?|cmds?|entry(?:point)?|args|shell|exec)["']?\s*[:=]/im;
+  /(?:^|[\s{,-])["']?(?:run|uses|\w*scripts?|\w*commands?|cmds?|entry(?:point)?|args|shell|exec)["']?\s*[:=]/im;
 
 const gapIf = (what: string | false | undefined): Read => ({ findings: [], gaps: what ? [what] : [] });
 const commandsIn = (text: string) => COMMAND_KEY.test(text) && 'the commands';

@@ -30,6 +30,7 @@ import { checkSchema } from './site-health.js';
 import { assembleSite, hasDocs, newRelease } from './site-release.js';
 import { SiteStore } from './site-store.js';
 import {
+  assertOwnTarget,
   DEPLOY_COMMAND,
   type Destination,
   externalField,
@@ -57,7 +58,7 @@ export const deploySiteInput = z.object({
     .regex(FULL_ID, 'must be a full commit id')
     .nullish()
     .describe(
-      'Deploy only if this commit is live, or with null, none. Default in a retry: what the first attempt found',
+      'Deploy only if this commit is live, or with null, none. Default: what was live when the first attempt began',
     ),
   expectedCommands: commandTexts
     .nullish()
@@ -100,7 +101,9 @@ export const deploySiteOutput = z.object({
   fileCount: z.int(),
   build: z.string().describe('One sentence about the build'),
   replaced: z.boolean().describe('Whether an earlier deployment was replaced; its URL is kept'),
-  checks: z.array(checkSchema).describe('The pages that were checked. If a check fails, the task fails'),
+  checks: z
+    .array(checkSchema)
+    .describe('The checks of the first 20 files. If one fails, the task fails. check-site checks all files'),
   notes: z.array(z.string()),
   external: externalField,
 });
@@ -128,27 +131,25 @@ type Deployed = Omit<DeploySiteOutput, 'repo' | 'commit' | 'site' | 'release'>;
 /** The live commit of each site. */
 type LiveCommits = ReadonlyMap<string, string>;
 
-/** What the task's first attempt found live, or undefined in that attempt. Call it before anything that can fail. */
-export async function liveAtFirstAttempt(context: Context): Promise<LiveCommits | undefined> {
-  let isFirst = false;
+/** What was live when the task's first attempt began. Call it before anything that can fail. */
+export async function liveAtFirstAttempt(context: Context): Promise<LiveCommits> {
   const live = await context.once('live commits', async () => {
     // A replay has no record if an earlier version ran the task. Every stored release is newer than that.
     if (context.kind === 'task' && (await context.client.task(context.id))?.deaths) return [];
-    isFirst = true;
     return new SiteStore(context).all().map(({ name, releases }) => ({ name, commit: releases.at(-1)!.commit }));
   });
-  return isFirst ? undefined : new Map(live.map(({ name, commit }) => [name, commit]));
+  return new Map(live.map(({ name, commit }) => [name, commit]));
 }
 
-/** The handler of deploy-site. A retry or replay does not replace a release that went live after the first attempt. */
+/** The handler of deploy-site. It does not replace a release that went live after its first attempt began. */
 export const deploySiteTask = async (input: DeploySiteInput, context: Context): Promise<DeploySiteOutput> =>
   deploySite(input, context, input.expectedCommit === undefined ? await liveAtFirstAttempt(context) : undefined);
 
 /**
  * Deploys `head`. A site that the agent serves is replaced only after the new one has passed its checks.
  * Throws `TESTS_FAILED`, `PROJECT_INVALID`, `INSTALL_FAILED`, `BUILD_FAILED`, `NOTHING_TO_DEPLOY`, `UNHEALTHY`,
- * `DEPLOY_FAILED`, `RELEASE_BROKEN`, `LIVE_COMMIT_CHANGED`, `COMMANDS_CHANGED`, `UNSAFE_PATH`, `TOO_LARGE`, or an
- * error of `targetOf`.
+ * `DEPLOY_FAILED`, `RELEASE_BROKEN`, `LIVE_COMMIT_CHANGED`, `COMMANDS_CHANGED`, `ENVIRONMENT_TAKEN`, `UNSAFE_PATH`,
+ * `TOO_LARGE`, or an error of `targetOf`.
  */
 export async function deploySite(
   input: DeploySiteInput,
@@ -168,6 +169,7 @@ export async function deploySite(
   const store = new SiteStore(context);
   const destination = { store, site, expected: earlier ? (earlier.get(site) ?? null) : input.expectedCommit };
   // Fails before the build. Publishing checks again.
+  assertOwnTarget(store, deployment, environment);
   replaceable(destination, { id: context.id, commit });
   const job: Job = {
     ...destination,

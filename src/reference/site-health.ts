@@ -18,8 +18,12 @@ export const checkSchema = z.object({
 export type HealthCheck = z.infer<typeof checkSchema>;
 
 const maxChecks = 20;
-const maxLinks = 50;
+const maxProblems = 50;
 const timeoutMs = 5_000;
+/** Comments, and the content of scripts. */
+const NOT_MARKUP = /<!--[\s\S]*?(?:-->|$)|(<script\b[^<>]*>)[\s\S]*?(?:<\/script|$)/gi;
+/** An address that a template engine fills in. */
+const PLACEHOLDER = /\{[{%]|\$\{/;
 
 /** Checks `/` and up to 19 more files. Throws `UNHEALTHY` if one differs. */
 export async function checkHealth(
@@ -29,7 +33,8 @@ export async function checkHealth(
   signal: AbortSignal,
 ): Promise<HealthCheck[]> {
   const checks: HealthCheck[] = [];
-  for (const [path, file] of pagesOf(files)) checks.push(await checkOne(url, path, join(root, file), signal));
+  for (const [path, file] of pagesOf(files).slice(0, maxChecks))
+    checks.push(await checkOne(url, path, join(root, file), signal));
   return checks;
 }
 
@@ -44,8 +49,8 @@ export const problemSchema = z.object({
 export type Problem = z.infer<typeof problemSchema>;
 
 /**
- * Compares a served site with the files in `original`. Checks up to 20 files, and the same-origin stylesheets, scripts
- * and images that those pages load.
+ * Compares a served site with the files in `original`. Checks every file, and the same-origin stylesheets, scripts
+ * and images that its pages load. Returns at most 50 problems.
  */
 export async function siteProblems(
   url: string,
@@ -66,20 +71,21 @@ export async function siteProblems(
     else if (!result.body.equals(expected)) {
       const what = `it has ${result.body.length} bytes that differ from the ${expected.length} bytes deployed`;
       problems.push({ kind: 'changed', path, what });
-    } else if (file.endsWith('.html')) for (const link of linksOf(url, path, result.body)) links.set(link, path);
+    } else if (/\.html?$/.test(file)) for (const link of linksOf(url, path, result.body)) links.set(link, path);
   }
-  for (const [link, page] of [...links].slice(0, maxLinks)) {
+  for (const [link, page] of links) {
+    if (problems.length >= maxProblems) break;
     const { status } = await fetchPage(new URL(link, url), signal).catch(() => ({ status: 0 }));
     if (status >= 400 || status === 0)
       problems.push({ kind: 'broken_link', path: link, what: `${page} needs it, and the status is ${status}` });
   }
   signal.throwIfAborted();
-  return problems;
+  return problems.slice(0, maxProblems);
 }
 
-/** The paths to request, with their files: the index page and a sample of the others. */
+/** The paths to request, with their files: the index page first. */
 function pagesOf(files: readonly string[]): [path: string, file: string][] {
-  const others = files.filter((file) => file !== 'index.html').slice(0, maxChecks - 1);
+  const others = files.filter((file) => file !== 'index.html');
   return [
     ['/', 'index.html'],
     ...others.map((file): [string, string] => [`/${file.split('/').map(encodeURIComponent).join('/')}`, file]),
@@ -89,13 +95,14 @@ function pagesOf(files: readonly string[]): [path: string, file: string][] {
 /** The same-origin resources that a page loads. Other origins are never requested. */
 function linksOf(url: string, path: string, page: Buffer): string[] {
   const { origin, href: here } = new URL(path, url);
-  return [
-    ...page.toString('utf8').matchAll(/<(?:link|script|img)\b[^<>]*?\s(?:href|src)\s*=\s*["']([^"'<>]+)["']/gi),
-  ].flatMap(([, to]) => {
-    if (!URL.canParse(to!, here)) return [];
-    const link = new URL(to!, here);
-    return link.origin === origin ? [link.pathname] : [];
-  });
+  const markup = page.toString('utf8').replace(NOT_MARKUP, '$1');
+  return [...markup.matchAll(/<(?:link|script|img)\b[^<>]*?\s(?:href|src)\s*=\s*["']([^"'<>]+)["']/gi)].flatMap(
+    ([, to]) => {
+      if (PLACEHOLDER.test(to!) || !URL.canParse(to!, here)) return [];
+      const link = new URL(to!, here);
+      return link.origin === origin ? [link.pathname] : [];
+    },
+  );
 }
 
 async function checkOne(url: string, path: string, file: string, signal: AbortSignal): Promise<HealthCheck> {

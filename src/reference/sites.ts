@@ -7,6 +7,8 @@ import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { ReferenceContext } from './context.js';
 import { ExternalSite } from './external-site.js';
 import { copyFiles } from './paths.js';
+import type { Deployment } from './project/deployment.js';
+import type { Shell } from './project/shell.js';
 import { mayReplace, nothingToDeploy, type SiteDirectory } from './site-directory.js';
 import { checkHealth, type HealthCheck, problemSchema, siteProblems } from './site-health.js';
 import { SiteHost } from './site-host.js';
@@ -58,6 +60,26 @@ export function replaceable(
   });
 }
 
+/** A `deploy` command with one target belongs to the environment that used it first. Throws `ENVIRONMENT_TAKEN`. */
+export function assertOwnTarget(store: SiteStore, deployment: Deployment | undefined, environment = ''): void {
+  if (!deployment?.hasOneTarget) return;
+  const named = (name: string) => (name === '' ? 'deployments without an environment' : quoted(name));
+  for (const site of store.all()) {
+    if (site.kind !== 'external') continue;
+    const { deployment: used, shell } = site.releases.at(-1)!;
+    const owner = environmentOf(shell);
+    const isSameCommand = used.file === deployment.file || used.deploy.text === deployment.deploy.text;
+    if (used.project !== deployment.project || !isSameCommand || owner === environment) continue;
+    throw new ReferenceFailure('ENVIRONMENT_TAKEN', {
+      why: `${deployment.file} has one \`deploy\` command, which serves ${named(owner)} and so cannot serve ${named(environment)} too.`,
+      effect: 'Nothing was deployed.',
+      next: `List each environment under \`environments\`, or pass $DEPLOY_ENVIRONMENT to the command. To rename the environment, delete ${store.pathOf(site.name)}.`,
+    });
+  }
+}
+
+const environmentOf = ({ env }: Shell): string => env?.DEPLOY_ENVIRONMENT ?? '';
+
 /**
  * Serves a release after it has passed its checks at a temporary address. Until then, or if the checks fail, the
  * previous release is served.
@@ -93,8 +115,8 @@ export async function publish(
 }
 
 /**
- * Deploys a release with the project's commands. Resolves to whether it replaced an earlier one. Throws `DEPLOY_FAILED`
- * or `RELEASE_BROKEN`.
+ * Deploys a release with the project's commands. Resolves to whether it replaced an earlier one. Throws `DEPLOY_FAILED`,
+ * `RELEASE_BROKEN` or `ENVIRONMENT_TAKEN`.
  */
 export function publishExternally(
   destination: Destination,
@@ -102,17 +124,22 @@ export function publishExternally(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { store, site: name } = destination;
-  return serialized(store, name, async () => {
-    const site = replaceable(destination, release);
-    if (site?.kind !== 'served') await externalSite(store, name, site?.releases ?? []).deploy(release, signal);
-    else {
-      // The agent keeps serving the site unless the command succeeds.
-      await new ExternalSite([], async () => undefined).deploy(release, signal);
-      await stopServing(store, name);
-      await store.save({ kind: 'external', name, releases: [release] });
-    }
-    return site !== undefined;
-  });
+  const { deployment, shell } = release;
+  const deploy = () =>
+    serialized(store, name, async () => {
+      assertOwnTarget(store, deployment, environmentOf(shell));
+      const site = replaceable(destination, release);
+      if (site?.kind !== 'served') await externalSite(store, name, site?.releases ?? []).deploy(release, signal);
+      else {
+        // The agent keeps serving the site unless the command succeeds.
+        await new ExternalSite([], async () => undefined).deploy(release, signal);
+        await stopServing(store, name);
+        await store.save({ kind: 'external', name, releases: [release] });
+      }
+      return site !== undefined;
+    });
+  // Two environments that claim one target concurrently have different site names.
+  return deployment.hasOneTarget ? serialized(store, `\0${deployment.project}`, deploy) : deploy();
 }
 
 const externalSite = (store: SiteStore, name: string, releases: readonly ExternalRelease[]): ExternalSite =>
@@ -182,7 +209,7 @@ export const checkSiteOutput = z.object({
   site: z.string(),
   url: z.string(),
   isHealthy: z.boolean(),
-  problems: z.array(problemSchema),
+  problems: z.array(problemSchema).describe('At most 50'),
   pid: z.int().nullable().describe('The server process; null if it has exited'),
   log: z.string().describe('The tail of the server log'),
   releases: z.array(releaseSchema).describe('At most 3; the last one is served'),

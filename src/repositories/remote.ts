@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { basename, dirname, join } from 'node:path';
 import { quoted, ReferenceFailure } from './errors.js';
 import { allowedUrl, type GitRules } from './git-url.js';
-import { MIRRORS } from './prune.js';
+import { MIRRORS, markUsed } from './prune.js';
 import {
   FULL_ID,
   firstLine,
@@ -86,10 +86,12 @@ export async function pullRequestCommit(mirror: Mirror, number: number, signal: 
 export async function remoteCommit(mirror: Mirror, ref: string, signal: AbortSignal): Promise<string> {
   // Even if the commit exists: a killed fetch may have stored it without its files. Git then completes it.
   if (FULL_ID.test(ref)) await fetchObjects(mirror, [ref], signal);
-  return resolveCommit(mirror, ref, signal).catch((error) => {
+  const commit = await resolveCommit(mirror, ref, signal).catch((error) => {
     if (!(error instanceof ReferenceFailure) || error.code !== 'UNKNOWN_COMMIT') throw error;
     throw notOnRemote(mirror.url, `branch, tag or commit ${quoted(ref)}`, 'Push it, or specify a full commit id.');
   });
+  await markUsed(mirror.path, commit);
+  return commit;
 }
 
 /** The mirror's `packed-refs`. Creates the mirror if there is none; it appears complete or not at all. */

@@ -68,11 +68,12 @@ with Client() as client:
     client.threads.send(thread, "hello")
     print([message.text for message in client.threads.messages(thread)])
     print(client.votes.result(client.votes.open("agree", voters=["${ID}"])).ballots["${ID}"].choice)
+    print(client.votes.result(client.votes.open('{"action":"agree"}', voters=["${ID}"])).action)
     try:
         client.request("nobody", "double")
     except NoAgentAvailable:
         print("nobody")`;
-  expect(await runPython(['-c', program], { api: http.api.url })).toBe("['absent']\n['hello']\nyes\nnobody\n");
+  expect(await runPython(['-c', program], { api: http.api.url })).toBe("['absent']\n['hello']\nyes\nagree\nnobody\n");
   await python.printed('holding everyone');
 });
 

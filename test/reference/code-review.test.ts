@@ -52,6 +52,20 @@ it('approves a clean change', async () => {
   });
 });
 
+it.each([
+  ['package.json', '{"scripts":{"a":"b"}}', '{"scripts":{"a":"b","postinstall":"c"}}', 'comment'],
+  ['web/package.json', '{"scripts":{"a":"b"}}', '\ufeff {}', 'comment'],
+  ['vercel.json', '{}', '{"buildCommand":"a"}', 'comment'],
+  ['muster-project.yaml', 'test: a', 'test: b', 'comment'],
+  ['package.json', '{"scripts":{"a":"b"}}', '{"scripts":{"a":"b"},"version":"2.0.0"}', 'approve'],
+])('approves no changed command: %s from %s to %s', async (file, before, after, verdict) => {
+  const repo = await aRepository({ [file]: before }, { [file]: after });
+  expect(await review({ repo, base: 'main~1', head: 'main' })).toMatchObject({
+    verdict,
+    unchecked: verdict === 'approve' ? [] : [expect.stringContaining(file)],
+  });
+});
+
 it('reviews the changes of the branch, not later changes on main', async () => {
   const repo = await aRepository({ 'a.js': 'exports.a = 1;\n' });
   await git(repo, ['checkout', '--quiet', '-b', 'branch'], new AbortController().signal);

@@ -23,7 +23,7 @@ const file = (name: string): fc.Arbitrary<Settings> =>
     )
     .map(([general, environments]) => ({ ...general, ...(Object.keys(environments).length > 0 && { environments }) }));
 const forStaging = (operator: Settings, repository: Settings) =>
-  deploymentOf({ configuration: { operator, repository, environment: 'staging' } });
+  deploymentOf({ configuration: { operator, repository, environment: 'staging', project: 'shop', branch: 'main' } });
 
 it('never mixes the commands of two files or targets', () => {
   let accepted = 0;

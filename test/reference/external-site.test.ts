@@ -6,8 +6,10 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { deploySite, deploySiteInput, deploySiteOutput } from '../../src/reference/infrastructure.js';
 import { checkSite, repairSite, type repairs, stopDeployments } from '../../src/reference/sites.js';
+import { git } from '../../src/repositories/repository.js';
+import { Chance } from '../../src/testing/simulation/seeded-random.js';
 import { aTarget, configured, operatorFile } from './projects.js';
-import { aCommit, aContext, aRepository, failure, never, withEnvironment } from './support.js';
+import { aCommit, aContext, aDirectory, aRepository, failure, never, withEnvironment } from './support.js';
 
 jest.setTimeout(60_000);
 afterEach(stopDeployments);
@@ -85,6 +87,31 @@ it.each([
   const { repo, log } = await aProject(() => settings);
   await expect(deploy({ repo })).rejects.toEqual(failure(code));
   expect(await log()).toEqual([]);
+});
+
+it('gives a deploy command with one target to one environment, whichever clone deploys', async () => {
+  const chance = new Chance(76);
+  for (const isTold of [false, true]) {
+    const { repo, log } = await aProject((at) => ({
+      deploy: `${isTold ? 'echo "to $DEPLOY_ENVIRONMENT"' : 'printenv DEPLOY_COMMIT'} >> ${at}/log`,
+      health: 'true',
+    }));
+    const clone = await aDirectory();
+    await git(clone, ['clone', '--quiet', repo, '.'], never);
+    const served: (string | undefined)[] = [];
+    for (let round = 0; round < 3; round++) {
+      const wanted = [chance.one([undefined, 'production']), 'staging'].map((environment) =>
+        deploy({ repo: chance.one([repo, clone]), environment }).then(
+          () => served.push(environment),
+          (error) => expect(error).toEqual(failure('ENVIRONMENT_TAKEN')),
+        ),
+      );
+      await Promise.all(wanted);
+    }
+    expect(await log()).toHaveLength(served.length);
+    if (isTold) expect(served).toHaveLength(6);
+    else expect(new Set(served).size).toBe(1);
+  }
 });
 
 it('polls the health URL of the environment until it responds with success', async () => {

@@ -130,6 +130,17 @@ it('repairs a site: its process, its files, its release', async () => {
   await expect(check()).rejects.toEqual(failure('NO_SUCH_SITE'));
 });
 
+it('checks every file of a site, and what every page loads', async () => {
+  const pages = Array.from({ length: 60 }, (_, n) => [`page-${n}.html`, `<img src="${n}.png">`]);
+  const images = Array.from({ length: 59 }, (_, n) => [`${n}.png`, 'image']);
+  const index = '<!-- <img src="a.png"> --><script>\'<img src="b.png">\'</script><img src="{{ c }}">';
+  const repo = await aRepository({ 'index.html': index, 'z.txt': 'z', ...Object.fromEntries([...pages, ...images]) });
+  const { site, directory } = await deploy({ repo, head: 'main' });
+  await rm(join(directory, 'z.txt'));
+  const { problems } = await checkSite({ site }, await aContext());
+  expect(problems.map(({ kind, path }) => `${kind} ${path}`)).toEqual(['missing /z.txt', 'broken_link /59.png']);
+});
+
 describe('after other tasks', () => {
   const page = { name: 'api/a.js.md' };
   const written = async () => {

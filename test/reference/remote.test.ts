@@ -56,6 +56,30 @@ it('prunes unused mirrors and abandoned checkouts, and nothing else', async () =
   expect((await readdir(join(root, 'muster-mirrors'))).sort()).toEqual(kept.sort());
 });
 
+it('shrinks a mirror in use, and keeps what a branch, a release or a recent task needs', async () => {
+  const { repo, url, context } = await served();
+  const { path } = await mirrorOf(url, context);
+  const commits: Record<string, string> = {};
+  for (const [at, name] of ['old', 'recent', 'live', 'agent'].entries()) {
+    await run(repo, 'checkout', '--detach', 'main');
+    await run(repo, 'update-ref', `refs/pull/${at + 1}/head`, await aCommit(repo, { [name]: name }));
+    commits[name] = await pullRequestCommit(await mirrorOf(url, context), at + 1, never);
+  }
+  await run(path, 'branch', 'muster/work', commits.agent!);
+  const sites = join(dirname(context.workspace), 'muster-sites/muster');
+  await mkdir(sites, { recursive: true });
+  await writeFile(join(sites, 'a.json'), JSON.stringify({ releases: [{ repo: path, commit: commits.live }] }));
+  const then = new Date(Date.now() - 40 * 86_400_000);
+  for (const file of await readdir(path, { recursive: true })) await utimes(join(path, file), then, then);
+  await remoteCommit(await mirrorOf(url, context), commits.recent!, never);
+
+  await pruneBeside({ ...context, log: console });
+  const left = await run(path, 'rev-list', '--no-walk', '--ignore-missing', ...Object.values(commits));
+  expect(Object.keys(commits).filter((name) => left.includes(commits[name]!))).toEqual(['recent', 'live', 'agent']);
+  await run(path, 'fsck');
+  expect(await pullRequestCommit(await mirrorOf(url, context), 1, never)).toBe(commits.old);
+});
+
 describe('a mirror', () => {
   it('follows the branches, tags and default branch of the remote', async () => {
     const { repo, url, context } = await served();

@@ -1,6 +1,7 @@
 // Lists how a change alters what its own checks and deployment run, so that no rule approves that unseen.
 import { posix } from 'node:path';
 import { mergeBase, type SourceRepository } from '../../repositories/repository.js';
+import { objectInText } from '../../wire/values.js';
 import { fileList } from '../source-files.js';
 import { defaultsOf, PYTEST_CONFIGS, pythonTestFile } from './defaults.js';
 import { configuredCommands } from './deployment.js';
@@ -13,6 +14,30 @@ const testSource =
 /** Files that select tests, or that change how a package manager runs scripts. */
 const runnerConfig =
   /(?:^|\/)(?:conftest\.py|(?:jest|vitest|playwright)\.config\.\w+|\.mocharc\.\w+)$|^(?:\.npmrc|\.yarnrc(?:\.yml)?|\.pnpmfile\.cjs|manage\.py)$/;
+
+const EDITS_COMMANDS = `The change edits ${PROJECT_FILE}, which sets the commands.`;
+/** The fields of a JSON file that hold shell commands. */
+const SCRIPT_FIELD = /^(?:scripts|hooks|husky|simple-git-hooks|lint-staged|exec)$|commands?$/i;
+
+/** One sentence for each of `files` in which the change alters commands. No checker reads those. */
+export async function editedCommands(before: Tree, head: Tree, files: readonly string[]): Promise<string[]> {
+  const found = files.includes(PROJECT_FILE) ? [EDITS_COMMANDS] : [];
+  for (const file of files) if (file.endsWith('.json')) found.push(...(await scriptChanges(file, before, head)));
+  return found.slice(0, 10);
+}
+
+async function scriptChanges(file: string, before: Tree, head: Tree): Promise<string[]> {
+  const scriptsOf = async (tree: Tree): Promise<Map<string, string>> => {
+    const fields = Object.entries(objectInText((await tree.read(file))?.replace(/^\ufeff/, '').trim() ?? '') ?? {});
+    const scripts = fields
+      .filter(([name]) => SCRIPT_FIELD.test(name) || (name === 'tasks' && /(?:^|\/)deno\.json$/.test(file)))
+      .flatMap(([name, value]) => (name === 'scripts' ? Object.entries(value ?? {}) : [[name, value] as const]));
+    return new Map(scripts.map(([name, value]) => [name, JSON.stringify(value)]));
+  };
+  const [old, now] = [await scriptsOf(before), await scriptsOf(head)];
+  const names = [...new Set([...old.keys(), ...now.keys()])].filter((name) => old.get(name) !== now.get(name));
+  return names.length === 0 ? [] : [`The change alters scripts of ${file}: ${fileList(names)}.`];
+}
 
 /** One sentence for each difference. `base` is the commit with which the review compares. */
 export async function commandChanges(
@@ -28,7 +53,7 @@ export async function commandChanges(
   const found: string[] = [];
   for (const start of starts) {
     const before = await treeOf(source.path, start, signal);
-    if (differs(before, head, PROJECT_FILE)) found.push(`The change edits ${PROJECT_FILE}, which sets the commands.`);
+    if (differs(before, head, PROJECT_FILE)) found.push(EDITS_COMMANDS);
     const deleted = [...before.files.keys()].filter(
       (file) => !head.files.has(file) && (testSource.test(file) || pythonTestFile.test(file)),
     );
@@ -50,9 +75,7 @@ async function differences(before: Tree, { tree: head, settings, configuration }
     return [`The change makes ${now} the ${step} command.`];
   });
   // Any script counts, because scripts call each other.
-  const [old, now] = [was.manifest?.scripts ?? {}, is.manifest?.scripts ?? {}];
-  const scripts = Object.keys({ ...old, ...now }).filter((name) => old[name] !== now[name]);
-  if (scripts.length > 0) found.push(`The change alters scripts of package.json: ${fileList(scripts)}.`);
+  found.push(...(await scriptChanges('package.json', before, head)));
 
   const { install, test, build } = settings;
   const words = [install, test, build, ...configuredCommands(configuration)].join(' ').split(/[\s'"`;&|<>()=]+/);

@@ -16,12 +16,22 @@ export interface Deployment {
   /** The names of the agent's variables that these commands receive. */
   readonly env: readonly string[];
   readonly healthMs: number;
+  /** Identifies the repository. */
+  readonly project: string;
+  /** The file that has the commands. */
+  readonly file: string;
+  /** Whether `deploy` has one target: the project lists no environments, and the command mentions none. */
+  readonly hasOneTarget: boolean;
 }
 
 export interface Configuration {
   readonly operator: Settings;
   readonly repository: Settings;
   readonly environment: string | undefined;
+  /** Identifies the repository. */
+  readonly project: string;
+  /** The branch from which `repository` was read. */
+  readonly branch: string | undefined;
 }
 
 export const commandTexts = z.object({ deploy: z.string(), health: z.string(), rollback: z.string().nullable() });
@@ -45,7 +55,7 @@ const isShared = (command: string | undefined): boolean => /\$\{?DEPLOY_(?:ENVIR
 
 /** Undefined if the agent serves the project's files itself. Throws `PROJECT_INVALID`. */
 export function deploymentOf({ configuration }: { readonly configuration: Configuration }): Deployment | undefined {
-  const { operator, repository, environment } = configuration;
+  const { operator, repository, environment, project, branch } = configuration;
   const ownOf = ({ environments }: Settings) => (environment === undefined ? undefined : environments?.[environment]);
   const isOperators = !isEmpty(operator) || !isEmpty(ownOf(operator));
   const [file, other] = isOperators ? [operator, repository] : [repository, operator];
@@ -84,6 +94,9 @@ export function deploymentOf({ configuration }: { readonly configuration: Config
     url: url ?? (isUrl(health) ? new URL('/', health).href : ''),
     env: operator.env ?? [],
     healthMs: (operator.health_seconds ?? repository.health_seconds ?? 60) * 1000,
+    project,
+    file: isOperators ? 'MUSTER_PROJECTS' : `${PROJECT_FILE} on the branch ${branch}`,
+    hasOneTarget: Object.keys({ ...file.environments, ...other.environments }).length === 0 && !isShared(deploy),
   };
 }
 

@@ -8,6 +8,7 @@ import type { Configuration } from './deployment.js';
 import {
   invalidProject,
   PROJECT_FILE,
+  repositoryIdentity,
   type Settings,
   settingsOfBranch,
   settingsOfOperator,
@@ -68,7 +69,13 @@ export async function projectOf(
     tree,
     branch,
     settings,
-    configuration: { operator, repository, environment },
+    configuration: {
+      operator,
+      repository,
+      environment,
+      project: await repositoryIdentity(lineage),
+      branch: branch?.name,
+    },
     install: typeof settings.install === 'string' ? shellCommand(settings.install) : settings.install,
     test: step('test'),
     build: step('build'),

@@ -81,6 +81,9 @@ export async function settingsOfBranch({ name, tip }: BaseBranch): Promise<Setti
   return parsed(repositorySettings, text.replace(/^\ufeff/, ''), `${PROJECT_FILE} on the branch ${name}`);
 }
 
+/** The same for all clones and mirrors of one repository. */
+export const repositoryIdentity = ({ paths, origin }: Lineage): Promise<string> => identityOf(origin ?? paths.at(-1)!);
+
 /** The same for all spellings of a path, and for the HTTPS and SSH addresses of a remote. */
 async function identityOf(place: string): Promise<string> {
   if (isAbsolute(place)) return realpath(place).catch(() => place);

@@ -3,6 +3,7 @@ import type { Flow } from '../../agent/workflow/flow.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
 import {
   changedFiles,
+  git,
   mergeBase,
   openRepository,
   resolveCommit,
@@ -10,8 +11,10 @@ import {
 } from '../../repositories/repository.js';
 import { checkSiteContract } from '../capabilities.js';
 import { siteNamesOf } from '../infrastructure.js';
+import type { SiteState } from '../sites.js';
 import { fileList } from '../source-files.js';
 import type { Change } from './change.js';
+import { pastReleases } from './past-releases.js';
 
 export interface Target {
   readonly site: string | undefined;
@@ -19,16 +22,53 @@ export interface Target {
   readonly repo: string;
 }
 
-/** Null if the infrastructure agent knows no release. */
-export async function liveCommit(
-  flow: Flow,
-  step: string,
-  { site, environment, repo }: Target,
-): Promise<string | null> {
-  const names = site === undefined ? siteNamesOf(repo, environment) : [site];
-  const asked = names.map((name) => [checkSiteContract, { site: name, allowMissing: true }] as const);
-  const served = (await flow.all(step, asked)).flatMap(({ releases }) => releases.slice(-1));
-  return served.find((release) => site !== undefined || release.repo === repo)?.commit ?? null;
+export interface LiveCommit {
+  /** Null if Muster knows no release. */
+  readonly commit: string | null;
+  /** Whether the infrastructure agent has a record of it. If not, only a finished task names the commit. */
+  readonly isStored: boolean;
+}
+
+const namesOf = ({ site, environment, repo }: Target): string[] =>
+  site === undefined ? siteNamesOf(repo, environment) : [site];
+
+/** Undefined if the infrastructure agent has no release of the target. */
+async function storedSite(flow: Flow, step: string, target: Target): Promise<SiteState | undefined> {
+  const asked = namesOf(target).map((name) => [checkSiteContract, { site: name, allowMissing: true }] as const);
+  return (await flow.all(step, asked)).find(
+    ({ releases }) => releases.length > 0 && (target.site !== undefined || releases.at(-1)!.repo === target.repo),
+  );
+}
+
+export const isLiveHealthy = async (flow: Flow, step: string, target: Target): Promise<boolean> =>
+  (await storedSite(flow, step, target))?.isHealthy === true;
+
+/** `earlier`: what this workflow found before. Tasks expire, so they are not searched again. */
+export async function liveCommit(flow: Flow, step: string, target: Target, earlier?: LiveCommit): Promise<LiveCommit> {
+  const { site, repo } = target;
+  const stored = (await storedSite(flow, step, target))?.releases.at(-1);
+  if (stored !== undefined) return { commit: stored.commit, isStored: true };
+  if (earlier?.isStored === false) return { commit: earlier.commit, isStored: false };
+  if (!flow.patched('search the tasks')) return { commit: null, isStored: false };
+  const commit = await flow.step(`${step}, in past tasks`, async () => {
+    const { signal } = flow.context;
+    const source = await openRepository(repo, signal);
+    for (const past of await pastReleases(namesOf(target), flow.context)) {
+      const isOurs = past.repo === undefined ? await hasCommit(source, past.commit, signal) : past.repo === repo;
+      if (site !== undefined || isOurs) return past.commit;
+    }
+    return null;
+  });
+  return { commit, isStored: false };
+}
+
+const hasCommit = (source: SourceRepository, commit: string, signal: AbortSignal): Promise<boolean> =>
+  resolveCommit(source, commit, signal).then(() => true, unlessUnknown);
+
+/** Rethrows every error except that of a missing commit. */
+export function unlessUnknown(error: unknown): false {
+  if (error instanceof ReferenceFailure && error.code === 'UNKNOWN_COMMIT') return false;
+  throw error;
 }
 
 /** The newest common ancestor. Null if there is none, or if the repository lacks the live commit. */
@@ -38,14 +78,26 @@ export async function forkOf(
   live: string,
   signal: AbortSignal,
 ): Promise<string | null> {
-  const known = await resolveCommit(source, live, signal).catch((error) => {
-    if (!(error instanceof ReferenceFailure) || error.code !== 'UNKNOWN_COMMIT') throw error;
-  });
-  return known === undefined ? null : mergeBase(source, live, head, signal);
+  return (await hasCommit(source, live, signal)) ? mergeBase(source, live, head, signal) : null;
 }
 
-export async function isOlderThan({ repo, head }: Change, live: string, signal: AbortSignal): Promise<boolean> {
-  return head !== live && (await forkOf(await openRepository(repo, signal), head, live, signal)) === head;
+/** Whether `live` is one of the commits by which `head` is ahead of `shown`. */
+export async function isOnTheWay(
+  { repo, head }: Change,
+  shown: string | null,
+  live: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const source = await openRepository(repo, signal);
+  if ((await forkOf(source, head, live, signal)) !== live) return false;
+  return shown === null || (await forkOf(source, live, shown, signal)) === shown;
+}
+
+/** The branches of other requests that `head` lacks, newest first. Without a known release, one may be live. */
+export async function lackedBranches({ repo, head }: Change, signal: AbortSignal): Promise<string[]> {
+  const options = ['--format=%(refname:lstrip=2)', '--sort=-committerdate', `--no-merged=${head}`];
+  const listing = await git(repo, ['for-each-ref', ...options, 'refs/heads/muster/', 'refs/remotes/muster/'], signal);
+  return [...new Set(listing.split('\n'))].filter((name) => name !== '');
 }
 
 /**

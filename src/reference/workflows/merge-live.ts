@@ -6,9 +6,10 @@ import type { CodingRequest } from '../../coding/contract.js';
 import { locate, publish } from '../../coding/source.js';
 import { authoredBy } from '../../repositories/branches.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
+import { remoteCommit } from '../../repositories/remote.js';
 import { firstLine, git, runGit } from '../../repositories/repository.js';
 import { markIfUnnamed } from '../remote-commit.js';
-import { forkOf, lackedChanges } from './live-change.js';
+import { forkOf, lackedChanges, unlessUnknown } from './live-change.js';
 
 export interface Merge {
   readonly where: Pick<CodingRequest, 'repo' | 'repo_url'>;
@@ -35,6 +36,8 @@ export async function mergeLive({ where, push, commit, branch, live }: Merge, co
   const unmerged = { commit, live, isMerge: false, conflicts: [] };
   if (live === null) return unmerged;
   const { source } = await locate(where, commit, context);
+  // A new mirror lacks a live commit that is on no branch.
+  if (source.url !== undefined) await remoteCommit({ ...source, url: source.url }, live, signal).catch(unlessUnknown);
   const fork = await forkOf(source, commit, live, signal);
   if (fork === null || (await lackedChanges({ repo: source.path, head: commit }, live, signal)) === null)
     return unmerged;

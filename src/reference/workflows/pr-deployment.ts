@@ -22,9 +22,12 @@ import { assertDeployable, type DeploySiteOutput, deploySiteInput } from '../inf
 import { commandChanges } from '../project/changes.js';
 import { type CommandTexts, deploymentOf, textsOf } from '../project/deployment.js';
 import { projectOf } from '../project/project.js';
+import { SiteStore } from '../site-store.js';
+import { assertOwnTarget } from '../sites.js';
+import { fileList } from '../source-files.js';
 import { type Change, changeOf, remoteFields } from './change.js';
 import { feedbackOf } from './feedback.js';
-import { isOlderThan, lackedChanges, liveCommit } from './live-change.js';
+import { isOnTheWay, type LiveCommit, lackedBranches, lackedChanges, liveCommit } from './live-change.js';
 
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
@@ -57,7 +60,12 @@ export const prDeploymentInput = z.strictObject({
     .boolean()
     .optional()
     .describe('Whether to build and check the site with the tests too, before the approval'),
-  checkLive: z.boolean().optional().describe('Whether a person must approve a commit that lacks changes that are live'),
+  checkLive: z
+    .boolean()
+    .optional()
+    .describe(
+      'Whether only a person may approve a commit that lacks live changes; default: yes. With true, also if the live commit is unknown',
+    ),
   expectedCommit: deploySiteInput.shape.expectedCommit.describe(
     'Deploy only if this commit is live, or with null, none',
   ),
@@ -133,26 +141,22 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     : { changes: [], obstacle: null, isExternal: false };
   const name = input.site ?? input.environment ?? repo;
   const change = { repo, base, head };
-  const findLive = async (when: 'before' | 'after'): Promise<Live> => {
+  const findLive = async (when: 'before' | 'after', earlier?: LiveCommit): Promise<Live | undefined> => {
+    if (!input.checkLive && !flow.patched(`live ${when}`)) return undefined;
     const target = { site: input.site, environment: input.environment, repo };
-    if (!input.checkLive)
-      return flow.patched(`live ${when}`)
-        ? { commit: await liveCommit(flow, `live ${when}`, target), loss: null }
-        : UNKNOWN;
-    const commit = await liveCommit(flow, `find the live commit ${when} the approval`, target);
-    if (commit === null)
-      return { commit, loss: commands.isExternal ? 'Muster does not know which commit is live.' : null };
+    const found = await liveCommit(flow, `find the live commit ${when} the approval`, target, earlier);
+    const { commit } = found;
+    if (commit === null) return { ...found, loss: commands.isExternal && input.checkLive ? UNKNOWN_LIVE : null };
     const compare = () => lackedChanges(change, commit, flow.context.signal);
-    return { commit, loss: await flow.step(`compare with the live commit ${when} the approval`, compare) };
+    return { ...found, loss: await flow.step(`compare with the live commit ${when} the approval`, compare) };
   };
   const isRefused = review.verdict === 'request_changes' || haveFailed(tests);
-  const shown = isRefused ? UNKNOWN : await findLive('before');
+  const shown = isRefused ? undefined : await findLive('before');
   // Reviews recorded by earlier versions have no `unchecked`.
   const unchecked = [
     ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
-    ...(review.unchecked ?? []),
-    ...commands.changes,
-    ...(shown.loss === null ? [] : [shown.loss]),
+    ...new Set([...(review.unchecked ?? []), ...commands.changes]),
+    ...(shown?.loss && input.checkLive !== false ? [shown.loss] : []),
   ];
   const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
@@ -176,14 +180,13 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     comment: null,
     supersededBy: null,
   });
-  const isUnexpected = ({ commit }: Live) =>
-    input.expectedCommit !== undefined && commit !== undefined && commit !== input.expectedCommit;
+  const isUnexpected = ({ commit }: Live) => input.expectedCommit !== undefined && commit !== input.expectedCommit;
   const superseded = ({ commit, loss }: Live) => {
-    const what = commit == null ? 'the live release was removed' : `commit ${commit.slice(0, 12)} went live`;
+    const what = commit === null ? 'the live release was removed' : `commit ${commit.slice(0, 12)} went live`;
     const next = loss === null ? 'Build on the live commit' : `${loss} Merge them`;
     return {
       ...ended('not_approved', `Not deployed: ${what} meanwhile. ${next}, and start again.`),
-      supersededBy: commit ?? null,
+      supersededBy: commit,
     };
   };
 
@@ -194,10 +197,10 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   }
   if (haveFailed(tests)) return ended('tests_failed', `Not deployed, since the tests did not pass. ${tests.reason}`);
   if (commands.obstacle !== null) throw new ReferenceFailure(commands.obstacle.code, commands.obstacle.explanation);
-  if (isUnexpected(shown)) return superseded(shown);
+  if (shown !== undefined && isUnexpected(shown)) return superseded(shown);
   const expiresMs = input.expires_minutes * 60_000;
   const about = input.title && `${input.title}\n\nSite: ${name}\nReview: ${review.summary}\nTests: ${tests.reason}`;
-  const plan = commands.texts === undefined ? '' : planOf(input, change, shown, commands.texts);
+  const plan = shown && commands.texts !== undefined ? planOf(input, change, shown, commands) : '';
   const decision = await flow.decision('approval', { expiresMs, ...asked(about, plan, risk, unchecked) });
   const comment = decision.comment ?? null;
   if (!decision.approved) {
@@ -207,15 +210,22 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
 
   // The lock covers the rollback too, so that the next deployment never builds on a broken release.
   const outcome = await flow.context.lock(siteLock(name), async () => {
-    const live = await findLive('after');
-    if (isUnexpected(live) || (await wouldSurprise(flow, change, shown, live))) return { overtakenBy: live };
+    const live = await findLive('after', shown);
+    if (live !== undefined) {
+      // The question of an earlier version named no live commit, but at most a loss.
+      const isApproved =
+        shown && plan !== ''
+          ? await isCovered(flow, change, shown, live)
+          : live.loss === null || live.loss === shown?.loss;
+      if (!isApproved || isUnexpected(live)) return { overtakenBy: live };
+    }
     const deployed = await flow.task(
       'deploy',
       deploySiteContract,
       {
         ...shared,
         base: branch,
-        expectedCommit: live.commit,
+        expectedCommit: live && (live.isStored ? live.commit : null),
         expectedCommands: commands.texts,
         documentation: true,
         requireSite: input.requireSite ?? true,
@@ -249,20 +259,19 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   };
 });
 
-interface Live {
-  /** Null: nothing is live. Undefined: a workflow that an earlier version began has not looked. */
-  readonly commit: string | null | undefined;
-  /** With `checkLive`: a sentence about what the change may lack of that commit. */
+/** Undefined in its place: a workflow that an earlier version began has not looked. */
+interface Live extends LiveCommit {
+  /** A sentence about what the change may lack of that commit. */
   readonly loss: string | null;
 }
-const UNKNOWN: Live = { commit: undefined, loss: null };
+const UNKNOWN_LIVE = 'Muster does not know which commit is live.';
 
-/** Whether the deployment would take back something of which its approver was not told. */
-async function wouldSurprise(flow: Flow, change: Change, shown: Live, { commit, loss }: Live): Promise<boolean> {
-  if (loss !== null) return loss !== shown.loss;
-  if (commit == null || shown.commit === undefined || commit === shown.commit || !flow.patched('compare the ages'))
-    return false;
-  return flow.step('compare the ages', () => isOlderThan(change, commit, flow.context.signal));
+/** Whether the approval covers a deployment over the commit that is live now. `shown`: what its question named. */
+async function isCovered(flow: Flow, change: Change, shown: Live, { commit }: Live): Promise<boolean> {
+  if (commit === shown.commit || commit === change.head) return true;
+  if (commit === null || flow.context.client.marks.defaults.exactLiveCommit) return false;
+  // Consecutive commits that are approved concurrently take nothing back.
+  return flow.step('compare the live commits', () => isOnTheWay(change, shown.commit, commit, flow.context.signal));
 }
 
 interface Commands {
@@ -273,6 +282,9 @@ interface Commands {
   readonly isExternal: boolean;
   /** Absent in the histories of earlier versions, whose question must stay as it was. */
   readonly texts?: CommandTexts | null | undefined;
+  readonly hasOneTarget?: boolean | undefined;
+  /** The branches of other requests that the change lacks. */
+  readonly branches?: string | undefined;
 }
 
 async function readCommands(
@@ -289,8 +301,16 @@ async function readCommands(
   const changes = await commandChanges(source, project, base, context.signal);
   try {
     if (input.requireSite !== false) assertDeployable(project, input.directory);
-    const texts = textsOf(deploymentOf(project));
-    return { changes, obstacle: null, isExternal: texts !== null, texts };
+    const deployment = deploymentOf(project);
+    assertOwnTarget(new SiteStore(context), deployment, input.environment);
+    return {
+      changes,
+      obstacle: null,
+      isExternal: deployment !== undefined,
+      texts: textsOf(deployment),
+      hasOneTarget: deployment?.hasOneTarget,
+      branches: fileList(await lackedBranches({ repo, base, head }, context.signal)),
+    };
   } catch (error) {
     if (!(error instanceof ReferenceFailure)) throw error;
     // Returned, so that a review or tests that failed are reported first.
@@ -300,23 +320,33 @@ async function readCommands(
 
 /** What an approval permits. */
 function planOf(
-  { environment, site }: z.infer<typeof prDeploymentInput>,
+  { environment, site, checkLive }: z.infer<typeof prDeploymentInput>,
   { head }: Change,
   live: Live,
-  texts: CommandTexts | null,
+  { texts, hasOneTarget, branches }: Commands,
 ): string {
+  const isUnknown = live.commit === null && texts != null;
   const lines = [
     `Environment: ${environment === undefined ? 'none' : quoted(environment)}${site === undefined ? '' : `, site ${quoted(site)}`}`,
     `Commit: ${head}${live.commit ? `, which replaces ${live.commit}` : ''}`,
-    ...(texts === null
+    ...(texts == null
       ? ['Command: none. The infrastructure agent serves the files']
       : [
           `Command: ${texts.deploy}`,
           `Health check: ${texts.health}`,
           `Rollback: ${texts.rollback ?? 'the earlier release is deployed again'}`,
         ]),
+    hasOneTarget &&
+      environment !== undefined &&
+      'The project lists no environments, so this is its only `deploy` command.',
+    checkLive === false && live.loss,
+    live.commit !== null && !live.isStored && 'The commit that it replaces is known only from a past task.',
+    isUnknown && 'Muster has no record of a release here, so this replaces whatever is live.',
+    live.commit === null &&
+      branches &&
+      `It lacks the changes of other requests, on ${branches}. If one of them was deployed, refuse, and merge it into the base branch first.`,
   ];
-  return `\n\n${lines.join('\n')}`;
+  return `\n\n${lines.filter(Boolean).join('\n')}`;
 }
 
 /** Omits an unknown risk: autonomy rules cannot grant an approval that declares no risk. */

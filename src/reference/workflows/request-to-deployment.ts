@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { capability } from '../../agent/capability.js';
 import type { Flow } from '../../agent/workflow/flow.js';
 import { workflow } from '../../agent/workflow/workflow.js';
-import { errorRecord } from '../../base/errors/record.js';
+import { type ErrorRecord, errorRecord } from '../../base/errors/record.js';
 import { type CodingResult, hasOneRepository, repositoryFields } from '../../coding/contract.js';
 import { branchName } from '../../repositories/branches.js';
 import { ReferenceFailure } from '../../repositories/errors.js';
@@ -14,9 +14,11 @@ import { implementContract } from '../coder.js';
 import { refField } from '../context.js';
 import { deploymentOf } from '../project/deployment.js';
 import { projectOf } from '../project/project.js';
+import { SiteStore } from '../site-store.js';
+import { assertOwnTarget } from '../sites.js';
 import { fileList } from '../source-files.js';
 import { type Change, changeOf } from './change.js';
-import { liveCommit } from './live-change.js';
+import { isLiveHealthy, liveCommit } from './live-change.js';
 import { type Merged, mergeLive } from './merge-live.js';
 import { prDeploymentContract, prDeploymentInput, prDeploymentOutput } from './pr-deployment.js';
 
@@ -70,7 +72,7 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   /** Undefined where a workflow of an earlier version has continued without it. */
   const withLive = async (number: number, commit: string, branch: string): Promise<Merged | undefined> => {
     if (!flow.patched(PATCH)) return undefined;
-    const live = await liveCommit(flow, `find the live commit ${number}`, target);
+    const { commit: live } = await liveCommit(flow, `find the live commit ${number}`, target);
     // Nothing is pushed to a remote before the coding agent has made a commit.
     const merge = { where: { repo, repo_url }, push: push && number > 0, commit, branch, live };
     return flow.step(`merge the live commit ${number}`, () => mergeLive(merge, flow.context));
@@ -107,17 +109,30 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
       await revise(task, `The change conflicts with the live commit in ${fileList(merged.conflicts)}.`);
     }
     const { commit, summary } = change;
-    const checked = await flow.task(`check and deploy ${round}`, prDeploymentContract, {
-      ...deployment,
-      repo: change.repo,
-      // A branch also supplies the project's commands.
-      base: head ?? base,
-      head: commit,
-      title: titleOf(request, change, [...files], [...conflicts]),
-      checkBuild: true,
-      checkLive: true,
-      expectedCommit: merged?.live,
-    });
+    const checked = await flow
+      .task(`check and deploy ${round}`, prDeploymentContract, {
+        ...deployment,
+        repo: change.repo,
+        // A branch also supplies the project's commands.
+        base: head ?? base,
+        head: commit,
+        title: titleOf(request, change, [...files], [...conflicts]),
+        checkBuild: true,
+        checkLive: true,
+        expectedCommit: merged?.live,
+      })
+      .catch(async (error) => {
+        const broken = failureOfHealth(errorRecord(error));
+        if (broken === undefined || failures + 1 === rounds) throw error;
+        // A site that the rollback has not repaired needs an operator, not another round.
+        if (!(await isLiveHealthy(flow, `check the rollback ${round}`, target)) && merged?.live !== null) throw error;
+        return broken;
+      });
+    if (typeof checked === 'string') {
+      failures++;
+      await revise(correction(request, summary, checked), checked);
+      continue;
+    }
     const result = { ...checked, branch, summary, rounds: round };
     const { status, reason, feedback, supersededBy } = checked;
     if (status === 'deployed')
@@ -135,9 +150,18 @@ async function checkProject(input: z.infer<typeof requestToDeploymentInput>, flo
   const start = await changeOf({ repo, repo_url, head: base, base: null }, '', flow);
   await flow.step('check the project', async () => {
     const source = await openRepository(start.repo, flow.context.signal);
-    deploymentOf(await projectOf({ source, commit: start.head }, { baseBranch: base, environment }, flow.context));
+    const project = await projectOf({ source, commit: start.head }, { baseBranch: base, environment }, flow.context);
+    assertOwnTarget(new SiteStore(flow.context), deploymentOf(project), environment);
   });
   return start;
+}
+
+/** The message, if a deployment failed because its release was not healthy. Causes are shortened, so it is the outer one. */
+function failureOfHealth(error: ErrorRecord): string | undefined {
+  for (let each: ErrorRecord | undefined = error; each !== undefined; each = each.cause)
+    if (each.code === 'RELEASE_BROKEN')
+      return error.message.slice(Math.max(0, error.message.indexOf(each.message.slice(0, 20))));
+  return undefined;
 }
 
 /** The task would otherwise wait for an agent that nobody has configured. */

@@ -101,7 +101,7 @@ async def answer(message: Message) -> str:
 @agent.on_vote
 async def decide(vote: Vote) -> bool | None:
     print(f"asked {vote.question}")
-    return None if vote.question == "pass" else vote.question == "agree"
+    return None if vote.question == "pass" else vote.question in ("agree", '{"action":"agree"}')
 
 
 agent.run()

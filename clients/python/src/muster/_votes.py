@@ -41,6 +41,8 @@ class Vote:
     """None while the vote is open."""
     ballots: dict[str, Ballot]
     """By voter. Hidden until the vote has ended."""
+    action: str | None = None
+    """The `action` of the proposal, if the vote has approved it."""
 
     @property
     def approved(self) -> bool:
@@ -57,6 +59,7 @@ def vote_of(record: Mapping[str, Any]) -> Vote:
         closes_at=parse_instant(record["closes_at"]),
         decision=record.get("decision"),
         ballots={each["voter"]: Ballot(each["choice"], each.get("confidence"), each.get("reason")) for each in cast},
+        action=record.get("action"),
     )
 
 
