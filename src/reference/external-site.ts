@@ -34,14 +34,17 @@ export class ExternalSite {
 
   /** Throws `DEPLOY_FAILED` or `RELEASE_BROKEN`, after trying to bring back the earlier release. */
   async deploy(release: ExternalRelease, signal: AbortSignal): Promise<void> {
-    const earlier = this.releases.findLast(({ id }) => id !== release.id);
+    const confirmed = this.releases.filter(({ id, unconfirmed }) => id !== release.id && !unconfirmed);
+    const earlier = confirmed.at(-1);
+    const isEarlierLive = earlier === undefined || earlier === this.releases.at(-1);
     // Recorded first, because a command that is interrupted may have deployed it.
-    await this.#keep([...this.releases.filter(({ id }) => id !== release.id), release]);
+    await this.#keep([...confirmed, { ...release, unconfirmed: true }]);
     const failed = await run(release, release.deployment.deploy, earlier, signal);
     const unhealthy = failed === undefined ? await health(release, release.deployment.healthMs, signal) : undefined;
-    if (failed === undefined && unhealthy === undefined) return;
-    // After a deploy command that changed nothing, a command such as `kubectl rollout undo` would undo a good release.
-    const problem = await this.#restore(failed === undefined ? release.deployment.rollback : undefined, signal);
+    if (failed === undefined && unhealthy === undefined) return this.#keep([...confirmed, release]);
+    // A command such as `kubectl rollout undo` goes back one step, which is right only if exactly one was taken.
+    const isOneStep = failed === undefined && isEarlierLive;
+    const problem = await this.#restore(isOneStep ? release.deployment.rollback : undefined, signal);
     if (failed !== undefined && earlier === undefined) await this.#keep([]);
     const restored =
       earlier === undefined
@@ -61,7 +64,10 @@ export class ExternalSite {
 
   /** Throws `REPAIR_FAILED`. */
   async rollBack(signal: AbortSignal): Promise<void> {
-    const problem = await this.#restore(this.releases.at(-1)!.deployment.rollback, signal);
+    const { unconfirmed, deployment } = this.releases.at(-1)!;
+    // An unconfirmed release may have changed nothing.
+    const isOneStep = !unconfirmed || this.releases.length === 1;
+    const problem = await this.#restore(isOneStep ? deployment.rollback : undefined, signal);
     if (problem === undefined) return;
     throw new ReferenceFailure('REPAIR_FAILED', {
       why: problem,

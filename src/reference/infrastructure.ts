@@ -22,15 +22,15 @@ import { type WriteDocsOutput, writeDocs, writeDocsInput } from './documentation
 import { passedVariables } from './external-site.js';
 import type { Command } from './project/defaults.js';
 import { commandTexts, type Deployment, deploymentOf, textsOf } from './project/deployment.js';
-import { baseBranchField, type Project, projectOf } from './project/project.js';
+import { baseBranchField, buildDigest, type Project, projectOf } from './project/project.js';
 import { directoryField, environmentField } from './project/settings.js';
 import { failureOf, runIn, type Shell, shellIn } from './project/shell.js';
 import { builtSite, noSite, nothingToDeploy, siteDirectory, stampsOf } from './site-directory.js';
 import { checkSchema } from './site-health.js';
 import { assembleSite, hasDocs, newRelease } from './site-release.js';
-import { SiteStore } from './site-store.js';
+import { lastConfirmed, type Release, SiteStore } from './site-store.js';
+import { assertOwnTarget, siteNamesOf, siteOfRemote } from './site-targets.js';
 import {
-  assertOwnTarget,
   DEPLOY_COMMAND,
   type Destination,
   externalField,
@@ -63,6 +63,10 @@ export const deploySiteInput = z.object({
   expectedCommands: commandTexts
     .nullish()
     .describe('Deploy only if the project has these commands, or with null, no `deploy` command'),
+  expectedBuild: z
+    .string()
+    .optional()
+    .describe('Set by pr-deployment: a digest of the approved `install`, `build` and `directory`'),
   build: z.boolean().default(true).describe("Whether to run the project's build, if it has one"),
   install: z
     .boolean()
@@ -129,14 +133,16 @@ interface Job extends Target, Destination {
 type Deployed = Omit<DeploySiteOutput, 'repo' | 'commit' | 'site' | 'release'>;
 
 /** The live commit of each site. */
-type LiveCommits = ReadonlyMap<string, string>;
+type LiveCommits = ReadonlyMap<string, string | null>;
 
 /** What was live when the task's first attempt began. Call it before anything that can fail. */
 export async function liveAtFirstAttempt(context: Context): Promise<LiveCommits> {
   const live = await context.once('live commits', async () => {
     // A replay has no record if an earlier version ran the task. Every stored release is newer than that.
     if (context.kind === 'task' && (await context.client.task(context.id))?.deaths) return [];
-    return new SiteStore(context).all().map(({ name, releases }) => ({ name, commit: releases.at(-1)!.commit }));
+    return new SiteStore(context)
+      .all()
+      .map(({ name, releases }) => ({ name, commit: lastConfirmed<Release>(releases)?.commit ?? null }));
   });
   return new Map(live.map(({ name, commit }) => [name, commit]));
 }
@@ -165,11 +171,15 @@ export async function deploySite(
   const deployment = deploymentOf(project);
   if (input.expectedCommands !== undefined && !isDeepStrictEqual(input.expectedCommands, textsOf(deployment)))
     throw commandsChanged();
-  const site = input.name ?? defaultSiteName(source.path, environment, context);
+  if (input.expectedBuild !== undefined && input.expectedBuild !== buildDigest(project)) throw commandsChanged();
   const store = new SiteStore(context);
+  const site =
+    input.name ??
+    siteOfRemote(store, source.path, { deployment, environment }) ??
+    defaultSiteName(source.path, environment, context);
   const destination = { store, site, expected: earlier ? (earlier.get(site) ?? null) : input.expectedCommit };
   // Fails before the build. Publishing checks again.
-  assertOwnTarget(store, deployment, environment);
+  assertOwnTarget(store, { deployment, environment, site });
   replaceable(destination, { id: context.id, commit });
   const job: Job = {
     ...destination,
@@ -189,10 +199,6 @@ export async function deploySite(
   const notes = [...deployed.notes, ...objections(results)];
   return { repo: source.path, commit, site, release: context.id, ...deployed, notes };
 }
-
-/** The names that a repository's site may have by default. deploy_service uses the plain name of the environment. */
-export const siteNamesOf = (repo: string, environment: string | undefined): string[] =>
-  environment === undefined ? [repo] : [`${repo}:${environment}`, environment];
 
 /** The name that already serves the repository, or else the plain one unless another repository has taken it. */
 function defaultSiteName(repo: string, environment: string | undefined, context: ReferenceContext): string {
@@ -339,7 +345,7 @@ function docsOf(repo: string, head: string, context: ReferenceContext): Promise<
 
 function commandsChanged(): ReferenceFailure {
   return new ReferenceFailure('COMMANDS_CHANGED', {
-    why: "The project's `deploy`, `health` or `rollback` is no longer the one that was approved.",
+    why: "The project's commands or `directory` are no longer those that were approved.",
     effect: 'Nothing was deployed.',
     next: 'Start a new deployment, whose approval shows the current commands.',
   });

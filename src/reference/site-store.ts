@@ -19,6 +19,8 @@ export interface Release {
   readonly commit: string;
   /** A directory from `newHome()`, which is deleted with the release. */
   readonly home: string;
+  /** Its `deploy` command has begun, but its health check has not passed. Only a site's last release can be so. */
+  readonly unconfirmed?: boolean | undefined;
 }
 
 export interface ServedRelease extends Release {
@@ -38,7 +40,7 @@ export interface ExternalRelease extends Release {
   readonly deployment: Deployment;
 }
 
-/** A stored site has at least one release, and the last one is live. */
+/** A stored site has at least one release, and the last one is live unless it is unconfirmed. */
 export type Site =
   | ServedSite
   | { readonly kind: 'external'; readonly name: string; readonly releases: readonly ExternalRelease[] };
@@ -48,6 +50,10 @@ export interface ServedSite {
   readonly url: string;
   readonly releases: readonly ServedRelease[];
 }
+
+/** The release on which the next one builds, and to which it is rolled back. */
+export const lastConfirmed = <R extends Pick<Release, 'unconfirmed'>>(releases: readonly R[] = []): R | undefined =>
+  releases.findLast(({ unconfirmed }) => !unconfirmed);
 
 export type StoreContext = Pick<ReferenceContext, 'client'>;
 

@@ -7,14 +7,13 @@ import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import type { ReferenceContext } from './context.js';
 import { ExternalSite } from './external-site.js';
 import { copyFiles } from './paths.js';
-import type { Deployment } from './project/deployment.js';
-import type { Shell } from './project/shell.js';
 import { mayReplace, nothingToDeploy, type SiteDirectory } from './site-directory.js';
 import { checkHealth, type HealthCheck, problemSchema, siteProblems } from './site-health.js';
 import { SiteHost } from './site-host.js';
 import { startSite } from './site-server.js';
 import {
   type ExternalRelease,
+  lastConfirmed,
   type Release,
   type ServedRelease,
   type ServedSite,
@@ -23,6 +22,7 @@ import {
   type StoreContext,
   TRANSIENT_SITES,
 } from './site-store.js';
+import { assertOwnTarget } from './site-targets.js';
 
 /** Where a release goes. */
 export interface Destination {
@@ -49,7 +49,7 @@ export function replaceable(
 ): Site | undefined {
   const site = store.get(name);
   if (site === undefined && store.all().length >= maxSites) throw tooManySites(store);
-  const live = site?.releases.at(-1);
+  const live = lastConfirmed<Release>(site?.releases);
   if (expected === undefined || expected === (live?.commit ?? null) || live?.id === id || live?.commit === commit)
     return site;
   const named = (each: string | null | undefined) => (each == null ? 'no commit' : `commit ${each}`);
@@ -59,26 +59,6 @@ export function replaceable(
     next: `Start a new deployment if commit ${commit} is still wanted.`,
   });
 }
-
-/** A `deploy` command with one target belongs to the environment that used it first. Throws `ENVIRONMENT_TAKEN`. */
-export function assertOwnTarget(store: SiteStore, deployment: Deployment | undefined, environment = ''): void {
-  if (!deployment?.hasOneTarget) return;
-  const named = (name: string) => (name === '' ? 'deployments without an environment' : quoted(name));
-  for (const site of store.all()) {
-    if (site.kind !== 'external') continue;
-    const { deployment: used, shell } = site.releases.at(-1)!;
-    const owner = environmentOf(shell);
-    const isSameCommand = used.file === deployment.file || used.deploy.text === deployment.deploy.text;
-    if (used.project !== deployment.project || !isSameCommand || owner === environment) continue;
-    throw new ReferenceFailure('ENVIRONMENT_TAKEN', {
-      why: `${deployment.file} has one \`deploy\` command, which serves ${named(owner)} and so cannot serve ${named(environment)} too.`,
-      effect: 'Nothing was deployed.',
-      next: `List each environment under \`environments\`, or pass $DEPLOY_ENVIRONMENT to the command. To rename the environment, delete ${store.pathOf(site.name)}.`,
-    });
-  }
-}
-
-const environmentOf = ({ env }: Shell): string => env?.DEPLOY_ENVIRONMENT ?? '';
 
 /**
  * Serves a release after it has passed its checks at a temporary address. Until then, or if the checks fail, the
@@ -127,7 +107,7 @@ export function publishExternally(
   const { deployment, shell } = release;
   const deploy = () =>
     serialized(store, name, async () => {
-      assertOwnTarget(store, deployment, environmentOf(shell));
+      assertOwnTarget(store, { deployment, site: name, environment: shell.env?.DEPLOY_ENVIRONMENT || undefined });
       const site = replaceable(destination, release);
       if (site?.kind !== 'served') await externalSite(store, name, site?.releases ?? []).deploy(release, signal);
       else {
@@ -196,6 +176,10 @@ const releaseSchema = z.object({
   commit: z.string(),
   directory: z.string().describe('Absolute path of the files that are served'),
   original: z.string().describe('Absolute path of a copy of the files as deployed'),
+  unconfirmed: z
+    .boolean()
+    .optional()
+    .describe('Its deployment failed or was interrupted, so it may or may not be live'),
 });
 
 export const checkSiteInput = z.object({
@@ -204,6 +188,7 @@ export const checkSiteInput = z.object({
     .boolean()
     .optional()
     .describe('Whether an unknown site gives a result without releases, not an error'),
+  repo: z.string().optional().describe('With `allowMissing`: the site of another repository counts as unknown'),
 });
 export const checkSiteOutput = z.object({
   site: z.string(),
@@ -219,12 +204,13 @@ export type SiteState = z.infer<typeof checkSiteOutput>;
 
 /** Requests a site's pages and reports its health. Throws `NO_SUCH_SITE`. */
 export async function checkSite(
-  { site: name, allowMissing }: z.infer<typeof checkSiteInput>,
+  { site: name, allowMissing, repo }: z.infer<typeof checkSiteInput>,
   context: ReferenceContext,
 ): Promise<SiteState> {
   const store = new SiteStore(context);
   return serialized(store, name, async () => {
-    if (allowMissing && store.get(name) === undefined)
+    const latest = store.get(name)?.releases.at(-1);
+    if (allowMissing && (latest === undefined || latest.repo !== (repo ?? latest.repo)))
       return { site: name, url: '', isHealthy: false, problems: [], pid: null, log: '', releases: [] };
     const site = found(store, name);
     return site.kind === 'external'
@@ -257,10 +243,11 @@ async function externalState(name: string, site: ExternalSite, signal: AbortSign
     problems: what === undefined ? [] : [{ kind: 'unreachable', path: '/', what: what.replace(/\.$/, '') }],
     pid: null,
     log: what ?? '',
-    releases: site.releases.map(({ id, repo, commit, shell }) => ({
+    releases: site.releases.map(({ id, repo, commit, shell, unconfirmed }) => ({
       id,
       repo,
       commit,
+      ...(unconfirmed && { unconfirmed }),
       directory: shell.checkout,
       original: shell.checkout,
     })),

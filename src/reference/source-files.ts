@@ -47,6 +47,6 @@ export function nodesOf(tree: File): Node[] {
 }
 
 /** Such as 'a.go, b.go, c.go and 4 more'. */
-export function fileList(files: readonly string[]): string {
-  return `${files.slice(0, 3).join(', ')}${files.length > 3 ? ` and ${files.length - 3} more` : ''}`;
+export function fileList(files: readonly string[], max = 3): string {
+  return `${files.slice(0, max).join(', ')}${files.length > max ? ` and ${files.length - max} more` : ''}`;
 }

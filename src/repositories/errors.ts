@@ -18,6 +18,7 @@ const failures = {
   EDIT_AMBIGUOUS: { status: 422, retryable: false },
   EMPTY_CHANGE: { status: 422, retryable: false },
   BRANCH_TAKEN: { status: 409, retryable: false },
+  UNPUBLISHED_COMMIT: { status: 409, retryable: false },
   TESTS_FAILED: { status: 409, retryable: false },
   PROJECT_INVALID: { status: 422, retryable: false },
   INSTALL_FAILED: { status: 422, retryable: false },

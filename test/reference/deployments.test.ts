@@ -9,7 +9,7 @@ import { requestToDeploymentContract } from '../../src/reference/workflows/reque
 import { git } from '../../src/repositories/repository.js';
 import { type Action, aQuestion, aScript, filesOf } from '../coding/support.js';
 import { aBranch, aTarget, configured } from './projects.js';
-import { aDirectory, aRepository, never } from './support.js';
+import { aCommit, aDirectory, aRepository, never } from './support.js';
 
 jest.setTimeout(120_000);
 
@@ -90,6 +90,24 @@ it('builds on a release that only a task names, unless it was rolled back, and n
   expect(await approve(client, 'Add a file')).toContain(`which replaces ${kept}`);
   const files = Object.keys(await filesOf(await client.result(task)));
   expect(files).toEqual(['kept.txt', 'muster-project.yaml', 'new.txt', 'page.txt']);
+});
+
+it('reviews all that is not live, and names a rolled-back change that a waiting request would bring back', async () => {
+  const { client } = await aTeam([{ write: ['new.txt', ''] }]);
+  const { repo } = await aProject();
+  await aBranch(repo, 'undone', { 'undone.txt': '' });
+  await git(repo, ['checkout', '--quiet', 'main'], never);
+  const deploy = async (head: string) => client.result(await client.submit('deploy-site', { repo, head }));
+  await deploy('main');
+  const { site, release } = (await deploy('undone')) as { site: string; release: string };
+  await aCommit(repo, { 'ahead.txt': '' });
+  await client.submit(requestToDeploymentContract, { repo, request: 'Add a file' });
+  const { task, text } = await aQuestion(client);
+  expect(text).toMatch(/differ from the live commit: ahead\.txt, new\.txt/);
+  expect(text).not.toContain('did not cover');
+  await client.result(await client.submit('repair-site', { site, release, repair: 'roll_back' }));
+  await client.approve(task);
+  expect((await aQuestion(client)).text).toMatch(/^Deploy although.*did not cover: undone\.txt/);
 });
 
 it('returns a failed health command to the coder, after the rollback, and asks again', async () => {

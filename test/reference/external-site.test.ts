@@ -1,6 +1,6 @@
 /** Sites that a project's own commands deploy, check and roll back. */
 import { once } from 'node:events';
-import { readFile, stat, writeFile } from 'node:fs/promises';
+import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -87,6 +87,31 @@ it.each([
   const { repo, log } = await aProject(() => settings);
   await expect(deploy({ repo })).rejects.toEqual(failure(code));
   expect(await log()).toEqual([]);
+});
+
+it('never builds on, or rolls back to, a release that was not confirmed', async () => {
+  const { repo, page, directory } = await aProject((at) => ({
+    deploy: `test ! -e ${at}/down; cp page.txt ${at}/page`,
+  }));
+  const good = await deploy({ repo });
+  await writeFile(join(directory, 'down'), '');
+  for (const n of [2, 3, 4]) {
+    const commit = await aCommit(repo, { 'page.txt': `good ${n}` });
+    await expect(deploy({ repo, expectedCommit: good.commit })).rejects.toEqual(failure('DEPLOY_FAILED'));
+    expect((await check(repo)).releases).toMatchObject([{ commit: good.commit }, { commit, unconfirmed: true }]);
+  }
+  await rm(join(directory, 'down'));
+  await aCommit(repo, { 'page.txt': 'bad' });
+  await expect(deploy({ repo })).rejects.toThrow(`commit ${good.commit}, is live again`);
+  expect(await page()).toBe('good 1');
+});
+
+it('keeps a site to one environment, and refuses a build that was not approved', async () => {
+  const { repo, log } = await aProject(() => ({ environments: { staging: {}, production: {} } }));
+  await deploy({ repo, name: 'shop', environment: 'production' });
+  await expect(deploy({ repo, name: 'shop', environment: 'staging' })).rejects.toEqual(failure('ENVIRONMENT_TAKEN'));
+  await expect(deploy({ repo, expectedBuild: 'other' })).rejects.toEqual(failure('COMMANDS_CHANGED'));
+  expect(await log()).toHaveLength(1);
 });
 
 it('gives a deploy command with one target to one environment, whichever clone deploys', async () => {

@@ -137,6 +137,22 @@ it('builds on what deploy_service has deployed before a restart, and shows what 
   expect(Object.keys(await filesOf(result))).toEqual(expect.arrayContaining(['hotfix.html', 'later.html']));
 });
 
+it('adds up the requests of two spellings of a URL, and pushes no commit that the remote has dropped', async () => {
+  await coder([{ shell: 'echo x > "page-$$.html"' }]);
+  const repo = await aRepository({ 'muster-project.yaml': 'deploy: "true"\nhealth: "true"\n' }, { 'leak.txt': '' });
+  const urls = ['acme/shop.git', 'acme/shop'].map((path) => server.serve(repo, path));
+  let pages: string[] = [];
+  for (const repo_url of urls) {
+    const task = await request({ repo_url });
+    await w.client.approve((await aQuestion(w.client, 'Start a sale')).task);
+    pages = Object.keys(await filesOf(await w.client.result(task))).filter((file) => file.startsWith('page-'));
+  }
+  expect(pages).toHaveLength(2);
+  await git(repo, ['reset', '--hard', 'main~1'], never);
+  const { error } = await w.client.outcome(await request({ repo_url: urls[0], push: true }));
+  expect(error).toMatchObject({ code: 'UNPUBLISHED_COMMIT' });
+});
+
 it('reports a wrong configuration before the coder runs', async () => {
   const seen = await coder([PAGE]);
   const repo = await aRepository({ ...SHOP, 'muster-project.yaml': 'deploy: "true"\n' });

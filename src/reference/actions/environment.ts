@@ -70,7 +70,8 @@ export const healthCheck = capability('health_check', {
   tags: ['read'],
 }).handle(async ({ environment }, context) => {
   const state = await stateOf(environment, context);
-  const commit = state?.releases.at(-1)?.commit ?? null;
+  const latest = state?.releases.at(-1);
+  const commit = latest === undefined || latest.unconfirmed ? null : latest.commit;
   return { environment, url: state?.url || null, commit, ...healthOf(environment, state) };
 });
 

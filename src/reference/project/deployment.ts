@@ -83,7 +83,12 @@ export function deploymentOf({ configuration }: { readonly configuration: Config
     if ((health ?? rollback ?? url) !== undefined)
       throw invalid('`health`, `rollback` and `url` require `deploy` in the same file');
     if ((file.environments ?? other.environments) === undefined) return undefined;
-    throw invalid('it has no `deploy` command, unless `environment` selects one');
+    const names = Object.keys({ ...file.environments, ...other.environments }).join(', ');
+    throw invalid(
+      environment === undefined
+        ? `it has no \`deploy\` command, unless the input \`environment\` selects one of ${names}`
+        : 'it has no `deploy` command. If the agent is to serve the files, remove `environments`',
+    );
   }
   if (health === undefined)
     throw invalid('`deploy` requires `health` beside it, a command or URL that verifies the release');

@@ -1,5 +1,6 @@
 // Resolves the commands of a project. Invariant: a configured command comes from the operator or from the tip of the
 // base branch, and never from the commit on which it runs.
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { quoted } from '../../repositories/errors.js';
 import type { ReferenceContext, Target } from '../context.js';
@@ -37,6 +38,12 @@ export interface Project {
   /** For each command. */
   readonly timeoutMs: number;
 }
+
+/** Changes with the settings that decide which files a commit yields. */
+export const buildDigest = ({ settings, directory }: Project): string =>
+  createHash('sha256')
+    .update(JSON.stringify([settings.install, settings.build, directory]))
+    .digest('hex');
 
 export type ProjectContext = Pick<ReferenceContext, 'signal' | 'client'>;
 

@@ -10,7 +10,8 @@ import {
   type SourceRepository,
 } from '../../repositories/repository.js';
 import { checkSiteContract } from '../capabilities.js';
-import { siteNamesOf } from '../infrastructure.js';
+import { lastConfirmed } from '../site-store.js';
+import { siteNamesOf } from '../site-targets.js';
 import type { SiteState } from '../sites.js';
 import { fileList } from '../source-files.js';
 import type { Change } from './change.js';
@@ -27,6 +28,10 @@ export interface LiveCommit {
   readonly commit: string | null;
   /** Whether the infrastructure agent has a record of it. If not, only a finished task names the commit. */
   readonly isStored: boolean;
+  /** The repository from which a stored release was deployed. */
+  readonly repo?: string;
+  /** The commit of a later deployment that failed or was interrupted, and may be live instead. */
+  readonly doubtful: string | undefined;
 }
 
 const namesOf = ({ site, environment, repo }: Target): string[] =>
@@ -34,7 +39,8 @@ const namesOf = ({ site, environment, repo }: Target): string[] =>
 
 /** Undefined if the infrastructure agent has no release of the target. */
 async function storedSite(flow: Flow, step: string, target: Target): Promise<SiteState | undefined> {
-  const asked = namesOf(target).map((name) => [checkSiteContract, { site: name, allowMissing: true }] as const);
+  const wanted = { allowMissing: true, ...(target.site === undefined && { repo: target.repo }) };
+  const asked = namesOf(target).map((site) => [checkSiteContract, { site, ...wanted }] as const);
   return (await flow.all(step, asked)).find(
     ({ releases }) => releases.length > 0 && (target.site !== undefined || releases.at(-1)!.repo === target.repo),
   );
@@ -46,10 +52,12 @@ export const isLiveHealthy = async (flow: Flow, step: string, target: Target): P
 /** `earlier`: what this workflow found before. Tasks expire, so they are not searched again. */
 export async function liveCommit(flow: Flow, step: string, target: Target, earlier?: LiveCommit): Promise<LiveCommit> {
   const { site, repo } = target;
-  const stored = (await storedSite(flow, step, target))?.releases.at(-1);
-  if (stored !== undefined) return { commit: stored.commit, isStored: true };
-  if (earlier?.isStored === false) return { commit: earlier.commit, isStored: false };
-  if (!flow.patched('search the tasks')) return { commit: null, isStored: false };
+  const releases = (await storedSite(flow, step, target))?.releases;
+  const stored = lastConfirmed(releases);
+  const doubtful = releases?.find(({ unconfirmed }) => unconfirmed)?.commit;
+  if (stored !== undefined) return { commit: stored.commit, isStored: true, repo: stored.repo, doubtful };
+  if (earlier?.isStored === false) return { commit: earlier.commit, isStored: false, doubtful };
+  if (!flow.patched('search the tasks')) return { commit: null, isStored: false, doubtful };
   const commit = await flow.step(`${step}, in past tasks`, async () => {
     const { signal } = flow.context;
     const source = await openRepository(repo, signal);
@@ -59,10 +67,10 @@ export async function liveCommit(flow: Flow, step: string, target: Target, earli
     }
     return null;
   });
-  return { commit, isStored: false };
+  return { commit, isStored: false, doubtful };
 }
 
-const hasCommit = (source: SourceRepository, commit: string, signal: AbortSignal): Promise<boolean> =>
+export const hasCommit = (source: SourceRepository, commit: string, signal: AbortSignal): Promise<boolean> =>
   resolveCommit(source, commit, signal).then(() => true, unlessUnknown);
 
 /** Rethrows every error except that of a missing commit. */
@@ -91,6 +99,34 @@ export async function isOnTheWay(
   const source = await openRepository(repo, signal);
   if ((await forkOf(source, head, live, signal)) !== live) return false;
   return shown === null || (await forkOf(source, live, shown, signal)) === shown;
+}
+
+export interface Difference {
+  /** The files that the deployment changes. */
+  readonly files: string;
+  /** Those that have changes from before the review's base. Empty if there are none. */
+  readonly unreviewed: string;
+}
+
+const MAX_LISTED = 20;
+
+/** Null if the live commit is unrelated to the change. */
+export async function differenceFrom(
+  { repo, base, head }: Change,
+  live: string,
+  signal: AbortSignal,
+): Promise<Difference | null> {
+  const source = await openRepository(repo, signal);
+  const start = (await mergeBase(source, base, head, signal)) ?? base;
+  const fork = await forkOf(source, start, live, signal);
+  if (fork === null) return null;
+  const changed = await changedFiles(repo, live, head, signal);
+  const earlier = new Set((await changedFiles(repo, fork, start, signal)).map(({ file }) => file));
+  const names = changed.map(({ file, status }) => `${file.slice(-60)}${status === 'D' ? ' (removed)' : ''}`);
+  return {
+    files: fileList(names, MAX_LISTED),
+    unreviewed: fileList(changed.map(({ file }) => file).filter((file) => earlier.has(file))),
+  };
 }
 
 /** The branches of other requests that `head` lacks, newest first. Without a known release, one may be live. */

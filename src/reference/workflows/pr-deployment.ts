@@ -21,13 +21,21 @@ import { outputDirectoryField, refField, repoField } from '../context.js';
 import { assertDeployable, type DeploySiteOutput, deploySiteInput } from '../infrastructure.js';
 import { commandChanges } from '../project/changes.js';
 import { type CommandTexts, deploymentOf, textsOf } from '../project/deployment.js';
-import { projectOf } from '../project/project.js';
+import { buildDigest, projectOf } from '../project/project.js';
 import { SiteStore } from '../site-store.js';
-import { assertOwnTarget } from '../sites.js';
+import { assertOwnTarget, siteOfRemote } from '../site-targets.js';
 import { fileList } from '../source-files.js';
 import { type Change, changeOf, remoteFields } from './change.js';
 import { feedbackOf } from './feedback.js';
-import { isOnTheWay, type LiveCommit, lackedBranches, lackedChanges, liveCommit } from './live-change.js';
+import {
+  type Difference,
+  differenceFrom,
+  isOnTheWay,
+  type LiveCommit,
+  lackedBranches,
+  lackedChanges,
+  liveCommit,
+} from './live-change.js';
 
 export const prDeploymentInput = z.strictObject({
   repo: repoField.optional().describe('Absolute path of a local git repository; default: the demo repository'),
@@ -64,7 +72,7 @@ export const prDeploymentInput = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Whether only a person may approve a commit that lacks live changes; default: yes. With true, also if the live commit is unknown',
+      'Whether only a person may approve a commit that lacks live changes; default: yes. With true, also if the live commit is in doubt, or the review does not cover all that changes',
     ),
   expectedCommit: deploySiteInput.shape.expectedCommit.describe(
     'Deploy only if this commit is live, or with null, none',
@@ -143,7 +151,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   const change = { repo, base, head };
   const findLive = async (when: 'before' | 'after', earlier?: LiveCommit): Promise<Live | undefined> => {
     if (!input.checkLive && !flow.patched(`live ${when}`)) return undefined;
-    const target = { site: input.site, environment: input.environment, repo };
+    const target = { site: input.site ?? commands.site, environment: input.environment, repo };
     const found = await liveCommit(flow, `find the live commit ${when} the approval`, target, earlier);
     const { commit } = found;
     if (commit === null) return { ...found, loss: commands.isExternal && input.checkLive ? UNKNOWN_LIVE : null };
@@ -152,11 +160,20 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   };
   const isRefused = review.verdict === 'request_changes' || haveFailed(tests);
   const shown = isRefused ? undefined : await findLive('before');
+  // The question of a workflow that an earlier version began must stay as it was.
+  const hasPlan = shown !== undefined && commands.texts !== undefined;
+  const replaced = hasPlan ? shown.commit : null;
+  const difference =
+    replaced === null
+      ? null
+      : await flow.step('list the changes', () => differenceFrom(change, replaced, flow.context.signal));
+  const warnings = hasPlan ? warningsOf(shown, difference) : [];
   // Reviews recorded by earlier versions have no `unchecked`.
   const unchecked = [
     ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
     ...new Set([...(review.unchecked ?? []), ...commands.changes]),
     ...(shown?.loss && input.checkLive !== false ? [shown.loss] : []),
+    ...(input.checkLive ? warnings : []),
   ];
   const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
@@ -200,7 +217,11 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   if (shown !== undefined && isUnexpected(shown)) return superseded(shown);
   const expiresMs = input.expires_minutes * 60_000;
   const about = input.title && `${input.title}\n\nSite: ${name}\nReview: ${review.summary}\nTests: ${tests.reason}`;
-  const plan = shown && commands.texts !== undefined ? planOf(input, change, shown, commands) : '';
+  const notices = [...(shown?.loss ? [shown.loss] : []), ...warnings].filter((text) => !unchecked.includes(text));
+  const results = input.title ? [] : [`Review: ${review.summary}`, `Tests: ${tests.reason}`];
+  const plan = hasPlan
+    ? `\n\n${[...planOf(input, change, shown, commands, difference), ...results, ...notices].join('\n')}`
+    : '';
   const decision = await flow.decision('approval', { expiresMs, ...asked(about, plan, risk, unchecked) });
   const comment = decision.comment ?? null;
   if (!decision.approved) {
@@ -213,10 +234,9 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     const live = await findLive('after', shown);
     if (live !== undefined) {
       // The question of an earlier version named no live commit, but at most a loss.
-      const isApproved =
-        shown && plan !== ''
-          ? await isCovered(flow, change, shown, live)
-          : live.loss === null || live.loss === shown?.loss;
+      const isApproved = hasPlan
+        ? await isCovered(flow, change, shown, live)
+        : live.loss === null || live.loss === shown?.loss;
       if (!isApproved || isUnexpected(live)) return { overtakenBy: live };
     }
     const deployed = await flow.task(
@@ -227,6 +247,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
         base: branch,
         expectedCommit: live && (live.isStored ? live.commit : null),
         expectedCommands: commands.texts,
+        expectedBuild: commands.build,
         documentation: true,
         requireSite: input.requireSite ?? true,
         ...(input.site && { name: input.site }),
@@ -282,6 +303,10 @@ interface Commands {
   readonly isExternal: boolean;
   /** Absent in the histories of earlier versions, whose question must stay as it was. */
   readonly texts?: CommandTexts | null | undefined;
+  /** A digest of the build's settings. */
+  readonly build?: string | undefined;
+  /** The site that another spelling of the repository's URL may have deployed. */
+  readonly site?: string | undefined;
   readonly hasOneTarget?: boolean | undefined;
   /** The branches of other requests that the change lacks. */
   readonly branches?: string | undefined;
@@ -302,12 +327,16 @@ async function readCommands(
   try {
     if (input.requireSite !== false) assertDeployable(project, input.directory);
     const deployment = deploymentOf(project);
-    assertOwnTarget(new SiteStore(context), deployment, input.environment);
+    const store = new SiteStore(context);
+    const wanted = { deployment, environment: input.environment, site: input.site };
+    assertOwnTarget(store, wanted);
     return {
       changes,
       obstacle: null,
       isExternal: deployment !== undefined,
       texts: textsOf(deployment),
+      build: buildDigest(project),
+      site: siteOfRemote(store, repo, wanted),
       hasOneTarget: deployment?.hasOneTarget,
       branches: fileList(await lackedBranches({ repo, base, head }, context.signal)),
     };
@@ -320,13 +349,16 @@ async function readCommands(
 
 /** What an approval permits. */
 function planOf(
-  { environment, site, checkLive }: z.infer<typeof prDeploymentInput>,
-  { head }: Change,
+  { environment, site, repo_url, pr_number, head: ref }: z.infer<typeof prDeploymentInput>,
+  { repo, head }: Change,
   live: Live,
   { texts, hasOneTarget, branches }: Commands,
-): string {
+  difference: Difference | null,
+): string[] {
   const isUnknown = live.commit === null && texts != null;
+  const version = ref === undefined || ref === head ? pr_number && `pull request ${pr_number}` : quoted(ref);
   const lines = [
+    `Repository: ${repo_url ?? repo}${version ? `, ${version}` : ''}`,
     `Environment: ${environment === undefined ? 'none' : quoted(environment)}${site === undefined ? '' : `, site ${quoted(site)}`}`,
     `Commit: ${head}${live.commit ? `, which replaces ${live.commit}` : ''}`,
     ...(texts == null
@@ -334,20 +366,28 @@ function planOf(
       : [
           `Command: ${texts.deploy}`,
           `Health check: ${texts.health}`,
-          `Rollback: ${texts.rollback ?? 'the earlier release is deployed again'}`,
+          `Rollback: ${texts.rollback ?? (live.isStored ? 'the earlier release is deployed again' : 'none, since no earlier release is stored')}`,
         ]),
+    difference?.files && `Files that differ from the live commit: ${difference.files}`,
     hasOneTarget &&
       environment !== undefined &&
       'The project lists no environments, so this is its only `deploy` command.',
-    checkLive === false && live.loss,
     live.commit !== null && !live.isStored && 'The commit that it replaces is known only from a past task.',
     isUnknown && 'Muster has no record of a release here, so this replaces whatever is live.',
     live.commit === null &&
       branches &&
       `It lacks the changes of other requests, on ${branches}. If one of them was deployed, refuse, and merge it into the base branch first.`,
   ];
-  return `\n\n${lines.filter(Boolean).join('\n')}`;
+  return lines.flatMap((line) => line || []);
 }
+
+const warningsOf = ({ doubtful }: Live, difference: Difference | null): string[] =>
+  [
+    doubtful &&
+      `The deployment of commit ${doubtful.slice(0, 12)} failed or was interrupted, so that commit may be live.`,
+    difference?.unreviewed &&
+      `It also deploys changes that are not live and that the review did not cover: ${difference.unreviewed}.`,
+  ].flatMap((line) => line || []);
 
 /** Omits an unknown risk: autonomy rules cannot grant an approval that declares no risk. */
 function asked(title: string | undefined, plan: string, risk: number, unchecked: readonly string[]) {

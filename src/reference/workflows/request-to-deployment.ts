@@ -15,10 +15,10 @@ import { refField } from '../context.js';
 import { deploymentOf } from '../project/deployment.js';
 import { projectOf } from '../project/project.js';
 import { SiteStore } from '../site-store.js';
-import { assertOwnTarget } from '../sites.js';
+import { assertOwnTarget, siteOfRemote } from '../site-targets.js';
 import { fileList } from '../source-files.js';
 import { type Change, changeOf } from './change.js';
-import { isLiveHealthy, liveCommit } from './live-change.js';
+import { isLiveHealthy, liveCommit, type Target } from './live-change.js';
 import { type Merged, mergeLive } from './merge-live.js';
 import { prDeploymentContract, prDeploymentInput, prDeploymentOutput } from './pr-deployment.js';
 
@@ -68,14 +68,25 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   const where = repo === undefined ? { repo_url, push } : { repo, push: true };
   await flow.step('find a coder', () => findCoder(flow));
   const start = await checkProject(input, flow);
-  const target = { site: input.site, environment: input.environment, repo: start.repo };
+  const target = { site: start.site, environment: input.environment, repo: start.repo };
+  let builtOn: string | null = null;
   /** Undefined where a workflow of an earlier version has continued without it. */
   const withLive = async (number: number, commit: string, branch: string): Promise<Merged | undefined> => {
     if (!flow.patched(PATCH)) return undefined;
-    const { commit: live } = await liveCommit(flow, `find the live commit ${number}`, target);
-    // Nothing is pushed to a remote before the coding agent has made a commit.
-    const merge = { where: { repo, repo_url }, push: push && number > 0, commit, branch, live };
-    return flow.step(`merge the live commit ${number}`, () => mergeLive(merge, flow.context));
+    const { commit: live, repo: liveRepo } = await liveCommit(flow, `find the live commit ${number}`, target);
+    const merge = {
+      where: { repo, repo_url },
+      push,
+      isImplemented: number > 0,
+      commit,
+      branch,
+      live,
+      liveRepo,
+      builtOn,
+    };
+    const merged = await flow.step(`merge the live commit ${number}`, () => mergeLive(merge, flow.context));
+    builtOn = merged.base ?? builtOn;
+    return merged;
   };
 
   const wanted = branchName(undefined, request, flow.id);
@@ -87,7 +98,7 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   });
   const { branch } = change;
   // Every round reviews all that is not live.
-  let base = (first?.isMerge && first.live) || change.base;
+  let base = first?.base ?? change.base;
   const files = new Set<string>();
   const conflicts = new Set(first?.conflicts);
   let [implemented, failures, overtaken] = [1, 0, 0];
@@ -101,7 +112,8 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   for (let round = 1; ; round++) {
     for (const { file } of change.diffstat.files) files.add(file);
     const merged = await withLive(round, change.commit, branch);
-    if (merged?.isMerge) base = merged.live!;
+    // If the only release was rolled back, the branch still has its changes.
+    base = merged?.live === null && builtOn !== null ? start.head : (merged?.base ?? base);
     if (merged !== undefined) change = { ...change, commit: merged.commit };
     if (merged?.conflicts.length) {
       for (const file of merged.conflicts) conflicts.add(file);
@@ -145,15 +157,21 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
 });
 
 /** A mistake in the configuration would otherwise show only after the coder has been paid. */
-async function checkProject(input: z.infer<typeof requestToDeploymentInput>, flow: Flow): Promise<Change> {
-  const { repo, repo_url, base, environment } = input;
+async function checkProject(
+  input: z.infer<typeof requestToDeploymentInput>,
+  flow: Flow,
+): Promise<Change & Pick<Target, 'site'>> {
+  const { repo, repo_url, base, environment, site } = input;
   const start = await changeOf({ repo, repo_url, head: base, base: null }, '', flow);
-  await flow.step('check the project', async () => {
+  const known = await flow.step('check the project', async () => {
     const source = await openRepository(start.repo, flow.context.signal);
     const project = await projectOf({ source, commit: start.head }, { baseBranch: base, environment }, flow.context);
-    assertOwnTarget(new SiteStore(flow.context), deploymentOf(project), environment);
+    const store = new SiteStore(flow.context);
+    const wanted = { deployment: deploymentOf(project), environment, site };
+    assertOwnTarget(store, wanted);
+    return siteOfRemote(store, start.repo, wanted) ?? null;
   });
-  return start;
+  return { ...start, site: site ?? known ?? undefined };
 }
 
 /** The message, if a deployment failed because its release was not healthy. Causes are shortened, so it is the outer one. */
@@ -193,7 +211,7 @@ function titleOf(
     conflicts.length === 0
       ? ''
       : `\nThe coding agent resolved conflicts with live changes in ${conflicts.join(', ').slice(0, 100)}.`;
-  return `${short(request)}\n\nCommit ${commit.slice(0, 12)} on ${branch} changes ${short(files.join(', '))}.${resolved}\nThe coding agent says: ${short(summary)}`;
+  return `${short(request)}\n\nIn commit ${commit.slice(0, 12)} on ${branch}, the coding agent changed ${short(files.join(', '))}.${resolved}\nThe coding agent says: ${short(summary)}`;
 }
 
 const implementsRequest = (request: string): string => `The last commit implements this request:\n${request}`;
