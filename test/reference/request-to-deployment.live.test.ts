@@ -138,7 +138,7 @@ it('builds on what deploy_service has deployed before a restart, and shows what 
 });
 
 it('adds up the requests of two spellings of a URL, and pushes no commit that the remote has dropped', async () => {
-  await coder([{ shell: 'echo x > "page-$$.html"' }]);
+  await coder([{ write: ['page-1.html', ''] }, { end: 'end_turn' }, { write: ['page-2.html', ''] }]);
   const repo = await aRepository({ 'muster-project.yaml': 'deploy: "true"\nhealth: "true"\n' }, { 'leak.txt': '' });
   const urls = ['acme/shop.git', 'acme/shop'].map((path) => server.serve(repo, path));
   let pages: string[] = [];
