@@ -21,7 +21,7 @@ const SINCE = {
   threadsPerTenant: '0.3',
   namesPerTenant: '0.3',
   refusesLateCalls: '0.3',
-  refusesOuterClients: '0.3',
+  refusesBudgetEscapes: '0.3',
   outerWaitsLendSlot: '0.3',
   chargesLostReservations: '0.3',
   chargesAllModels: '0.3',

@@ -79,13 +79,9 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     return this.#client.instance.ports.graphs;
   }
 
-  get #caller(): { readonly tenant: string | undefined } {
-    return { tenant: this.#client.marks.inferredTenant };
-  }
-
   get #tenant(): string | undefined {
     if (!(this.#isPerTenant ?? this.#client.marks.defaults.threadsPerTenant)) return undefined;
-    const [tenant, own] = [this.#caller.tenant, this.#ownTenant];
+    const [tenant, own] = [this.#client.marks.tenant, this.#ownTenant];
     if (tenant === undefined || own === undefined || tenant === own) return tenant ?? own;
     throw InvalidInput(`The saver of the tenant '${own}'`, `a task of the tenant '${tenant}' cannot use it`);
   }
@@ -101,7 +97,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
    * empty thread would lose the state unnoticed, and a shared thread may have the data of several tenants.
    */
   async #checkNotHidden(name: string): Promise<void> {
-    const { inferredTenant: tenant, defaults } = this.#client.marks;
+    const { tenant, defaults } = this.#client.marks;
     if (this.#isPerTenant !== undefined || tenant === undefined) return;
     const own = tenantPrefix(tenant) + name;
     if (defaults.threadsPerTenant) {
@@ -181,7 +177,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     for (let offset = 0; ; offset += PAGE) {
       const page = await this.#store.threads(offset, PAGE);
       for (const name of page.filter((each) => each === givenName(each)))
-        if (this.#isPerTenant !== undefined || !isForeign(await this.#latest(name), this.#caller)) yield name;
+        if (this.#isPerTenant !== undefined || !isForeign(await this.#latest(name), this.#client.marks)) yield name;
       if (page.length < PAGE) return;
     }
   }
@@ -236,9 +232,9 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   /** The tenant of a new checkpoint. An operator's update does not take the thread from its tenant. */
   async #ownerAfter(thread: string): Promise<string | undefined> {
-    const caller = this.#caller;
+    const { marks } = this.#client;
     return (
-      this.#tenant ?? requireOwn('graph thread', thread, await this.#latest(thread), caller)?.tenant ?? caller.tenant
+      this.#tenant ?? requireOwn('graph thread', thread, await this.#latest(thread), marks)?.tenant ?? marks.tenant
     );
   }
 

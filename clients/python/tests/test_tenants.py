@@ -50,7 +50,7 @@ async def hop(path: list[str], context: Context) -> Any:
     if path[0].endswith("request"):
         return await client.request("hop", "hop", {"path": path[1:]})
     return await client.result(
-        await client.submit("hop", {"path": path[1:]}, idempotency_key=f"{context.tenant} {path}")
+        await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path))
     )
 
 
@@ -91,25 +91,17 @@ def client(muster_world: World) -> Iterator[Client]:
         yield opened
 
 
-def test_the_tenant_follows_every_client(muster_world: World) -> None:
-    earlier = Agent("earlier", defaults="0.2")
-    earlier.capability(hop)
-    with earlier, Client() as client:
-        for tenant in ("acme", "bits"):
-            path = ["outer task", "own request", "outer request", "own task", "own task"]
-            assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
-
-
-def test_tenants_have_their_own_names(client: Client) -> None:
+def test_the_tenant_follows_every_client(client: Client) -> None:
     for tenant in ("acme", "bits"):
+        path = ["outer task", "own request", "outer request", "own task", "own task"]
+        assert client.result(client.submit("hop", {"path": path}, tenant=tenant)) == tenant
         assert client.result(client.submit("plan", tenant=tenant)) == tenant
 
 
 @pytest.mark.parametrize("way", ["outer task", "outer request"])
-@pytest.mark.parametrize("options", [{"tenant": "acme"}, {"budget": {"usd": 1}}])
-def test_level_0_3_refuses_a_shared_client(client: Client, way: str, options: Any) -> None:
+def test_level_0_3_refuses_work_that_would_escape_the_budget(client: Client, way: str) -> None:
     with pytest.raises(TaskFailed, match=r"use context\.client"):
-        client.result(client.submit("hop", {"path": [way]}, **options))
+        client.result(client.submit("hop", {"path": [way]}, budget={"usd": 1}))
 
 
 @pytest.mark.parametrize("way", ["async", "blocking", "thread", "pool"])

@@ -199,7 +199,7 @@ describe('a client that handlers share', () => {
     await world.until(Promise.all([worker.stop(), other.stop()]));
   });
 
-  it("with defaults 0.3, never acts for the handler in whose context a queue runs another's job", async () => {
+  it("takes a handler's own client or a stated tenant over the context in which a queue runs the job", async () => {
     const contexts = new Map<string, { own: Client; enter: ReturnType<typeof AsyncLocalStorage.snapshot> }>();
     const holds = capability('holds').handle(async (name, { client: own, signal }) => {
       contexts.set(String(name), { own, enter: AsyncLocalStorage.snapshot() });
@@ -217,11 +217,12 @@ describe('a client that handlers share', () => {
     await world.advance(100);
     const tenantOf = async (within: string, submit: () => Promise<{ id: string }>) =>
       (await client.task((await world.until(contexts.get(within)!.enter(submit))).id))!.tenant;
+    for (const hop of ['task', 'run', 'request', 'broadcast'])
+      await expect(world.until(contexts.get('capped')!.enter(() => HOPS[hop]!(client, [])))).rejects.toThrow(
+        'would escape the budget',
+      );
+    for (const within of ['acme', 'bits']) expect(await tenantOf(within, () => client.submit('idle'))).toBe(within);
     for (const within of ['acme', 'bits', 'capped']) {
-      for (const hop of within === 'capped' ? ['task', 'run', 'request', 'broadcast'] : Object.keys(HOPS))
-        await expect(world.until(contexts.get(within)!.enter(() => HOPS[hop]!(client, [])))).rejects.toThrow(
-          'context.client',
-        );
       for (const [name, { own }] of contexts)
         expect(await tenantOf(within, () => own.submit('idle'))).toBe({ acme: 'acme', bits: 'bits' }[name]);
       expect(await tenantOf(within, () => client.submit('idle', {}, { tenant: 'core', budget: { usd: 1 } }))).toBe(

@@ -122,10 +122,7 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
 
   async function check(kind: NameKind, use: Use, plan: ReturnType<typeof atOneLevel>, isConcurrent = false) {
     const name = `name-${++count}`;
-    code = (context, isOuter) => {
-      const mayBeOuter = kind === 'graph thread' || !context.client.marks.defaults.refusesOuterClients;
-      return use(isOuter && mayBeOuter ? client : context.client, name, context.tenant!);
-    };
+    code = (context, isOuter) => use(isOuter ? client : context.client, name, context.tenant!);
     const found = new Map<string, string>();
     const isMixed = new Set(plan.map(({ level }) => level)).size > 1;
     const call = async ({ tenant, level, isOuter }: (typeof plan)[number]): Promise<void> => {

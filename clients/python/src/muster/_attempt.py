@@ -38,7 +38,6 @@ class Failed(BaseException):
 class Attempt:
     requester: str | None = None
     """The caller, if this is a request and not a task."""
-    has_own_client = True
     is_checked = False
     """Whether a check is following the code, so that no step may run."""
 

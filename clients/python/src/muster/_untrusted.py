@@ -40,10 +40,6 @@ class Work(Protocol):
         """Say for which tenant its calls are made."""
 
     @property
-    def has_own_client(self) -> bool:
-        """Whether its code has `context.client`."""
-
-    @property
     def is_budgeted(self) -> bool:
         """Whether the root of its task has a budget."""
 
@@ -78,27 +74,17 @@ def _refuse_if_late() -> None:
         )
 
 
-def _refuse_in_handler(path: str, stated: Mapping[str, Any]) -> None:
-    """A queue that handlers share may run one handler's code in the context of another, and nothing shows that.
-
-    So from level 0.3, a handler that has a tenant or budget must use its own client, or state them in the call.
-    """
+def _require_tree_budget(path: str, stated: Mapping[str, Any]) -> None:
+    """Raises from level 0.3 if the call starts work that would not draw on the budget of the handler's tree."""
     work = current_work.get()
-    if work is None or work.has_ended or not work.has_own_client or not work.has_default("refuses_outer_clients"):
+    if work is None or work.has_ended or not work.is_budgeted or not work.has_default("refuses_budget_escapes"):
         return
-    if stated.get("parent"):
-        return
-    if "muster-tenant" in work.headers and not _names_tenant(stated):
-        option = "tenant"
-    elif work.is_budgeted and _STARTS_WORK.fullmatch(path) and not stated.get("budget"):
-        option = "budget"
-    else:
-        return
-    raise MusterError(
-        f"A handler that has a {option} cannot make this call through a client that other handlers share. "
-        f"Next: use context.client, or submit a task with its own `{option}`.",
-        code="NOT_SUPPORTED",
-    )
+    if _STARTS_WORK.fullmatch(path) and not stated.get("parent") and not stated.get("budget"):
+        raise MusterError(
+            "This call would escape the budget of the running task, because it does not use the task's client. "
+            "Next: use context.client, or submit a task with its own `budget`.",
+            code="NOT_SUPPORTED",
+        )
 
 
 def _names_tenant(stated: Mapping[str, Any]) -> bool:
@@ -108,7 +94,7 @@ def _names_tenant(stated: Mapping[str, Any]) -> bool:
 class Delivery:
     """One call of a listener, with the mark and tenant of its event, message or vote."""
 
-    has_own_client = is_budgeted = False
+    is_budgeted = False
 
     def __init__(self, record: Mapping[str, Any], defaults: str | None) -> None:
         self._level = defaults or BASE_LEVEL
@@ -144,15 +130,9 @@ def passed_on(task: str, mark: Mark) -> Mark:
 
 
 class MarkedTransport:
-    """The calls of a client. They carry the mark of the calling work, and mark it with what they return.
+    """The calls of a client. They carry the mark of the calling work, and mark it with what they return."""
 
-    `infers_tenant` is for an object that is created before any handler, and so cannot have `context.client`.
-    """
-
-    def __init__(
-        self, transport: Transport | ClientTransport, own: Work | None = None, *, infers_tenant: bool = False
-    ) -> None:
-        self._infers_tenant = infers_tenant
+    def __init__(self, transport: Transport | ClientTransport, own: Work | None = None) -> None:
         self._transport = transport
         self._own = own
 
@@ -170,8 +150,7 @@ class MarkedTransport:
             stated = body if isinstance(body, Mapping) else {}
             if not _names_tenant(stated):
                 _refuse_if_late()
-            if not self._infers_tenant:
-                _refuse_in_handler(path, stated)
+            _require_tree_budget(path, stated)
         response = await self.send(method, path, None if body is None else dumps(body), **options)
         answer = json.loads(response.content) if response.content else None
         # An API of an earlier version has no header for it.

@@ -58,41 +58,24 @@ export class CallerMark {
     return (this.#origin?.tenant ?? this.#origin?.parent ?? this.#origin?.isResponder) !== undefined;
   }
 
-  /**
-   * The tenant of the work that calls.
-   *
-   * A queue that handlers share may run one handler's code in the asynchronous context of another, and nothing shows
-   * that. So from level 0.3 this throws NOT_SUPPORTED in a tenant's handler, unless the client is bound. It throws for
-   * every call, so that the first test finds the fault, and not the first two concurrent customers.
-   */
-  get tenant(): string | undefined {
-    const { inferredTenant } = this;
-    if (inferredTenant !== undefined) this.#refuseInHandler('tenant');
-    return inferredTenant;
-  }
-
-  /** Call before starting work that would not draw on the budget of the handler's tree. See `tenant`. */
+  /** Call before starting work that would not draw on the budget of the handler's tree. Throws from level 0.3. */
   requireTreeBudget(): void {
     const work = currentWork();
-    if (work?.isBudgeted && !work.hasReturned) this.#refuseInHandler('budget');
-  }
-
-  #refuseInHandler(option: 'tenant' | 'budget'): void {
-    if (this.#origin !== undefined || currentWork()?.context === undefined || !this.defaults.refusesOuterClients)
-      return;
+    if (this.#origin !== undefined || work?.context === undefined || !work.isBudgeted || work.hasReturned) return;
+    if (!this.defaults.refusesBudgetEscapes) return;
     throw NotSupported(
-      `A handler that has a ${option} cannot make this call through a client that other handlers share`,
-      `Use context.client, or submit a task with its own '${option}'`,
+      "This call would escape the budget of the running task, because it does not use the task's client",
+      "Use context.client, or submit a task with its own 'budget'",
     );
   }
 
   /**
-   * Like `tenant`, for an object that is created before any handler, and so cannot have `context.client`.
+   * The tenant of the work that calls. The client of a task has that task's, wherever it is used.
    *
    * Code that outlives its handler may continue that tenant's work, or may serve all tenants, as a lazily started poller
    * does. It never gets the tenant, and from level 0.3 this throws NOT_SUPPORTED, so that it does not escape it either.
    */
-  get inferredTenant(): string | undefined {
+  get tenant(): string | undefined {
     if (this.#isBound) return this.#origin!.tenant;
     const work = currentWork();
     if (work?.tenant === undefined || !work.hasReturned) return work?.tenant;

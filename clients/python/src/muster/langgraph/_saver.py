@@ -248,7 +248,7 @@ class MusterSaver(Saver):
         is_ambient = attempt is not None and self._given == (None, None)
         endpoint = attempt.session.transport.endpoint if attempt and is_ambient else find_endpoint(*self._given)
         named = {**body, **present(thread=thread, tenant=self._tenant, task=self._calling_task())}
-        transport = MarkedTransport(transport_to(endpoint, self._retry_for), infers_tenant=True)
+        transport = MarkedTransport(transport_to(endpoint, self._retry_for))
         return await supported(transport.call("POST", f"/api/v1/checkpoints/{verb}", named))
 
     def delete_thread(self, thread_id: str) -> None:
