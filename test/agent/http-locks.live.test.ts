@@ -80,6 +80,50 @@ it('a lock is released when it expires, or when its agent learns that it has los
   );
 });
 
+it('with defaults 0.3, a cancelled task keeps its locks until its agent reports the end', async () => {
+  await w.manager();
+  await ann!.register(['deploy'], { defaults: '0.3' });
+  const submit = () => w.client.submit('deploy', {}, { locks: ['db:orders'] });
+  await submit();
+  const task = await ann!.one();
+  await take(ann!, task);
+  await w.client.cancel(task.id);
+  expect((await ann!.beat()).body).toMatchObject({ lost: [task.id] });
+  expect(await w.client.task(await submit())).toMatchObject({ status: 'limited' });
+  expect(await w.client.locks.get(LOCK)).toMatchObject({ holders: [{ task: task.id }] });
+  expect(await say(ann!, 'release', task)).toMatchObject({ status: 409, body: { code: 'LEASE_LOST' } });
+  await eventually(
+    () => w.client.locks.list({ task: task.id }),
+    ({ length }) => length === 0,
+  );
+});
+
+it.each([
+  ["agent 'bob'", 1, {}],
+  ["limit 'gpu'", 2, { limits: ['gpu'] }],
+])("a waiter that occupies the slot of %s which the holder's child needs is refused", async (slot, capacity, needs) => {
+  await w.manager();
+  await w.client.limits.set('gpu', { concurrency: 1 });
+  const holder = await working(ann!);
+  await take(ann!, holder);
+  await bob!.register(['deploy'], { capacity });
+  const onBob = { assignedTo: 'bob', ...needs };
+  await w.client.submit('deploy', {}, onBob);
+  const waiter = await bob!.one();
+  await take(bob!, waiter, { wait_seconds: 0.01 });
+  expect(await take(bob!, waiter, { wait_seconds: 0.01 })).toMatchObject({ status: 200, body: {} });
+  const parent = holder.id;
+  expect(
+    await ann!.post('/api/v1/tasks', { capability: 'deploy', assigned_to: 'bob', ...needs, parent }),
+  ).toMatchObject({
+    status: 201,
+  });
+  const { body } = await take(bob!, waiter, { wait_seconds: 20 });
+  expect(body).toMatchObject({ code: 'DEADLOCK' });
+  expect(JSON.stringify(body)).toContain(slot);
+  expect(await w.client.locks.get(LOCK)).toMatchObject({ waiting: 0 });
+});
+
 it('a deadlock is rejected with the cycle of waiters', async () => {
   const [first, second] = [await working(ann!), await working(bob!)];
   await take(ann!, first);

@@ -146,3 +146,16 @@ test('a subtask whose failure only another caller has read is not superseded', a
   const { body } = await http.ask(`GET /api/v1/dead-letters/${unawaited.id}`);
   expect([body.task, body.superseded]).toEqual([unawaited.id, undefined]);
 });
+
+test('with defaults 0.3, a cancelled handler keeps its lock until it returns', async () => {
+  fleet.note('stubborn', ['persists']);
+  const python = await startAgent('stubborn.py', { api: http.api.url });
+  const persist = (seconds: number) => fleet.client.submit('persists', { seconds }, { locks: ['db:orders'] });
+  const submittedAt = Date.now();
+  const first = await persist(2);
+  await python.printed('persists for 2');
+  await fleet.client.cancel(first);
+  const startedAt = 1000 * Number(await fleet.client.result(await persist(0)));
+  expect(startedAt - submittedAt).toBeGreaterThanOrEqual(2000);
+  expect(startedAt - submittedAt).toBeLessThan(30_000);
+});

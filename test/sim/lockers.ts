@@ -49,7 +49,6 @@ function lockers(seen: Seen): SimulatedAgent[] {
   const asks = (self: Self) =>
     CAPABILITIES.map((name) => capability(name).handle((_, context) => context.lock(LOCK, (held) => work(self, held))));
   const move = (self: Self) => [capability('move').handle((_, context) => work(self, context))];
-  // A handler that waits for the lock keeps its slot, so tasks that acquire it before dispatch need their own agents.
   return [
     { id: 'ann', offers: asks, options: { concurrency: 2 } },
     { id: 'ben', offers: asks, options: { concurrency: 2 } },

@@ -15,6 +15,7 @@ export interface AmqpAgentOptions {
   /** false: the agent is eager, like the examples of release 0.2. */
   readonly asks: boolean;
   readonly prefetch?: number;
+  readonly defaults?: string;
   /** Resolves to the fields of the final report, or to their JSON text without braces. */
   work(task: { readonly id: string; readonly attempt: number; readonly parameters: unknown }): Promise<object | string>;
   /** Whether the response to a report of this type is lost. */
@@ -40,6 +41,7 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     agent_name: `Agent ${id}`,
     capabilities: [capability],
     asks_to_start: asks || undefined,
+    defaults: options.defaults,
   };
   const replyTo = `reply.${randomUUID()}`;
   const waiting = new Map<string | undefined, (response: ReportResponse) => void>();

@@ -362,6 +362,7 @@ function indexesOfModel(model: TaskModel): unknown {
       ...[...model.waiters].map(([target, index]) => [target, scores(index)]),
       ...[...model.withheld].map(([name, index]) => [`#gate:${name}`, scores(index)]),
       ...(model.gateChecks.size === 0 ? [] : [['#gates', scores(model.gateChecks)]]),
+      ...(model.stopping.size === 0 ? [] : [['#stopping', scores(model.stopping)]]),
       ...[...model.order.queues].map(([key, queue]) => [
         `#order:${key}`,
         sorted(queue.map(({ id, position }) => [id, position])),

@@ -94,9 +94,10 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.72) return commands(() => randomSettle(chance, model));
   if (draw < 0.74) return commands(() => randomLimit(chance, model));
   if (draw < 0.75) {
-    const id = anyTask(chance, model, 'running');
+    const stopping = [...model.stopping.keys()][0]?.split(' ')[0];
+    const id = stopping ?? anyTask(chance, model, 'running');
     const token = chance.hit(0.9) ? (model.tasks.get(id)?.token ?? 1) : 1;
-    return commands(() => ({ do: 'extend', id, token, ms: chance.one([1, 40.6, 1000, 5000]) }));
+    return commands(() => ({ do: 'extend', id, token, ms: stopping ? 0 : chance.one([1, 40.6, 1000, 5000]) }));
   }
   if (draw < 0.765) {
     const id = anyTask(chance, model, 'running');

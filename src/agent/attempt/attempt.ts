@@ -163,6 +163,7 @@ export class Attempt implements Context, Host {
   }
 
   get client(): Client {
+    this.lockHolder.waitFor ??= (...wait) => this.#waits.forLock(...wait);
     this.#client ??= this.#deps.clientFor(
       withLiveMark(originBelow(this.id, this.#task), this),
       (id, wait, signal) => this.#waits.withClient(id, wait, signal),
@@ -285,7 +286,7 @@ export class Attempt implements Context, Host {
     this.#resources.chunks?.discardStep(run);
     for (const watcher of this.#watchers ?? []) watcher.onBegun(run);
     try {
-      const value = await this.calls.withRun(run, code);
+      const value = await this.#lifetime.track(this.calls.withRun(run, code));
       run.hasEnded = true;
       run.returned = { value };
       if (run.verify !== undefined) await run.verify();
@@ -496,16 +497,8 @@ export class Attempt implements Context, Host {
   readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
     underBreaker(this.client.instance, name, call, options, () => this.#lifetime.isAborted);
 
-  readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> => {
-    const section = this.lockHolder.workflow?.section(lock, work, options);
-    if (section !== undefined) return section;
-    const waited = this.#waits.forLock(lock);
-    const begin = (held: HeldLock): T | Promise<T> => {
-      waited();
-      return work(held);
-    };
-    return this.client.locks.acquire(lock, begin, options).finally(waited);
-  };
+  readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> =>
+    this.lockHolder.workflow?.section(lock, work, options) ?? this.client.locks.acquire(lock, work, options);
 
   /** Aborts when the agent starts to shut down. A handler that can resume on another agent may then call handBack(). */
   get stopping(): AbortSignal {

@@ -9,7 +9,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { encodeResult } from '../../base/json/encode.js';
 import type { Cancel, Random } from '../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../features/admission/before-handler.js';
-import { keepsSlotsIfCancelled } from '../../features/admission/grace.js';
+import { graceMsOf, hasGraceIfCancelled } from '../../features/admission/grace.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import { announceStart } from '../../features/tasks/attempts/claim.js';
 import { type EndedAttempt, failureOf, settleAttempt, unstarted } from '../../features/tasks/attempts/settle.js';
@@ -116,11 +116,11 @@ export class Executor {
     inBackground(emitter, 'extend a timeout', tasks.extend(this.attempt.id, this.attempt.token, ms));
   }
 
-  /** If the task was cancelled, the store counts its limit slots as used until it learns that the handler has returned. */
+  /** If the task was cancelled, it keeps its slots, locks and order key until the store learns that the handler has returned. */
   #endGrace(): void {
-    const { tasks, emitter, instance } = this.#deps;
+    const { tasks, emitter } = this.#deps;
     const { grant, message } = this.#offered.task;
-    if ((grant.limits ?? message.limits) === undefined || !keepsSlotsIfCancelled(grant.defaults, instance)) return;
+    if (!hasGraceIfCancelled(grant.defaults) || (graceMsOf(grant, message) === undefined && !this.isWorkflow)) return;
     const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
     inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
   }

@@ -5,7 +5,7 @@ import { TimedOut } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { toClass, toPriority } from '../../base/priority.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import { graceMsOf } from '../../features/admission/grace.js';
+import { GRACE_MS, graceMsOf, hasGraceIfCancelled } from '../../features/admission/grace.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
@@ -32,8 +32,11 @@ export class Lifetime {
   readonly #clock: Clock;
   #abort: AbortController | undefined;
   #end: ((end: Ending) => void) | undefined;
+  readonly #hasLockGrace: boolean;
   #work: Work | undefined;
   #handler: Promise<void> | undefined;
+  /** The code of steps that is running. It may outlive the handler. */
+  #steps: Set<Promise<unknown>> | undefined;
   #suspension: EarlyEnd | undefined;
   #timeout: AttemptEnd | undefined;
   #cancelLinger: Cancel | undefined;
@@ -44,6 +47,7 @@ export class Lifetime {
     const { id, token } = grant;
     this.#id = id;
     this.#clock = clock;
+    this.#hasLockGrace = hasGraceIfCancelled(grant.defaults);
     this.lockHolder = new AttemptHolder(id, toClass(toPriority(message.priority)), token, message.locks);
     this.timeLimit = new TimeLimit(clock, (limitMs) => {
       const error = TimedOut(`Task '${id}'`, limitMs);
@@ -95,7 +99,9 @@ export class Lifetime {
       // The handler may have caught SUSPENDED, and then returned or thrown a different error.
       this.#handler = runAs(work, handler).then((returned) => {
         this.hasHandlerEnded = true;
-        resolve(this.#timeout ?? this.#suspension ?? returned);
+        const end = this.#timeout ?? this.#suspension ?? returned;
+        if (this.#timeout !== undefined && this.#steps?.size) void this.returned.then(() => resolve(end));
+        else resolve(end);
       });
     });
   }
@@ -147,9 +153,20 @@ export class Lifetime {
     return why;
   }
 
-  /** Resolves when the handler has returned, which may be long after the end of the attempt. */
+  /** Counts the code of a step as part of the handler, for the grace period. */
+  track<T>(step: T | Promise<T>): T | Promise<T> {
+    if (!this.#hasLockGrace || !(step instanceof Promise)) return step;
+    this.#steps ??= new Set();
+    const steps = this.#steps;
+    const forget = (): boolean => steps.delete(step);
+    steps.add(step);
+    step.then(forget, forget);
+    return step;
+  }
+
+  /** Resolves when the handler and its steps have returned, which may be long after the end of the attempt. */
   get returned(): Promise<void> {
-    return this.#handler!;
+    return this.#handler!.then(async () => void (await Promise.allSettled(this.#steps ?? [])));
   }
 
   /** A handler that outlives its attempt keeps its slot for up to LINGER_MS, so that the machine is not overloaded. */
@@ -165,6 +182,8 @@ export class Lifetime {
 
   #abortWith(why: Error): void {
     this.abortReason ??= why;
+    if (this.#hasLockGrace && this.#handler !== undefined && !this.hasHandlerEnded)
+      this.lockHolder.grace = { ms: GRACE_MS, returned: this.returned };
     const abort = (): void => this.#abort?.abort(why);
     // The listeners of the signal are code of this handler, whoever aborts it.
     if (this.#work === undefined) abort();

@@ -1,4 +1,4 @@
-// An attempt as a lock holder. Its locks are released when the attempt ends, even if the handler is still running.
+// An attempt as a lock holder. Its locks are released when the attempt ends, or after a grace period if it has one.
 import type { PriorityClass } from '../../base/priority.js';
 import type { LockHolder, WorkflowLocks } from '../../features/locks/keeper.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
@@ -9,6 +9,8 @@ export class AttemptHolder implements LockHolder {
   readonly began: number;
   readonly within: readonly string[];
   workflow: WorkflowLocks | undefined;
+  grace: LockHolder['grace'];
+  waitFor: LockHolder['waitFor'];
   #over: AbortController | undefined;
   #ended = false;
   #why: Error | undefined;

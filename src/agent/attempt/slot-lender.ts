@@ -140,9 +140,14 @@ export class SlotLender {
     return back.finally(off).then(takeLimitsBack);
   }
 
+  /** Lends the limit slots that the awaited tasks need by now. */
+  renew(): void {
+    this.#deps.limits?.renew();
+  }
+
   #renewIn(ms: number): void {
     this.#renewal = this.#deps.clock.after(ms, () => {
-      this.#deps.limits?.renew();
+      this.renew();
       this.#renewIn(Math.min(2 * ms, MAX_RENEWAL_MS));
     });
   }

@@ -1,20 +1,28 @@
-// The waits of a handler that do not suspend its task: for other tasks, to which it lends its slot, and for locks.
+// The waits of a handler that do not suspend its task: for other tasks and for locks. It lends its slots to them.
 // A long wait is shown in place of the task's progress note.
 
+import { markHandled } from '../../base/async/mark-handled.js';
 import { untilStored } from '../../base/async/retry-call.js';
-import { inBackground } from '../../base/async/service.js';
+import { inBackground, reportFailure } from '../../base/async/service.js';
 import { toPriority } from '../../base/priority.js';
-import type { Clock } from '../../base/time/clock.js';
+import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
 import type { Emitter } from '../../features/emitter.js';
+import type { HeldLock } from '../../features/locks/keeper.js';
+import { occupiedError } from '../../features/locks/rules.js';
 import type { Outcomes } from '../../features/tasks/outcomes.js';
 import type { TaskStore } from '../../features/tasks/store.js';
+import type { LockDemand } from '../intake/lock-demand.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
 import type { OfferedTask } from './offered-task.js';
 import { refuseWaitBehind } from './order-guard.js';
 import { RecordedWaits } from './recorded-waits.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
+
+/** The bounds of the growing interval at which a lock's waiter checks whether its slots are needed. */
+const MIN_CHECK_MS = 100;
+const MAX_CHECK_MS = 1000;
 
 export interface WaitDeps extends LimitLoanDeps {
   readonly agentId: string;
@@ -25,6 +33,7 @@ export interface WaitDeps extends LimitLoanDeps {
   /** How many handlers of the agent may wait for other tasks concurrently. `waiting` returns the current number. */
   readonly maxWaiting: number;
   readonly waiting: () => number;
+  readonly lockDemand: LockDemand;
 }
 
 export class AttemptWaits {
@@ -73,18 +82,49 @@ export class AttemptWaits {
     }
   }
 
-  /** Begins a wait for a lock. The returned function ends it, and is safe to repeat. */
-  forLock(lock: string): () => void {
+  /** See LockHolder.waitFor. Resolves when the handler has the lock, and the slots that it has lent meanwhile. */
+  async forLock(lock: string, granted: Promise<HeldLock>, refuse: (why: Error) => void): Promise<HeldLock> {
+    const { clock, emitter, lockDemand, maxWaiting, waiting, agentId } = this.#deps;
+    const { grant, message } = this.#offered.task;
+    const hasLimits = (grant.limits ?? message.limits) !== undefined;
+    const settled = Promise.allSettled([granted]);
+    const loans = new Map<string, Promise<unknown>>();
+    let isWaiting = true;
     let isRecorded = false;
-    const cancel = this.#deps.clock.after(RECORD_WAIT_AFTER_MS, () => {
+    const lendIfNeeded = async (): Promise<void> => {
+      const borrowers = await lockDemand.borrowers(lock, grant.id);
+      if (!isWaiting || borrowers.length === 0) return;
+      // The other half remains for the holders, which may wait for their subtasks.
+      if (loans.size === 0 && maxWaiting > 0 && waiting() >= maxWaiting / 2)
+        return refuse(occupiedError(lock, borrowers[0]!, `a slot of agent '${agentId}'`));
+      for (const id of borrowers) if (!loans.has(id)) loans.set(id, markHandled(this.lend(id, () => settled)));
+      this.#lender!.renew();
+    };
+    const checkIn = (ms: number): Cancel =>
+      clock.after(
+        ms,
+        async () => {
+          await lendIfNeeded().catch((error) => isWaiting && reportFailure(emitter, 'lent slots', error));
+          if (isWaiting && (loans.size === 0 || hasLimits)) cancelCheck = checkIn(Math.min(2 * ms, MAX_CHECK_MS));
+        },
+        'poll',
+      );
+    let cancelCheck = checkIn(MIN_CHECK_MS);
+    const cancelRecord = clock.after(RECORD_WAIT_AFTER_MS, () => {
       isRecorded = true;
       this.#record(`waits for lock ${lock}`);
     });
-    return () => {
-      cancel();
-      if (isRecorded) this.#record(undefined);
-      isRecorded = false;
-    };
+    await settled;
+    isWaiting = false;
+    cancelCheck();
+    cancelRecord();
+    if (isRecorded) this.#record(undefined);
+    // A loan that the agent's `waiting` refuses has lent nothing.
+    await Promise.allSettled(loans.values());
+    const held = await granted;
+    if (!held.signal.aborted) return held;
+    await held.release();
+    throw held.signal.reason;
   }
 
   /** The attempt has ended. */

@@ -9,6 +9,7 @@ import type { RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, isHttpInstanceOf, OVER_HTTP } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
+import { GRACE_MS, hasGraceIfCancelled } from '../../features/admission/grace.js';
 import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
 import { writeArtifact } from '../../features/artifacts/write.js';
 import type { BlobContent } from '../../features/blobs/contract.js';
@@ -40,7 +41,7 @@ import { acquireMark } from '../attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
 import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
-import { type HttpLockOptions, HttpLocks, type LockingAttempt } from './locks.js';
+import { type HttpLockOptions, HttpLocks, type LockingAttempt, type ReleaseOptions } from './locks.js';
 import { type HeartbeatWait, lostTasks } from './lost-tasks.js';
 import { type HttpOutput, writeOutput } from './output.js';
 import { QueuePolls } from './queue-polls.js';
@@ -156,7 +157,8 @@ export class HttpAgents {
     // The next heartbeat of a replica takes over the agent's id.
     const first = isReplica(record) ? agentOf(instance) : undefined;
     const lost = await lostTasks(this.#instance, instance, holding, { ...wait, waitMs }, first);
-    for (const task of lost) this.#freeLocks(instance, task);
+    const graceMs = hasGraceIfCancelled(record.defaults) ? GRACE_MS : undefined;
+    for (const task of lost) this.#freeLocks(instance, task, { graceMs });
     return lost;
   }
 
@@ -166,9 +168,9 @@ export class HttpAgents {
     await removeFromRegistry(this.#instance, record.agent_id, own);
   }
 
-  #freeLocks(holder: string, task: string): void {
+  #freeLocks(holder: string, task: string, options?: ReleaseOptions): void {
     // Best effort, since every lock of an HTTP agent expires anyway.
-    inBackground(this.#instance.emitter, 'free the locks of a task', this.#locks.releaseAll(holder, task));
+    inBackground(this.#instance.emitter, 'free the locks of a task', this.#locks.releaseAll(holder, task, options));
   }
 
   /** Claims tasks for the agent, see HttpClaims. */
@@ -380,14 +382,29 @@ export class HttpAgents {
 
   async #settleRunning(attempt: AttemptRef, held: RunningAttempt | undefined, end: AttemptEnd): Promise<void> {
     if (held?.token !== attempt.token || !isOwn(held.holder, attempt)) {
+      await this.#endGrace(attempt);
       // Reports why.
       await this.#held(attempt);
       throw LeaseLost(attempt.task);
     }
     // An earlier attempt may have requested a handoff that got no response.
     if (held.attempt > 1) await new Handoffs(this.#instance, attempt.agent).closeExpired(held.id);
-    if ((await settleFor(await settleForDeps(this.#instance), held, end)) === 'stale') throw LeaseLost(held.id);
+    if ((await settleFor(await settleForDeps(this.#instance), held, end)) === 'stale') {
+      await this.#endGrace(attempt);
+      throw LeaseLost(held.id);
+    }
     this.#freeLocks(held.holder, held.id);
+  }
+
+  /** The handler of an attempt that was ended without it has returned, so others may have what it kept. */
+  async #endGrace(attempt: AttemptRef): Promise<void> {
+    const { tasks } = this.#instance.ports;
+    const { task: id, token, instance } = attempt;
+    const task = await tasks.find(id);
+    const holder = instance ?? task?.agent;
+    if (!isOwn(holder, attempt)) return;
+    this.#freeLocks(holder, id, { token });
+    if (task?.agent === holder && hasGraceIfCancelled(task.defaults)) await tasks.extend(id, token, 0);
   }
 
   /**

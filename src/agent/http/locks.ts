@@ -5,11 +5,13 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { agentOf } from '../../base/instances.js';
 import { digestOf } from '../../base/json/digest.js';
 import { toClass } from '../../base/priority.js';
+import { type LockNeed, readLockNeeds, waitsForAgent } from '../../features/admission/lock-needs.js';
 import type { Instance } from '../../features/instance.js';
 import type { LockMode } from '../../features/locks/contract.js';
 import { Deadlock, LockLost } from '../../features/locks/errors.js';
-import { describeCycle } from '../../features/locks/rules.js';
+import { describeCycle, occupiedError } from '../../features/locks/rules.js';
 import type { Held, LockReply, OwnTicket, TicketState } from '../../features/locks/store.js';
+import type { AgentRecord } from '../../features/registry/contract.js';
 import { AgentNotFound } from '../../features/registry/errors.js';
 import type { Task } from '../../features/tasks/contract.js';
 
@@ -33,6 +35,13 @@ export interface LockingAttempt {
   readonly task: Task;
   readonly token: number;
   readonly holder: string;
+}
+
+export interface ReleaseOptions {
+  /** Only the locks of this attempt. */
+  readonly token?: number;
+  /** The handler may still be running, so the locks that it holds expire after this time instead. */
+  readonly graceMs?: number | undefined;
 }
 
 export class HttpLocks {
@@ -87,8 +96,10 @@ export class HttpLocks {
     const contended = known !== undefined || first.outcome === 'waits';
     // A named acquisition may have been given up in the meantime. Otherwise its agent repeats the request.
     const askAgain = options.ticket === undefined ? ask : undefined;
+    const check = () => this.#refuseIfOccupying(attempt, lock, ticket);
+    if (first.outcome === 'waits' && known !== undefined) await check();
     const answer =
-      first.outcome === 'waits' ? await this.#wait(holder, ticket, from + waitMs, askAgain, signal) : first;
+      first.outcome === 'waits' ? await this.#wait(holder, ticket, from + waitMs, askAgain, check, signal) : first;
     if (answer.outcome === 'no_lease') throw AgentNotFound(agentOf(holder));
     if (answer.outcome === 'deadlock') {
       const { circle } = answer;
@@ -106,6 +117,7 @@ export class HttpLocks {
     ticket: string,
     until: number,
     askAgain: (() => Promise<LockReply>) | undefined,
+    check: () => Promise<void>,
     signal: AbortSignal | undefined,
   ): Promise<LockReply | TicketState> {
     const { locks, clock } = this.#instance.ports;
@@ -117,7 +129,7 @@ export class HttpLocks {
     );
     const offAbort = onAbort(signal, () => wake());
     try {
-      for (;;) {
+      for (let checkAt = clock.monotonic() + POLL_MS; ; ) {
         // Created before the check, since the lock may be released right after it.
         const woken = new Promise<void>((resolve) => {
           wake = resolve;
@@ -126,6 +138,10 @@ export class HttpLocks {
         const answer = state.outcome === 'gone' && askAgain !== undefined ? await askAgain() : state;
         const left = until - clock.monotonic();
         if (answer.outcome !== 'waits' || left <= 0 || signal?.aborted === true) return answer;
+        if (clock.monotonic() >= checkAt) {
+          await check();
+          checkAt = clock.monotonic() + POLL_MS;
+        }
         const cancel = clock.after(Math.min(left, POLL_MS), wake);
         await woken;
         cancel();
@@ -136,6 +152,47 @@ export class HttpLocks {
     }
   }
 
+  /**
+   * An HTTP agent does not lend its slots to a lock's holder. If only waiting handlers occupy the capacity that the
+   * holder needs, and this is one of them, its wait is rejected with DEADLOCK.
+   */
+  async #refuseIfOccupying({ task: { id }, holder }: LockingAttempt, lock: string, ticket: string): Promise<void> {
+    const { ports } = this.#instance;
+    const { needs, waiting } = await readLockNeeds(ports, lock);
+    const waits = async (other: string): Promise<boolean> =>
+      waiting.includes(other) || (await ports.locks.waitsOf(other, (await ports.tasks.find(other))?.agent)).length > 0;
+    const allWait = async (ids: readonly string[]): Promise<boolean> =>
+      !(await Promise.all(ids.map(waits))).includes(false);
+    const isOccupied = async ({ instance, kind, capacity }: AgentRecord): Promise<boolean> => {
+      const held = await ports.tasks.held(instance);
+      return kind === 'http' && held.length >= capacity && allWait(held);
+    };
+    const lackOf = async ({ task, fullLimits }: LockNeed): Promise<string | undefined> => {
+      for (const { key, holders } of fullLimits)
+        if (holders.includes(id) && (await allWait(holders))) return `a slot of limit '${key}'`;
+      if (task.status !== 'dispatched') return undefined;
+      const takers = (await ports.agents.all()).filter(
+        ({ agent_id, status, capabilities }) =>
+          status !== 'offline' &&
+          waitsForAgent(
+            task,
+            agent_id,
+            capabilities.map(({ name }) => name),
+          ),
+      );
+      if (!takers.some(({ instance }) => instance === holder)) return undefined;
+      return (await Promise.all(takers.map(isOccupied))).includes(false)
+        ? undefined
+        : `a slot of agent '${agentOf(holder)}'`;
+    };
+    for (const need of needs) {
+      const capacity = await lackOf(need);
+      if (capacity === undefined) continue;
+      await ports.locks.release(holder, [ticket]);
+      throw occupiedError(lock, need.task.id, capacity);
+    }
+  }
+
   /** Releases a lock or leaves its wait queue: for one acquisition, or else for all of the attempt. */
   async release(attempt: LockingAttempt, lock: string, ticket?: string): Promise<void> {
     const own = (await this.#ticketsOf(attempt.holder, attempt.task.id)).filter((one) => one.lock === lock);
@@ -143,8 +200,13 @@ export class HttpLocks {
   }
 
   /** Releases all locks of a task that the agent no longer runs. */
-  async releaseAll(holder: string, task: string): Promise<void> {
-    await this.#free((await this.#readTogether(holder)).filter((one) => one.task === task));
+  async releaseAll(holder: string, task: string, { token, graceMs }: ReleaseOptions = {}): Promise<void> {
+    const isMeant = (one: OwnTicket): boolean =>
+      one.task === task && (token === undefined || one.ticket.startsWith(`${token}-`));
+    const own = (await this.#readTogether(holder)).filter(isMeant);
+    const kept = own.filter(({ held }) => graceMs !== undefined && held !== undefined);
+    await this.#free(own.filter((one) => !kept.includes(one)));
+    for (const { ticket } of kept) await this.#instance.ports.locks.extend(holder, ticket, graceMs!);
   }
 
   /** The results of a batch end together, and share one read. */

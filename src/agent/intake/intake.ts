@@ -12,6 +12,7 @@ import { ClaimVerifier } from './claim-verifier.js';
 import { decline, declineAll } from './decline.js';
 import { LentSlots } from './lent-slots.js';
 import { LocalTasks, type Work } from './local-tasks.js';
+import { LockDemand } from './lock-demand.js';
 import { OpenCapabilities } from './open-capabilities.js';
 import type { DrainMode } from './pace.js';
 import { QueueAccess } from './queue-access.js';
@@ -30,7 +31,7 @@ export interface IntakeOptions {
   readonly reserveP0: number;
   readonly drain: DrainMode;
   readonly ackAfterMs: number | undefined;
-  readonly attempt: Omit<ExecutorDeps, 'onEnded' | 'waiting'>;
+  readonly attempt: Omit<ExecutorDeps, 'onEnded' | 'waiting' | 'lockDemand'>;
   /** Called with the number of occupied slots whenever it changes. */
   readonly onBusy: (busy: number) => void;
 }
@@ -85,6 +86,7 @@ export class Intake {
         scheduler.handlerEnded(toClass(ended.priority));
       },
       waiting: () => scheduler.slots.lent,
+      lockDemand: new LockDemand({ stores: ports, clock, agentId, capabilities, tasks, slots: scheduler.slots }),
     };
     this.#instance = instance;
     this.#scheduler = scheduler;

@@ -59,6 +59,11 @@ export class Slots {
     return this.#lent;
   }
 
+  /** Whether a handler that has lent its slot waits for one. */
+  get isWantedBack(): boolean {
+    return this.#waiters.some((waiters) => waiters.size > 0);
+  }
+
   get isFull(): boolean {
     return this.#busy >= this.#deps.capacity;
   }
@@ -98,7 +103,7 @@ export class Slots {
       this.#count(current, 1);
     };
     return {
-      isSpare: () => !isLent && this.#waiters.every((waiters) => waiters.size === 0),
+      isSpare: () => !isLent && !this.isWantedBack,
       reassign: (priority) => {
         const change = Number(priority > 0) - Number(current > 0);
         current = priority;

@@ -7,6 +7,7 @@ import { exchangeName } from '../../base/bus/topology.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import { toClass } from '../../base/priority.js';
 import { sleep } from '../../base/time/clock.js';
+import { graceMsOf, hasGraceIfCancelled } from '../../features/admission/grace.js';
 import type { Instance } from '../../features/instance.js';
 import { type ProcessPlace, processSpan } from '../../features/spans.js';
 import {
@@ -201,6 +202,9 @@ export class TaskRunner {
       return false;
     }
     if (await verifier.mayStart(grant, receivedAt)) return true;
+    // It may have been cancelled, and its handler will never report an end.
+    if (hasGraceIfCancelled(grant.defaults) && graceMsOf(grant, message) !== undefined)
+      inBackground(instance.emitter, 'end a grace period', instance.ports.tasks.extend(grant.id, grant.token, 0));
     // The next receiver of the message asks the store what to do with it.
     work.delivery?.requeue();
     return false;

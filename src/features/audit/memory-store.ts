@@ -1,10 +1,10 @@
 // The in-memory AuditStore, which reads the in-memory task model. The simulator and the rule tests also use it.
 import { joinTaskId } from '../../base/names.js';
 import { needsCheck } from '../admission/memory/capacity.js';
+import { lockPlaceOf } from '../admission/memory/grace.js';
 import { isInLane, needsLane, queueOf } from '../admission/memory/lanes.js';
 import { lentBy } from '../admission/memory/lending.js';
 import { waitQueueName } from '../limits/wait-queue-name.js';
-import { locksOf } from '../tasks/memory/locks.js';
 import type { TaskModel, TaskRecord } from '../tasks/memory/model.js';
 import { isEndedByDependency, runOf } from '../tasks/memory/moves.js';
 import { orderFaultOf } from '../tasks/memory/order.js';
@@ -120,7 +120,7 @@ export function snapshotTask(
       ...(record === undefined ? [] : lentBy(record)),
     ],
     lines: linesOf(model, id),
-    locks: locksOf(model).placeOf(id, record?.task.locks ?? []),
+    locks: lockPlaceOf(model, id),
     lane:
       record && needsLane(record.task) ? { waitsAt: record.lane?.waitsAt, isIn: isInLane(model, record) } : undefined,
     unseen: waitsAt !== undefined && needsCheck(model, waitsAt, now),

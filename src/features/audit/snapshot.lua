@@ -120,7 +120,7 @@ for i = 4, #ARGV, 6 do
     slots,
     lines,
     turns,
-    (task.locks or task.owns_tickets) and task_locks().place_of(id, task.locks) or 'none',
+    module(load_grace).lock_place(id, task),
     task.limit and limits().needs_lane(task) and { task.waits_at or '', limits().is_in_lane(id, task) and 1 or 0 } or 0,
     task.order_key and order().fault_of(id, task.order_key, task.state) or '',
   }

@@ -48,7 +48,7 @@ export const limitKeys = {
   ),
   busOnly: key(
     (capability: string) => `turns:bus:${capability}`,
-    'string per capability; ms until which publishing one of its tasks counts as its start, because a bus-only agent started one; 1 h',
+    'string per capability; ms until which publishing one of its tasks counts as its start, because a bus-only agent started one; 30 days',
   ),
   declaredLimits: key(
     'turns:declared',

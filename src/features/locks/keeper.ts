@@ -11,7 +11,7 @@ import type { Emitter } from '../emitter.js';
 import type { LockOptions } from './client.js';
 import type { LockMode } from './contract.js';
 import { Deadlock } from './errors.js';
-import { checkTime, cycleError, describeCycle, forcedBy, heldError, lostLock } from './rules.js';
+import { checkTime, cycleError, DEADLOCK_BACKOFF_MS, describeCycle, forcedBy, heldError, lostLock } from './rules.js';
 import {
   type Cycle,
   GONE_MS,
@@ -32,8 +32,6 @@ const DISCONNECTED_POLL_MS = 300;
  */
 const DISCONNECTED_VALID_MS = GONE_MS;
 
-/** A task whose handler was a deadlock victim is retried after this delay, plus jitter. */
-const DEADLOCK_BACKOFF_MS = 1000;
 /** How long stop() waits for Redis. */
 const CLOSE_MS = 1000;
 
@@ -48,8 +46,14 @@ export interface LockHolder {
   readonly within?: readonly string[];
   /** Aborts when the attempt ends, which releases all of the holder's locks. */
   readonly signal?: AbortSignal;
+  /** Set if the handler is still running when `signal` aborts. It keeps its locks until it returns, for up to `ms`. */
+  readonly grace?: { readonly ms: number; readonly returned: Promise<void> } | undefined;
   /** Set while the task runs as a workflow. */
   readonly workflow?: WorkflowLocks | undefined;
+  /** Wraps the wait for a lock. `refuse` ends the wait with an error, as the victim of a deadlock. */
+  readonly waitFor?:
+    | ((lock: string, granted: Promise<HeldLock>, refuse: (why: Error) => void) => Promise<HeldLock>)
+    | undefined;
 }
 
 /** The locks of a workflow, which last across its waits. */
@@ -208,7 +212,8 @@ export class LockKeeper {
     if (waitMs !== undefined && waitMs > 0)
       claim.offs.push(clock.after(waitMs, () => void this.#refuse(claim, 'timeout', waitMs)));
     void this.#request(claim, store);
-    return { ...(await held), ticket };
+    const waited = holder.waitFor?.(lock, held, (why) => this.#refuseDeadlocked(claim, why)) ?? held;
+    return { ...(await waited), ticket };
   }
 
   /**
@@ -321,7 +326,7 @@ export class LockKeeper {
     emitter.emit('lock.acquired', { lock, lock_mode: mode, holder: instance, task, token, ...waited });
     // The timeout and the caller's signal apply only to the wait. The end of the attempt still releases the lock.
     for (const off of offs.splice(0)) off();
-    offs.push(onAbort(claim.holder.signal, (reason) => this.#end(claim, reason)));
+    offs.push(onAbort(claim.holder.signal, (reason) => this.#endAfterGrace(claim, reason)));
     claim.resolve({
       lock,
       token,
@@ -388,6 +393,18 @@ export class LockKeeper {
     if (wasHeld) claim.abort.abort(why);
     else claim.reject(why);
     void this.#releaseTicket(claim.request.ticket);
+  }
+
+  #endAfterGrace(claim: Claim, why: unknown): void {
+    const { grace } = claim.holder;
+    const end = (): void => this.#end(claim, why);
+    if (grace === undefined) {
+      end();
+      return;
+    }
+    claim.offs.push(this.#deps.clock.after(grace.ms, end));
+    void grace.returned.then(end);
+    claim.abort.abort(why);
   }
 
   #lost({ request }: Claim, why: string): Error {

@@ -500,6 +500,10 @@ export class MemoryLockWorld implements TaskLocks {
     if (locks.length > 0) this.#leave(id, locks);
   }
 
+  leaveRemaining(id: string): void {
+    this.leaveAll(id, this.tickets.get(`${id}#1`)?.together ?? []);
+  }
+
   isWaiting(name: string): boolean {
     const ticket = this.tickets.get(name);
     return ticket !== undefined && ticket.held === undefined;

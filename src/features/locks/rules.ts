@@ -4,7 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { agentOf } from '../../base/instances.js';
 import { WaitCycle } from '../tasks/errors.js';
-import { LockHeld, LockLost } from './errors.js';
+import { Deadlock, LockHeld, LockLost } from './errors.js';
 import type { Cycle, LockParty, LockState } from './store.js';
 
 /** The criteria for choosing a victim. `place`: the position in the wait queue, which increases monotonically. */
@@ -75,4 +75,13 @@ const MAX_MS = 7 * 86_400_000;
 export function checkTime(name: string, ms: number, least: number): void {
   if (!(typeof ms === 'number' && ms >= least && ms <= MAX_MS))
     throw InvalidInput('The lock', `${name}: ${ms} is not between ${least} ms and 7 days`);
+}
+
+/** A task whose handler was a deadlock victim is retried after this delay, plus jitter. */
+export const DEADLOCK_BACKOFF_MS = 1000;
+
+/** The waiter occupies `capacity`, which it cannot lend to the task `needed`. */
+export function occupiedError(lock: string, needed: string, capacity: string): Error {
+  const cycle = `it stays held until task ${needed} has run, which needs ${capacity}, and waiters occupy them all`;
+  return Deadlock(lock, cycle, { details: { lock, retry_after_ms: DEADLOCK_BACKOFF_MS } });
 }

@@ -1,11 +1,14 @@
 // Releases expired locks, and those of dead processes. Runs on every manager.
 import { repeat, type Service } from '../../base/async/service.js';
+import { partitionOf } from '../../base/partitions.js';
 import type { Instance } from '../instance.js';
 
 const TURN_MS = 500;
 const LEFT_MS = 60_000;
 const PAGE = 100;
 const ENDED: readonly string[] = ['completed', 'dead', 'cancelled'];
+
+type EndedTask = NonNullable<Awaited<ReturnType<Instance['ports']['tasks']['find']>>>;
 
 export function lockSweeper({ ports, emitter }: Instance): Service {
   const turn = async (): Promise<void> => {
@@ -27,16 +30,22 @@ export function leftLocks(instance: Instance): Service {
   return repeat('left locks', (signal) => freeLeftLocks(instance, signal), options);
 }
 
+/** The task store releases the locks of a cancelled task in its own partition when the task's grace period ends. */
+function hasLeft({ id, status, defaults, finished_at: at = '' }: EndedTask, now: number): boolean {
+  const mayBeStopping = defaults !== undefined && status !== 'completed' && partitionOf(id) === 0;
+  return ENDED.includes(status) && !(mayBeStopping && now - Date.parse(at) < LEFT_MS);
+}
+
 /** Releases the tickets that a task owns if the task has ended or is gone. */
 export async function releaseIfEnded(
-  { locks, tasks }: Pick<Instance['ports'], 'locks' | 'tasks'>,
+  { locks, tasks, clock }: Pick<Instance['ports'], 'locks' | 'tasks' | 'clock'>,
   id: string,
 ): Promise<void> {
   // Read first, so that tickets which the task takes after a replay are not included.
   const owned = await locks.ownedBy(id);
   if (owned.length === 0) return;
   const task = await tasks.find(id);
-  if (task === undefined || ENDED.includes(task.status)) await locks.releaseOwned(id, owned);
+  if (task === undefined || hasLeft(task, clock.now())) await locks.releaseOwned(id, owned);
 }
 
 export async function freeLeftLocks({ ports }: Instance, signal?: AbortSignal): Promise<void> {
@@ -48,7 +57,8 @@ export async function freeLeftLocks({ ports }: Instance, signal?: AbortSignal): 
       const found = await ports.tasks.find(task);
       const place = found?.locks?.indexOf(lock) ?? -1;
       // The name of a task's ticket is defined in task-locks.lua.
-      if (place >= 0 && ENDED.includes(found!.status)) await ports.locks.release(instance, [`${task}#${place + 1}`]);
+      if (place >= 0 && hasLeft(found!, ports.clock.now()))
+        await ports.locks.release(instance, [`${task}#${place + 1}`]);
     }
     page = await ports.locks.list({}, PAGE, page.at(-1)!.lock);
   }

@@ -51,6 +51,12 @@ local function leave_all(id, task)
   if task.locks then leave(id, task.locks) end
 end
 
+-- The same for a task whose record may be gone.
+local function leave_remaining(id)
+  release_owned(id, owned_by(id))
+  leave(id, (string.gsub(redis.call('HGET', ticket_key(id .. '#1'), TICKET.together) or '', ' ', '\n')))
+end
+
 local function tickets_of(id, names)
   local locks, tickets = {}, {}
   for lock in string.gmatch(names, '[^\n]+') do
@@ -217,6 +223,7 @@ return {
   change_class = change_class,
   end_attempt = end_attempt,
   leave_all = leave_all,
+  leave_remaining = leave_remaining,
   has_all = has_all,
   is_waiting = is_waiting,
   place_of = place_of,

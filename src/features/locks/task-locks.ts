@@ -46,6 +46,8 @@ export interface TaskLocks {
   endAttempt(task: string, locks: readonly string[], keeps: boolean): void;
   /** Frees everything that a task holds or waits for. */
   leaveAll(task: string, locks: readonly string[]): void;
+  /** The same for a task whose record may be gone. */
+  leaveRemaining(task: string): void;
   isWaiting(ticket: string): boolean;
   /**
    * Whether a task about to run still has all its locks. False during a recovery, when the task may already be running.

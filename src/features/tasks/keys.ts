@@ -42,12 +42,16 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These six are named like `waiters`, so that existing Redis users may access them.
+  // These seven are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
   ),
   orderCounter: key('waiters:#order', 'hash; last -> the latest position given to a task with an order key'),
+  stopping: key(
+    'waiters:#stopping',
+    'zset; id and order key of a cancelled task whose handler may still be running -> ms when it loses its locks and its order key',
+  ),
   merges: key(
     'waiters:#merged',
     'hash; id of a merged submission -> "<task that runs in its place> <ms when that was submitted> <digest>"; valid while that task is stored',

@@ -237,11 +237,16 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   /** The ids of the tasks that `holder` is running. */
   held(holder: string): Promise<readonly string[]>;
   /**
-   * The token of the attempt that `holder` is running or has completed, or undefined if the task is in another state.
+   * The token of the attempt that `holder` is running or with which the task has ended, or undefined if the task is in another state.
    * Used to settle on behalf of an agent. With `begun`, also undefined if a bus-only agent started from the message of
    * a different attempt.
    */
-  token(id: string, holder: string, state?: 'running' | 'completed', begun?: number): Promise<number | undefined>;
+  token(
+    id: string,
+    holder: string,
+    state?: 'running' | 'completed' | 'dead' | 'cancelled',
+    begun?: number,
+  ): Promise<number | undefined>;
   /**
    * Returns undefined if the task is neither blocked nor suspended, its wait has a timeout, or it has more than
    * `maxTargets` targets.

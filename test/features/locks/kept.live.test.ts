@@ -106,11 +106,11 @@ function randomCall(chance: Chance): Call {
   if (draw < 0.84) return async ({ store }) => (await store.repair({ id })).done;
   const ms = chance.one([1, 500, 1000, 1000, LEASE]);
   return async (world) => {
-    const { limits, locks, store } = world;
+    const { locks, store } = world;
     world.pass(ms);
     const answers: unknown[] = [await locks.sweep()];
     for (const contended of await locks.contended(10)) {
-      const { victim, cycle = '' } = (await findDeadlock({ limits, locks, tasks: store }, contended)) ?? {};
+      const { victim, cycle = '' } = (await findDeadlock({ locks, tasks: store }, contended)) ?? {};
       answers.push(victim, cycle);
       if (victim !== undefined && 'ticket' in victim.by) answers.push(await locks.breakWait(victim.by.ticket, cycle));
     }

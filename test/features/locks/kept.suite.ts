@@ -310,8 +310,7 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
   });
 
   describe('a deadlock through waits for tasks', () => {
-    const find = (lock = 'db:a') =>
-      findDeadlock({ limits: world.limits, locks: world.locks, tasks: world.store }, lock);
+    const find = (lock = 'db:a') => findDeadlock({ locks: world.locks, tasks: world.store }, lock);
     const holdAndWait = async (verdict: Verdict, mode: LockMode = 'exclusive'): Promise<void> => {
       await start('w');
       await own('w', 'db:a', { mode });
@@ -351,21 +350,6 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
       expect(await world.locks.breakWait(ticket, 'the cycle')).toBe(true);
       expect(await handler.states()).toEqual(['gone']);
       expect(await find()).toBeUndefined();
-    });
-
-    it('is detected through a limit whose slots are held by handlers that wait for the lock', async () => {
-      await world.limits.set('gpu', { concurrency: 2 });
-      for (const id of ['a', 'b', 'child']) await stage.submit(id, { limit: 'gpu' });
-      await holdAndWait(waitFor('child'));
-      await claim('a');
-      await claim('b', 'ben-1');
-      await (await Session.open(world.locks, 'ann-1', { task: 'a' })).ask('db:a');
-      expect(await find()).toBeUndefined();
-      await (await Session.open(world.locks, 'ben-1', { task: 'b' })).ask('db:a');
-      expect((await find())?.cycle).toBe(
-        "'db:a' is held by task w, which waits for task child (build), which waits for limit 'gpu', " +
-          "which is used by task a (build), which waits for 'db:a'",
-      );
     });
 
     it('is not reported for a task that keeps its locks while it waits for its limit', async () => {

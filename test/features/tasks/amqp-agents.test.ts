@@ -113,6 +113,18 @@ describe('an agent that asks', () => {
     await fc.assert(check, { numRuns: caseCount(36) });
   });
 
+  it('excludes the next task until it reports the end of a cancelled one, with defaults 0.3', async () => {
+    const { fleet, client, runs, pass, submit, join, finish } = await open();
+    for (const name of ['ann', 'bob']) await join(name, { asks: true, ms: 10_000, defaults: '0.3' });
+    const first = await submit({ locks: ['file:a'] });
+    await submit({ locks: ['file:a'] });
+    await pass(1000, 250);
+    await fleet.until(client.cancel(first));
+    await finish(250);
+    expect(runs[1]!.from - runs[0]!.to).toBeGreaterThanOrEqual(0);
+    expect(runs[1]!.from - runs[0]!.to).toBeLessThan(3000);
+  });
+
   it('keeps a long task, but loses one that it no longer lists after a restart', async () => {
     const { fleet, ran, pass, submit, join, finish } = await open();
     const first = await join('ann', { asks: true, ms: 60 * MINUTE });
@@ -239,6 +251,20 @@ describe('an eager agent', () => {
     await fleet.until(first.complete(1));
     expect(await fleet.until(second)).toMatchObject({ id: 'b' });
     await fleet.close();
+  });
+
+  it('gets no second message from a change of priority while it is absent', async () => {
+    const { fleet, client, ran, pass, submit, join, finish } = await open();
+    const ann = await join('ann', { asks: false });
+    const first = await submit();
+    await pass(5000, 250);
+    await fleet.until(ann.stop());
+    await pass(65 * MINUTE);
+    const second = await submit();
+    await expect(fleet.until(client.setPriority(second, 'P0'))).rejects.toMatchObject({ code: 'PRIORITY_FIXED' });
+    await join('ann', { asks: false });
+    await finish();
+    expect(ran()).toEqual([first, second].sort());
   });
 
   it('runs tasks once that were published while it restarted', async () => {

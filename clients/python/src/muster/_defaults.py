@@ -13,6 +13,7 @@ _LEVELS: tuple[str, ...] = get_args(Level)
 BASE_LEVEL = "0.2"
 
 _SINCE = {
+    "cancelled_keeps_slots": "0.3",
     "charges_all_models": "0.3",
     "charges_lost_reservations": "0.3",
     "exact_conversations": "0.3",

@@ -20,6 +20,7 @@ _MAX_CLAIM = 100
 _WAIT = 30
 _REPORT_GRACE = 5
 _STUCK_AFTER = 1
+_CANCEL_GRACE = 30
 
 _End = dict[str, Any]
 Invoke = Callable[[Attempt], Awaitable[Any]]
@@ -153,6 +154,8 @@ class Worker:
             attempt.output.close()
             self._held.discard(attempt)
             self._changed.set()
+        if end is None and attempt.aborted.done() and isinstance(attempt.aborted.result(), LeaseLost):
+            await _end_grace(attempt, handler)
 
     def _check_stuck(self, handler: "asyncio.Task[_End | None]") -> None:
         if handler.done():
@@ -255,6 +258,16 @@ async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None
     except MusterError as error:
         log.warning("Task '%s' timed out, and may lose its limits before its handler stops: %s", attempt.id, error)
     await asyncio.wait([handler], timeout=grace)
+
+
+async def _end_grace(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
+    """A cancelled task keeps its limits, locks and order key until the API learns that its handler has returned."""
+    if not attempt.has_default("cancelled_keeps_slots"):
+        return
+    await asyncio.wait([handler], timeout=_CANCEL_GRACE)
+    # The response is LEASE_LOST. If the request fails, the grace period ends anyway.
+    with suppress(MusterError):
+        await attempt.call("release", {}, even_if_ended=True)
 
 
 def _end_after(reason: BaseException) -> _End | None:

@@ -4,7 +4,7 @@ import { LOCKS_PLACE } from '../../limits/uses.js';
 import { leaveLocks, takeLocksOrWait } from '../../tasks/memory/locks.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import type { StoredState } from '../../tasks/rules/states.js';
-import { GRACE_MS, keepsSlotsIfCancelled } from '../grace.js';
+import { GRACE_MS } from '../grace.js';
 import {
   checkSoon,
   freeSlot,
@@ -135,18 +135,17 @@ export function withdraw(model: TaskModel, record: TaskRecord): void {
 }
 
 /** Call before a task ends. Releases its slots and locks, or removes it from the wait queues. */
-export function leaveLimit(model: TaskModel, record: TaskRecord): void {
+export function leaveLimit(model: TaskModel, record: TaskRecord, keepsLocks = false): void {
   const { task, state } = record;
   if (state === 'limited' && task.limit !== undefined) stopWaiting(model, record);
   else if (state === 'ready' || state === 'running') freeSlots(model, record);
   if (state === 'running') keepForLender(model, record);
-  leaveLocks(model, record);
+  if (!keepsLocks) leaveLocks(model, record);
 }
 
-/** Call before a task is cancelled. If it is running, its slots stay in use until endGrace(), or for GRACE_MS. */
-export function beginGrace(model: TaskModel, record: TaskRecord): void {
-  const { id, defaults } = record.task;
-  if (record.state !== 'running' || !keepsSlotsIfCancelled(defaults, record.holder!)) return;
+/** The slots of a running task stay in use until freeKeptSlots(), or for GRACE_MS. */
+export function keepSlots(model: TaskModel, record: TaskRecord): void {
+  const { id } = record.task;
   for (const key of keysOf(record)) {
     if (termsOf(model, key).concurrency === undefined || !holdsSlot(model, key, id)) continue;
     const limit = limitOf(model, key);
@@ -155,6 +154,6 @@ export function beginGrace(model: TaskModel, record: TaskRecord): void {
   }
 }
 
-export function endGrace(model: TaskModel, record: TaskRecord): void {
+export function freeKeptSlots(model: TaskModel, record: TaskRecord): void {
   for (const key of keysOf(record)) if (model.limits.get(key)?.stopping?.delete(record.task.id)) checkSoon(model, key);
 }

@@ -13,6 +13,7 @@ import { BUS_ONLY } from '../../../base/instances.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { sleep } from '../../../base/time/clock.js';
 import { type IdentityRule, senderProblem } from '../../access/identity.js';
+import { endGraceOf } from '../../admission/grace.js';
 import type { Instance } from '../../instance.js';
 import { discardUnfinished } from '../../output/discard.js';
 import type { OutputStore } from '../../output/store.js';
@@ -265,6 +266,8 @@ export class Reports {
       if (started && awaitsResponse) grant = await claimReported(this.#deps, task, { ...by, nonce: IMPLIED_NONCE });
     }
     if (grant === undefined) {
+      const isLast = report.type === 'task.completed' || report.type === 'task.failed';
+      if (isLast && (report.attempt ?? task.attempt) === task.attempt) await endGraceOf(tasks, task, holder);
       emitter.emit('task.stale', { task: task.id, capability: task.capability, agent: report.agent_id });
       return false;
     }

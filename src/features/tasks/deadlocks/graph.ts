@@ -1,7 +1,6 @@
-// Reads the wait-for graph of a lock: its holders, the tasks, locks and limits that they wait for, and so on. The reads are not
+// Reads the wait-for graph of a lock: its holders, the tasks and locks that they wait for, and so on. The reads are not
 // atomic.
 import { toClass } from '../../../base/priority.js';
-import type { LimitStore } from '../../limits/store.js';
 import { partyText } from '../../locks/rules.js';
 import type { HoldingTicket, LockStore, WaitingTicket } from '../../locks/store.js';
 import type { Task } from '../contract.js';
@@ -12,12 +11,9 @@ import type { WaitNode } from './rules.js';
 /** Nodes beyond this limit are assumed able to proceed. A task has two nodes. */
 const MAX_NODES = 5000;
 const MAX_TARGETS = 1000;
-/** A limit with more holders is assumed able to free a slot. */
-const MAX_HOLDERS = 100;
 const RUN_TARGET = '#run:';
 
 export interface GraphStores {
-  readonly limits: LimitStore;
   readonly locks: LockStore;
   readonly tasks: TaskStore;
 }
@@ -112,10 +108,9 @@ class GraphReader {
       const { task, waits } = await this.#task(id);
       if (task === undefined) return { needs: [] };
       const version = `${task.status} ${task.attempt} ${task.deaths}`;
-      if (task.status === 'limited') {
-        const locks = (task.locks ?? []).map((lock) => this.#admission(task, lock));
-        return { needs: [...locks, ...(task.limits ?? []).map((key) => this.#slot(key))], version };
-      }
+      // Handlers that wait for a lock do not keep a limit full: see admission/lock-needs.ts.
+      if (task.status === 'limited')
+        return { needs: (task.locks ?? []).map((lock) => this.#admission(task, lock)), version };
       const wait = await this.#stores.tasks.waitOf(id, MAX_TARGETS);
       if (wait === undefined) return { needs: [] };
       return { needs: wait.targets.map((target) => this.#target(target, waits)), any: wait.any, version };
@@ -130,27 +125,6 @@ class GraphReader {
         needs: [this.#lock(lock)],
         text: `waits for '${lock}'`,
         wait: { lock, priority: toClass(priority), began: Date.parse(submitted_at), by: { task: id } },
-      };
-    });
-  }
-
-  /** A full limit has a slot once any of its holders ends its attempt. */
-  #slot(key: string): string {
-    return this.#node(`limit ${key}`, async () => {
-      const holders = (await this.#stores.limits.holdersIfFull(key, MAX_HOLDERS)) ?? [];
-      return { needs: holders.map((id) => this.#attempt(id)), any: true, text: `waits for limit '${key}'` };
-    });
-  }
-
-  /** An attempt lasts while its handler waits for a lock in memory. A wait that the task owns suspends it instead. */
-  #attempt(id: string): string {
-    return this.#node(`attempt ${id}`, async () => {
-      const [{ task, waits }, owned] = await Promise.all([this.#task(id), this.#stores.locks.waitsOf(id)]);
-      const inMemory = waits.filter(({ ticket }) => !owned.some((wait) => wait.ticket === ticket));
-      return {
-        needs: inMemory.map((ticket) => this.#grant(ticket)),
-        version: String(task?.attempt),
-        text: `is used by task ${id} (${task?.capability})`,
       };
     });
   }

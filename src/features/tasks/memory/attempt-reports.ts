@@ -1,7 +1,7 @@
 // Reports from a running attempt: progress, timeout extensions and effect results. Rejected unless the attempt is the
 // latest. The model of progress.lua, extend.lua and once.lua.
 
-import { endGrace } from '../../admission/memory/slots.js';
+import { cutGraceShort } from '../../admission/memory/grace.js';
 import { CALL, MAX_CALL_RECORDS, MAX_EFFECTS } from '../rules/reserved-keys.js';
 import { MAX_TOOL_ERRORS } from '../rules/tool-errors.js';
 import type { OnceAnswer } from '../store-types.js';
@@ -41,7 +41,8 @@ export function resetFailureCount(model: TaskModel, id: string, token: number): 
 
 export function extend(model: TaskModel, id: string, token: number, ms: number): boolean {
   const record = running(model, id, token);
-  if (record === undefined && ms === 0 && model.tasks.has(id)) endGrace(model, model.tasks.get(id)!);
+  const ended = model.tasks.get(id);
+  if (ms === 0 && ended?.finishedAt !== undefined && ended.token === token) cutGraceShort(model, ended);
   if (record === undefined) return false;
   const { timeoutMs, deadlineAt = Number.POSITIVE_INFINITY } = record.task;
   if (timeoutMs === undefined) return true;

@@ -3,6 +3,7 @@
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import { releaseGates } from '../../admission/memory/gates.js';
+import { finishDueGraces } from '../../admission/memory/grace.js';
 import { admitDue, admitLater, admitUnlocked } from '../../admission/memory/limits.js';
 import type { FailureRule, FinalState, TaskReason } from '../contract.js';
 import { confirmedPart } from '../rules/outbox.js';
@@ -115,6 +116,7 @@ export function release(model: TaskModel, limit: number, assigns = false): Relea
   }
   changes.parents.push(...earliest(model.releasing, model.now, RELEASING_BATCH_SIZE));
   const { budget } = releaseDependents(model, changes, limit - due.length);
+  finishDueGraces(model, limit);
   const left = admitUnlocked(model, changes, admitDue(model, changes, releaseGates(model, changes, budget)));
   resumeWaiters(model, changes);
   const dueForCheck = earliest(model.suspended, model.now, left);
@@ -128,6 +130,7 @@ export function release(model: TaskModel, limit: number, assigns = false): Relea
     isDue(model.releasing) ||
     isDue(model.refills) ||
     isDue(model.gateChecks) ||
+    isDue(model.stopping) ||
     isDue(model.suspended) ||
     locksOf(model).left > 0;
   let nextAt = Number.POSITIVE_INFINITY;

@@ -11,6 +11,7 @@ const NONE: TaskLocks = {
   serve: () => undefined,
   endAttempt: () => undefined,
   leaveAll: () => undefined,
+  leaveRemaining: () => undefined,
   isWaiting: () => false,
   hasAll: () => true,
   placeOf: () => 'none',

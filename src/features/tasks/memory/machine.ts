@@ -5,8 +5,8 @@
 
 import { declareLimits } from '../../admission/memory/declared.js';
 import { mayPublish, setGates, withhold } from '../../admission/memory/gates.js';
+import { beginGrace } from '../../admission/memory/grace.js';
 import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
-import { beginGrace } from '../../admission/memory/slots.js';
 import type { RecountRequest, RepairRequest } from '../recovery/repair-store.js';
 import { checksOf, confirmedPart, DISPATCH_MS, isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -161,8 +161,8 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
     return { outcome: 'already_final', state, capability, released: { outcome: 'settled', ...nothing } };
   }
   const changes = newChanges();
-  beginGrace(model, record);
-  endTask(model, record, { state: how.state, reason: how.reason, error: cancelError(id, how) }, changes);
+  const isStopping = beginGrace(model, record);
+  endTask(model, record, { state: how.state, reason: how.reason, error: cancelError(id, how), isStopping }, changes);
   const holder = state === 'running' ? { holder: record.holder! } : {};
   if (state === 'running') notify(model, record.holder!, { kind: 'cancel', id, reason: how.reason });
   const { more, budget } = releaseDependents(model, changes, DEPENDENT_BATCH_SIZE);

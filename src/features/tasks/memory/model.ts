@@ -318,6 +318,8 @@ export interface TaskModel {
   /** By id of a merged submission: when to check whether its survivor is still stored. */
   readonly mergeChecks: Index;
   readonly order: OrderState;
+  /** By stoppingEntry() of a cancelled task: when it loses its locks and its order key. */
+  readonly stopping: Index;
   readonly schedules: Map<string, ScheduleRecord>;
   /** When a manager must check each schedule. */
   readonly scheduleTurns: Index;
@@ -397,6 +399,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     merges: new Map(),
     mergeChecks: new Map(),
     order: { queues: new Map(), last: 0, vacated: [] },
+    stopping: new Map(),
     schedules: new Map(),
     scheduleTurns: new Map(),
     limits: new Map(),

@@ -182,6 +182,8 @@ export interface End {
   readonly output?: string;
   readonly isBlob?: true | undefined;
   readonly error?: ErrorRecord;
+  /** The task keeps its locks and its order key for its grace period. */
+  readonly isStopping?: boolean;
 }
 
 /** Ends a task, notifies the instances that wait for it, and counts it in its run. */
@@ -193,7 +195,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
   if (model.waiters.has(id)) model.awaitedEnds.push(id);
   if (record.state === 'ready' && record.withheldBy === undefined)
     model.leftovers.set(capability, (model.leftovers.get(capability) ?? 0) + 1);
-  leaveLimit(model, record);
+  leaveLimit(model, record, end.isStopping);
   moveTo(record, end.state);
   record.finishedAt = model.now;
   delete record.asksSince;
@@ -201,7 +203,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
   model.ready[record.task.priority].delete(id);
   model.timers.delete(id);
   model.deadlines.delete(id);
-  leaveOrder(model, record);
+  if (end.isStopping !== true) leaveOrder(model, record);
   releaseUnique(model, record);
   // A task that can be reopened keeps its pending dependencies.
   if (!canReopen(record)) record.open.clear();

@@ -6,6 +6,11 @@ import type { OrderPlace } from '../store-types.js';
 import type { OrderEntry, TaskModel, TaskRecord } from './model.js';
 import { askIfLast, type Changes, unblock } from './moves.js';
 
+interface OrderedTask {
+  readonly id: string;
+  readonly orderKey?: string | undefined;
+}
+
 const queueOf = (model: TaskModel, key: string): readonly OrderEntry[] => model.order.queues.get(key) ?? [];
 const rankOf = (model: TaskModel, { task }: TaskRecord): number =>
   queueOf(model, task.orderKey!).findIndex(({ id }) => id === task.id);
@@ -14,6 +19,21 @@ const rankOf = (model: TaskModel, { task }: TaskRecord): number =>
 function liveHead(model: TaskModel, key: string): TaskRecord | undefined {
   const head = model.tasks.get(queueOf(model, key)[0]?.id ?? '');
   return head === undefined || isFinalState(head.state) ? undefined : head;
+}
+
+export const stoppingEntry = ({ id, orderKey = '' }: OrderedTask): string => `${id} ${orderKey}`;
+
+/** Whether the head of a key's queue is unfinished, or in its grace period. */
+const isTaken = (model: TaskModel, orderKey: string): boolean =>
+  liveHead(model, orderKey) !== undefined ||
+  model.stopping.has(stoppingEntry({ id: queueOf(model, orderKey)[0]?.id ?? '', orderKey }));
+
+/** No replayed task may precede this one. */
+export function keepTurn(model: TaskModel, record: TaskRecord): void {
+  const { id, orderKey } = record.task;
+  if (orderKey === undefined || rankOf(model, record) < 0) return;
+  remove(model, orderKey, id);
+  insert(model, orderKey, id, 0);
 }
 
 function remove(model: TaskModel, key: string, id: string): void {
@@ -76,15 +96,14 @@ export function rejoinOrder(model: TaskModel, record: TaskRecord): void {
 }
 
 /** The command must call advanceOrder() before it returns. */
-export function leaveOrder(model: TaskModel, { task: { id, orderKey } }: TaskRecord): void {
+export function leaveOrder(model: TaskModel, { task: { id, orderKey } }: { readonly task: OrderedTask }): void {
   if (orderKey === undefined) return;
   remove(model, orderKey, id);
   model.order.vacated.push(orderKey);
 }
 
 function giveTurn(model: TaskModel, key: string, changes: Changes): void {
-  while (model.order.queues.has(key) && liveHead(model, key) === undefined)
-    remove(model, key, queueOf(model, key)[0]!.id);
+  while (model.order.queues.has(key) && !isTaken(model, key)) remove(model, key, queueOf(model, key)[0]!.id);
   const head = liveHead(model, key);
   if (head === undefined || !head.open.delete(ORDER)) return;
   if (head.open.size === 0) unblock(model, head, changes);
@@ -113,11 +132,11 @@ export function orderFaultOf(model: TaskModel, record: TaskRecord): OrderFault |
   const { task, state, open } = record;
   if (task.orderKey === undefined) return undefined;
   const rank = rankOf(model, record);
-  if (isFinalState(state)) return rank < 0 ? undefined : 'left';
+  if (isFinalState(state)) return rank < 0 || model.stopping.has(stoppingEntry(task)) ? undefined : 'left';
   if (rank < 0) return 'missing';
   if (state !== 'blocked') return undefined;
   if (!open.has(ORDER)) return rank > 0 ? 'early' : undefined;
-  return rank === 0 || liveHead(model, task.orderKey) === undefined ? 'stalled' : undefined;
+  return rank === 0 || !isTaken(model, task.orderKey) ? 'stalled' : undefined;
 }
 
 /** Returns whether there was a fault. */

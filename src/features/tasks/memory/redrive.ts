@@ -2,13 +2,14 @@
 // model of redrive.lua, retire.lua, reserve-dead-letters.lua and dead-letters-published.lua.
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { finishGrace } from '../../admission/memory/grace.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL, WAIT_CYCLES } from '../rules/reserved-keys.js';
 import type { Premise, Redrive, RedriveAnswer, RetireAnswer, TaskDeath, UniqueClaim } from '../store-types.js';
 import { exempt } from './cancel-marks.js';
 import { appendTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel, type TaskRecord } from './model.js';
 import { askIfLast, canReopen, isEndedByDependency, newChanges, reopen, runOf, unblock } from './moves.js';
-import { hasRoomInOrder, rejoinOrder } from './order.js';
+import { advanceOrder, hasRoomInOrder, rejoinOrder } from './order.js';
 
 /** A multi-call redrive is rolled back if it is not continued within this time. */
 const ABANDONED_MS = 60_000;
@@ -35,6 +36,7 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
     if (model.dependents.has(id)) model.releasing.set(id, model.now + ABANDONED_MS);
     return { outcome: 'more' };
   }
+  finishGrace(model, record.task);
   exempt(model, record);
   model.burying.delete(id);
   Object.assign(record, { failed: 0, lost: 0, rateLimited: undefined });
@@ -65,6 +67,7 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   // A task that died while blocked (at its deadline, for example) resumes waiting for the same tasks and approval.
   if (record.open.size > 0) askIfLast(model, record);
   else unblock(model, record, changes);
+  advanceOrder(model, changes);
   return { outcome: 'redriven', ready: changes.ready };
 }
 

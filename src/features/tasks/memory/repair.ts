@@ -2,6 +2,7 @@
 // features/audit/rules/invariants.ts. The model of repair-task.lua and recount.lua.
 import { joinTaskId } from '../../../base/names.js';
 import { checkLimitAt, freeSlot, holdsSlot, keysOf, needsCheck } from '../../admission/memory/capacity.js';
+import { lockPlaceOf } from '../../admission/memory/grace.js';
 import { isInLane, leaveLane, needsLane, queueOf, rejoinLane } from '../../admission/memory/lanes.js';
 import { lentBy } from '../../admission/memory/lending.js';
 import { admitLater } from '../../admission/memory/limits.js';
@@ -12,7 +13,7 @@ import type { RecountAnswer, RecountRequest, RepairAnswer, RepairRequest } from 
 import { DISPATCH_MS, isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import { isFinalState } from '../rules/states.js';
-import { leaveAttemptLocks, leaveLocks, locksOf, takeLocksOrWait } from './locks.js';
+import { leaveAttemptLocks, leaveLocks, takeLocksOrWait } from './locks.js';
 import {
   addTo,
   appendTo,
@@ -170,7 +171,7 @@ function repairLimit(
 function repairLocks(model: TaskModel, record: TaskRecord | undefined, changes: Changes, done: Set<string>): void {
   const { state, task } = record ?? {};
   if (record === undefined || task === undefined) return;
-  const place = locksOf(model).placeOf(task.id, task.locks ?? []);
+  const place = lockPlaceOf(model, task.id);
   if (state === 'limited' && needsLane(task)) {
     if (isInLane(model, record) && (record.lane?.waitsAt !== LOCKS_PLACE || place === 'waits')) return;
     if (rejoinLane(model, record)) placeReady(model, record, changes);

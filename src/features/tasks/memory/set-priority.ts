@@ -9,11 +9,15 @@ import { giveBack, queueAtLimits, stopWaiting } from '../../admission/memory/slo
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { isFinalState } from '../rules/states.js';
 import type { PriorityAnswer } from '../store-types.js';
+import { agentsOf } from './assign.js';
 import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, type Changes, describe, moveTo, newChanges, placeReady } from './moves.js';
 
 const PRIORITY_IN_BODY = /"priority":"P(\d)"/;
+
+/** As in claim.lua. */
+const ABSENT_MS = 30 * 86_400_000;
 
 /** Whether a message with this priority predates a change. */
 export function hasOldPriority({ task, submittedPriority }: TaskRecord, priority: PriorityClass | undefined): boolean {
@@ -36,7 +40,7 @@ export function setPriority(
   const dueAt = state === 'retrying' ? record.dueAt : undefined;
   const gate = state === 'ready' ? record.withheldBy : undefined;
   const hasMessage = dueAt !== undefined || (state === 'ready' && gate === undefined);
-  if (hasMessage && hasBusOnlyAgent(model, capability)) return { outcome: 'published' };
+  if (hasMessage && mayGetEagerAgent(model, capability)) return { outcome: 'published' };
   if (gate !== undefined) {
     model.ready[previous].delete(id);
     storeClass(model, record, priority);
@@ -49,6 +53,12 @@ export function setPriority(
   delete record.confirmedDueAt;
   return { ...answer, delayed: { task: describe(record), afterMs: Math.max(0, dueAt - model.now) } };
 }
+
+/** An eager agent that has left may return. */
+const mayGetEagerAgent = (model: TaskModel, capability: string): boolean =>
+  hasBusOnlyAgent(model, capability) ||
+  (agentsOf(model).offers(capability).length === 0 &&
+    (model.busOnly.get(capability) ?? Number.NEGATIVE_INFINITY) + ABSENT_MS > model.now);
 
 function storeClass(model: TaskModel, record: TaskRecord, priority: PriorityClass): void {
   const { task } = record;

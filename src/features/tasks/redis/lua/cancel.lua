@@ -25,11 +25,8 @@ if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eli
   return { 'already_final', state, '', capability, {}, {}, 0 }
 end
 record_decision(PREFIX, decision)
--- See keepsSlotsIfCancelled and GRACE_MS in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
-local GRACE_MS = 30000
-if state == 'running' and task.limit and task.defaults and not string.find(task.holder, ':', 1, true) then
-  limits().begin_grace(id, task.limit, GRACE_MS)
-end
+-- See hasGraceIfCancelled in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
+if state == 'running' and task.defaults then module(load_grace).begin(id, task) end
 local ready, ended, parents = {}, {}, {}
 end_task(id, ends_as, reason, nil, err, parents, task)
 local holder = ''

@@ -26,6 +26,8 @@ local EARLY_MS = 50
 local QUEUED_MS = 60000
 -- For this long, the store assumes that an eager agent may take any task of the capability (admission/invitations.lua).
 local BUS_ONLY_MS = 3600000
+-- For this much longer, it assumes that while no agent is registered (set-priority.lua).
+local ABSENT_MS = 30 * 86400000
 
 -- Whether both values are known and different.
 local function differ(a, b) return a ~= '' and b ~= '' and a ~= b end
@@ -153,7 +155,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   end
   if has_started[task] then
     -- No lease is needed: the agent's tasks return when the broker redelivers their messages.
-    redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', BUS_ONLY_MS)
+    redis.call('SET', PREFIX .. ':turns:bus:' .. task.capability, now + BUS_ONLY_MS, 'PX', digits(BUS_ONLY_MS + ABSENT_MS))
   elseif not leased[holder] then
     leased[holder] = true
     redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)

@@ -164,7 +164,7 @@ end
 -- Lazy modules (scripts.ts). Redis recreates all functions of a script on each call, which costs more than handling one
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents
-local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream
+local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace
 local loaded = {}
 local function module(load)
   loaded[load] = loaded[load] or load()

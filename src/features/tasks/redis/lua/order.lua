@@ -1,7 +1,8 @@
 -- Runs the tasks with one order key one at a time. A lazy module (see common.lua), used as order().join(...). The model
 -- is memory/order.ts.
 --
--- A key's queue holds exactly its unfinished tasks, by position. All but the first, the head, are blocked with '#order'
+-- A key's queue holds exactly its unfinished tasks, by position, after a cancelled one in its grace period
+-- (admission/grace.lua). All but the first, the head, are blocked with '#order'
 -- among their open waits. Positions come from one counter, so a task never precedes a task that it depends on.
 local WAIT = '#order'
 -- Must match MAX_PER_ORDER_KEY in rules/order.ts.
@@ -12,6 +13,10 @@ local function head_of(key) return redis.call('ZRANGE', queue_key(key), 0, 0)[1]
 local function is_last(id, key) return redis.call('ZRANGE', queue_key(key), -1, -1)[1] == id end
 local function state_of(id) return redis.call('HGET', key_of('task', id), TASK.state) end
 local function is_over(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end
+local function is_gone(id, key) return is_over(state_of(id)) and not module(load_grace).is_stopping(id, key) end
+
+-- No replayed task may precede this one.
+local function keep_turn(id, key) redis.call('ZADD', queue_key(key), 'XX', 0, id) end
 
 local function has_room(key, tasks) return redis.call('ZCARD', queue_key(key)) + tasks <= MAX_TASKS end
 
@@ -53,12 +58,12 @@ end
 local function give_turn(key, ready)
   local head = head_of(key)
   -- An earlier version ends a task without removing it.
-  while head and is_over(state_of(head)) do
+  while head and is_gone(head, key) do
     redis.call('ZREM', queue_key(key), head)
     head = head_of(key)
   end
   local open = head and key_of('open', head)
-  if not head or redis.call('SREM', open, WAIT) == 0 then return end
+  if not head or is_over(state_of(head)) or redis.call('SREM', open, WAIT) == 0 then return end
   local task = read_task(head)
   if redis.call('EXISTS', open) == 0 then
     unblock(head, ready, task)
@@ -83,12 +88,12 @@ end
 -- -> how the task violates the invariant above: see OrderFault in rules/order.ts | ''
 local function fault_of(id, key, state)
   local rank = redis.call('ZRANK', queue_key(key), id)
-  if is_over(state) then return rank and 'left' or '' end
+  if is_over(state) then return rank and is_gone(id, key) and 'left' or '' end
   if not rank then return 'missing' end
   if state ~= 'blocked' then return '' end
   local waits = redis.call('SISMEMBER', key_of('open', id), WAIT) == 1
   if not waits then return rank > 0 and 'early' or '' end
-  return (rank == 0 or is_over(state_of(head_of(key)))) and 'stalled' or ''
+  return (rank == 0 or is_gone(head_of(key), key)) and 'stalled' or ''
 end
 
 -- -> whether there was a fault
@@ -117,6 +122,7 @@ return {
   join = join_queue,
   rejoin = rejoin,
   leave = leave,
+  keep_turn = keep_turn,
   advance = advance,
   awaited_by = awaited_by,
   fault_of = fault_of,

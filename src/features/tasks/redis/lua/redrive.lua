@@ -142,6 +142,7 @@ if redis.call('EXISTS', key_of('fallen', id)) == 1 or redis.call('EXISTS', reviv
   return { 'more' }
 end
 
+module(load_grace).finish(id, task.order_key)
 reopen(id, task.in_run, task.deadline_at, task.root)
 redis.call('ZREM', PREFIX .. ':burying', id)
 redis.call('HDEL', key, TASK.failed_attempts, TASK.lost_attempts, TASK.rate_limited, TASK.progress, TASK.progress_note)
@@ -179,6 +180,7 @@ if redis.call('EXISTS', key_of('open', id)) == 1 then
 else
   unblock(id, ready)
 end
+if task.order_key then order().advance(ready) end
 -- Settle the dead letter atomically with the redrive. Otherwise a caller killed now would leave a dead letter that
 -- could be redriven again.
 redis.call('ZADD', PREFIX .. ':redriven', 'NX', now, id .. ':' .. deaths .. '@' .. task.finished_at)

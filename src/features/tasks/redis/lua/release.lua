@@ -33,6 +33,9 @@ local releasing, UNLOCKED = PREFIX .. ':releasing', PREFIX .. ':unlocked'
 local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
 local budget = max - #due
 if #parents > 0 then budget = select(2, release_dependents(parents, budget, ready, ended)) end
+local STOPPING = PREFIX .. ':waiters:#stopping'
+local has_stopping = redis.call('EXISTS', STOPPING) == 1
+if has_stopping then module(load_grace).finish_due(max) end
 local GATES = PREFIX .. ':waiters:#gates'
 local has_gate_checks = redis.call('EXISTS', GATES) == 1
 if has_gate_checks then budget = gates().release_due(budget, ready) end
@@ -51,6 +54,7 @@ local more = #due >= max or redis.call('ZCOUNT', releasing, '-inf', now) > 0
   or redis.call('ZCOUNT', SUSPENDED, '-inf', now) > 0
   or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0 or redis.call('EXISTS', UNLOCKED) == 1
   or has_gate_checks and redis.call('ZCOUNT', GATES, '-inf', now) > 0
+  or has_stopping and redis.call('ZCOUNT', STOPPING, '-inf', now) > 0
 flush_notices()
 local next_at
 for _, index in ipairs({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }) do

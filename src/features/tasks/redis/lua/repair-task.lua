@@ -126,7 +126,7 @@ if state == 'limited' and queue_limit and limits().needs_check(queue_limit) then
   record_repair('refill')
 end
 
-local lock_place = (task.locks or task.owns_tickets) and task_locks().place_of(id, task.locks) or 'none'
+local lock_place = module(load_grace).lock_place(id, task)
 if state == 'limited' and task.limit and limits().needs_lane(task) then
   if not limits().is_in_lane(id, task) or task.waits_at == limits().LOCKS_PLACE and lock_place ~= 'waits' then
     if limits().rejoin_lane(id, read_task(id)) then place_ready(id, read_task(id), ready) end

@@ -1,0 +1,56 @@
+-- A cancelled task keeps its locks and its order key while its handler may still be running: until its agent reports
+-- the end, or the grace period is over. limits.lua does the same for slots. A lazy module; the model is memory/grace.ts.
+--
+-- An entry includes the order key, because the task may be deleted before its grace period ends.
+local STOPPING = PREFIX .. ':waiters:#stopping'
+-- Equals GRACE_MS in grace.ts.
+local GRACE_MS = 30000
+
+local function entry_of(id, order_key) return id .. ' ' .. (order_key or '') end
+local function is_stopping(id, order_key) return redis.call('ZSCORE', STOPPING, entry_of(id, order_key)) ~= false end
+
+-- As place_of in task-locks.lua, without the locks that a task keeps for its grace period.
+local function lock_place(id, task)
+  if not (task.locks or task.owns_tickets) or task.finished_at and is_stopping(id, task.order_key) then return 'none' end
+  return task_locks().place_of(id, task.locks)
+end
+
+-- Call before end_task ends a running task.
+local function begin(id, task)
+  if task.limit then limits().begin_grace(id, task.limit, GRACE_MS) end
+  if not task.order_key and lock_place(id, task) == 'none' then return end
+  task.is_stopping = true
+  redis.call('ZADD', STOPPING, now + GRACE_MS, entry_of(id, task.order_key))
+  if task.order_key then order().keep_turn(id, task.order_key) end
+end
+
+-- The handler has returned. A manager passes on what it had.
+local function cut_short(id, task)
+  if task.limit then limits().end_grace(id, task.limit) end
+  redis.call('ZADD', STOPPING, 'XX', NOW, entry_of(id, task.order_key))
+end
+
+local function finish(id, order_key)
+  if redis.call('ZREM', STOPPING, entry_of(id, order_key)) == 0 then return end
+  local task = HMGET(key_of('task', id), TASK.state, TASK.finished_at)
+  -- The id belongs to a new task.
+  if task.state and not task.finished_at then return end
+  if order_key then order().leave(id, order_key) end
+  task_locks().leave_remaining(id)
+end
+
+local function finish_due(max)
+  for _, entry in ipairs(redis.call('ZRANGEBYSCORE', STOPPING, '-inf', now, 'LIMIT', 0, max)) do
+    local id, order_key = string.match(entry, '^(%S+) (.*)$')
+    finish(id, order_key ~= '' and order_key)
+  end
+end
+
+return {
+  is_stopping = is_stopping,
+  lock_place = lock_place,
+  begin = begin,
+  cut_short = cut_short,
+  finish = finish,
+  finish_due = finish_due,
+}
