@@ -1,22 +1,20 @@
 // Finds the record of a conversation without guessing.
 //
 // Invariant: a conversation is a step. Its identity is its key, or else its exact first request. A conversation without
-// a record is held while a recorded one has not been reached, since it could be that one after an edit.
+// a record is held while a recorded one has not been reached, since it could be that one after an edit. An identity is
+// unique, since only their order would tell two such conversations apart.
 // clients/python/src/muster/pydantic_ai/_exact.py has the same rule.
 import { clip } from '../base/clip.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { digestOf } from '../base/json/digest.js';
 import { show } from '../base/names.js';
-import { PromptChanged } from '../features/models/errors.js';
 import { requestDifference } from './difference.js';
-import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests } from './identity.js';
-import { digestsIn, messagesIn, type PastConversation } from './past.js';
+import { conversationId, type Digests, isSameRequest, keyDigest, type PromptDigests, recordKey } from './identity.js';
+import { digestsIn, type PastConversation } from './past.js';
 import type { ModelRequest } from './protocol.js';
 import { CLAIM_MS, type Identity, type Matcher, type Records } from './records.js';
 import type { Series } from './series.js';
 import type { Steps } from './steps.js';
-import { hasOtherSubject } from './subject.js';
-import { newMessages, type ShownMessage } from './transcript.js';
 import { modelStep, positionOf, type Turn } from './turn.js';
 
 /** The first call of a conversation. */
@@ -26,30 +24,25 @@ interface Call {
   readonly prompt: PromptDigests;
   /** See Turn.identity. */
   readonly identity: string;
-  /** The code declares that the call is the recorded one at its position. */
-  readonly reuses: boolean;
   readonly key: string | undefined;
 }
 
 const MAX_LABEL = 80;
 const POLL_MS = 20;
-const REORDERED = "the order of the conversations has changed, so 'reuse' gave this record to another one";
-const OTHER_SUBJECT = "'reuse' does not apply, because the new conversation seems to have another subject";
+const AMBIGUOUS = 'a second conversation had the same key or request, so neither identifies this record';
 
 export class ExactMatcher implements Matcher {
   readonly #steps: Steps;
   readonly #records: Records;
   /** By series and key, or else request: the conversation that has used it last. */
   readonly #latest = new Map<string, string>();
-  /** By series and recorded prompt: the conversations that another prompt has taken by their position. */
-  readonly #reused = new Map<string, string>();
 
   constructor(steps: Steps, records: Records) {
     this.#steps = steps;
     this.#records = records;
   }
 
-  async begin(request: ModelRequest, digests: Digests, { key, name, changedPrompt }: Identity): Promise<Turn> {
+  async begin(request: ModelRequest, digests: Digests, { key, name }: Identity): Promise<Turn> {
     const steps = this.#steps;
     const series = this.#records.series(name);
     const count = (digest: string): number => series.count(digest, steps.pass());
@@ -63,32 +56,33 @@ export class ExactMatcher implements Matcher {
       ...(keyed !== undefined && { keyed, label: clip(key!, MAX_LABEL), uses: count(keyed) }),
     };
     const own = series.prefix + (keyed ?? digests.request);
-    // Only their order would tell such conversations apart. The code may repeat a prompt, or try again after an error.
-    if (
-      keyed !== undefined &&
-      count(`${keyed} ${digests.all}`) === 0 &&
-      prompt.uses! > 0 &&
-      !this.#hasFailed(this.#latest.get(own))
-    )
-      return steps.abort(
-        InvalidInput(
-          `The key ${show(key)}`,
-          'another conversation has the same key. Call ai.model() for each conversation, with a key that names its subject, such as the customer',
-        ),
-      );
-    // Their tools may act on different subjects, which the request does not show.
-    if (keyed === undefined && prompt.copies! > 0 && request.tools?.length && !this.#hasFailed(this.#latest.get(own)))
-      return steps.abort(
-        InvalidInput(
-          'The conversation',
-          'another one with tools began with the same request. Call ai.model() for each conversation, with a key that names its subject, such as the customer',
-        ),
-      );
+    const isSecond = (keyed === undefined ? prompt.copies! : prompt.uses!) > 0;
+    // Without tools, the answers to one prompt are interchangeable. Tools may act on a subject that it does not show.
+    const isSample = (keyed === undefined || count(`${keyed} ${digests.all}`) > 0) && !request.tools?.length;
+    const first = this.#latest.get(own);
+    if (isSecond && !isSample && !this.#hasFailed(first)) return this.#refuse(first, key);
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
-    const call = { series, request, prompt, identity, key, reuses: changedPrompt === 'reuse' };
+    const call = { series, request, prompt, identity, key };
     const conversation = this.#resume(call) ?? (await this.#find(call));
     this.#latest.set(own, conversation);
     return { conversation, round: 1, prompt, identity };
+  }
+
+  async #refuse(first: string | undefined, key: string | undefined): Promise<never> {
+    // The replay of the dead letter may skip the first conversation, and begin with the second.
+    if (first !== undefined && !this.#records.isDeterministic)
+      await this.#steps.code(twinStep(first), async () => null);
+    const same = key === undefined ? 'with tools began with the same request' : `has the same key, ${show(key)}`;
+    return this.#steps.abort(
+      InvalidInput(
+        'The conversation',
+        `another one ${same}. Call ai.model() for each conversation, with a key that names its subject, such as the customer or the number of the try`,
+      ),
+    );
+  }
+
+  #isAmbiguous(conversation: string): boolean {
+    return this.#steps.ended(twinStep(conversation)) !== undefined;
   }
 
   #hasFailed(conversation: string | undefined, round = 1): boolean {
@@ -98,49 +92,39 @@ export class ExactMatcher implements Matcher {
   }
 
   /** The conversation that an earlier execution of the calling step began in this attempt. */
-  #resume({ series, prompt, reuses }: Call): string | undefined {
-    const loops = this.#records.earlierLoops(series);
-    const loop =
-      loops.find(({ turn }) => conversationId(turn.prompt) === conversationId(prompt)) ??
-      loops.find(({ turn }) => reuses && !haveKeys(turn.prompt, prompt));
+  #resume({ series, prompt }: Call): string | undefined {
+    const loop = this.#records
+      .earlierLoops(series)
+      .find(({ turn }) => conversationId(turn.prompt) === conversationId(prompt));
     if (loop !== undefined) loop.pass = this.#steps.pass()!;
     return loop?.turn.conversation;
   }
 
   async #find(call: Call): Promise<string> {
-    const { series, prompt, reuses } = call;
+    const { series, prompt } = call;
     const ordinal = series.nextOrdinal();
     const own = series.withId(prompt);
     for (const superseded of own.slice(0, -1)) series.claim(superseded);
+    const named = this.#named(call);
+    if (named !== undefined) return series.claim(named);
     const past = own.at(-1) ?? this.#withOtherIdentity(call, ordinal);
-    const isOwn = own.length > 0 || past?.digests?.all === prompt.all;
-    const taken = isOwn ? undefined : this.#reused.get(series.prefix + prompt.all);
-    if (taken !== undefined) return this.#hold(modelStep(taken), REORDERED);
     if (past === undefined) return this.#add(call, ordinal);
-    if (reuses && !isOwn && past.digests) {
-      const step = modelStep(past.name);
-      if (past.isAnswered && !past.followsUndone && this.#hasOtherSubject(call, past))
-        return this.#hold(step, `${this.#difference(step, call)}. ${OTHER_SUBJECT}`);
-      this.#reused.set(series.prefix + past.digests.all, past.name);
-      // The conversation that owns the record may still follow.
-      this.#records.verify(step);
-    }
+    if (this.#isAmbiguous(past.name)) return this.#records.hold([past.name], AMBIGUOUS);
     series.claim(past);
-    if (reuses || !past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
+    if (!past.followsUndone || (past.digests ?? prompt).all === prompt.all) return past.name;
     // Its answer rests on a result that has been undone.
     if (past.hasActed) return this.#records.stop(modelStep(past.name));
     await this.#steps.discard(modelStep(past.name), past.isLast ? undefined : true);
     return past.name;
   }
 
-  #hasOtherSubject({ series, request, key = '' }: Call, past: PastConversation): boolean {
-    const textOf = ({ name, instructions = '' }: PastConversation): string =>
-      `${instructions}\n${joined(messagesIn(this.#steps.ended(modelStep(name))))}`;
-    const others = [...series.recorded.values()].flat().filter((each) => each !== past && each.isAnswered);
-    return hasOtherSubject(joined(newMessages(request.prompt, true)), key, textOf(past), others.map(textOf));
+  /** The record whose own key the call has, as the error of a held task shows it. */
+  #named({ series, key }: Call): PastConversation | undefined {
+    if (!key?.startsWith('#')) return undefined;
+    return [...series.unclaimed.values()].find(({ name, digests }) => digests && recordKey(name, digests) === key);
   }
 
-  #withOtherIdentity({ series, prompt, reuses }: Call, ordinal: number): PastConversation | undefined {
+  #withOtherIdentity({ series, prompt }: Call, ordinal: number): PastConversation | undefined {
     // The call has gained its key, or a rollback has removed it.
     const same = series
       .withMessages(prompt.messages!)
@@ -154,20 +138,14 @@ export class ExactMatcher implements Matcher {
     // A call that the budget has refused has neither an identity nor an answer.
     if (same !== undefined || inPlace?.digests === undefined) return same ?? inPlace;
     const isReplaced = inPlace.followsUndone && !inPlace.hasActed && inPlace.digests.all !== prompt.all;
-    return isReplaced || (reuses && !haveKeys(inPlace.digests, prompt)) ? inPlace : undefined;
+    return isReplaced ? inPlace : undefined;
   }
 
   async #add(call: Call, ordinal: number): Promise<string> {
     const name = call.series.add(ordinal);
-    const [unreached] = await this.#awaitRecords(call);
-    if (unreached === undefined) return this.#records.stopped ?? name;
-    const step = modelStep(unreached);
-    return this.#hold(step, this.#difference(step, call));
-  }
-
-  #hold(step: string, difference: string): Promise<never> {
-    const followsUndone = this.#steps.progress().mayBeOutdated(step);
-    return this.#records.stop(step, PromptChanged(step, followsUndone, difference, { details: { step, difference } }));
+    const unreached = await this.#awaitRecords(call);
+    if (unreached.length === 0) return this.#records.stopped ?? name;
+    return this.#records.hold(unreached, this.#difference(unreached[0]!, call));
   }
 
   /** Resolves to the conversations that are still unreached when the other branches of the code have stalled. */
@@ -209,15 +187,16 @@ export class ExactMatcher implements Matcher {
   /** The retry of a handler or a step may omit finished work, if the new conversation cannot repeat its tools. */
   #maySkip(series: Series, past: PastConversation, prompt: PromptDigests): boolean {
     if (!past.isAnswered || (past.followsUndone && !past.hasActed)) return true;
-    if (this.#records.isDeterministic) return false;
+    if (this.#records.isDeterministic || this.#isAmbiguous(past.name)) return false;
     const isPassed = past.number < series.furthest;
     if (!isPassed && !this.#steps.hasFailed && this.#steps.pass() === undefined) return false;
     if (haveKeys(past.digests!, prompt)) return !past.isInterrupted;
     return !past.callsTools && (isPassed || !past.precedesApproval);
   }
 
-  #difference(step: string, { request, prompt }: Call): string {
-    const entry = this.#steps.ended(step)!;
+  #difference(conversation: string, { request, prompt }: Call): string {
+    if (this.#isAmbiguous(conversation)) return AMBIGUOUS;
+    const entry = this.#steps.ended(modelStep(conversation))!;
     const recorded = digestsIn(entry)!;
     if (recorded.name !== prompt.name) return 'the names of their models differ';
     if (haveKeys(recorded, prompt))
@@ -226,7 +205,8 @@ export class ExactMatcher implements Matcher {
   }
 }
 
-const joined = (messages: readonly ShownMessage[]): string => messages.map(({ text }) => text).join('\n');
+/** Marks a conversation whose identity a second one had too. */
+const twinStep = (conversation: string): string => `check twin ${conversation}/1`;
 
 /** Nothing but their keys can make two such conversations the same. */
 const haveKeys = (a: PromptDigests, b: PromptDigests): boolean => a.keyed !== undefined && b.keyed !== undefined;

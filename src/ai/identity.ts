@@ -38,6 +38,10 @@ export type Digests = Required<Pick<PromptDigests, 'all' | 'messages' | 'request
 export const keyDigest = (key: string | undefined): string | undefined =>
   key === undefined ? undefined : digestOf({ key });
 
+/** The key that names one record, and gives it to a conversation whatever its request. */
+export const recordKey = (conversation: string, { all }: PromptDigests): string =>
+  `#${digestOf([conversation, all]).slice(0, 12)}`;
+
 /** What identifies a conversation among those with its name and scope. */
 export const conversationId = ({ keyed, uses, request, copies }: PromptDigests): string =>
   keyed === undefined ? `${request} ${copies}` : `${keyed} ${uses}`;

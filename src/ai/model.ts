@@ -50,8 +50,8 @@ export interface ModelOptions extends CallOptions {
   /** Whether answers and tool results are emitted to the task's stream. Default: only those of streamed calls. */
   readonly emit?: boolean;
   /**
-   * What happens if the request of a recorded conversation has changed. 'fail', the default, defers the task with
-   * PROMPT_CHANGED if a new call could repeat work. 'reuse' keeps the record at its position.
+   * With defaults 0.2 and without a key: what happens if the request of a recorded conversation has changed. 'fail', the
+   * default, defers the task with PROMPT_CHANGED if a new call could repeat work. 'reuse' keeps the record at its position.
    */
   readonly changedPrompt?: 'fail' | 'reuse';
   /** Whether the task may complete directly after a streamed call has failed. Default: false. */

@@ -1,7 +1,8 @@
 // The conversations that the history has, and what the code of one attempt has claimed of them.
 import { PromptChanged } from '../features/models/errors.js';
-import type { Digests } from './identity.js';
-import { type Past, type PastConversation, pastOf } from './past.js';
+import { parseAiStep } from '../features/workflows/model-steps.js';
+import { type Digests, recordKey } from './identity.js';
+import { digestsIn, type Past, type PastConversation, pastOf } from './past.js';
 import type { ModelRequest } from './protocol.js';
 import { type Loop, Series } from './series.js';
 import type { Steps } from './steps.js';
@@ -11,10 +12,14 @@ import { modelStep, type Turn } from './turn.js';
 /** How long a call waits for another branch of the code to claim a record. */
 export const CLAIM_MS = 5000;
 
+/** How many records an error names. */
+const MAX_NAMED = 10;
+
 /** The options of a model that identify its conversations. */
 export interface Identity {
   readonly key?: string | undefined;
   readonly name?: string | undefined;
+  /** Only the matcher of defaults 0.2 reads it. */
   readonly changedPrompt?: 'fail' | 'reuse' | undefined;
 }
 
@@ -110,8 +115,25 @@ export class Records {
     return this.stopped;
   }
 
+  /** Defers the task, since the code has not reached these conversations. */
+  hold(conversations: readonly string[], difference: string): Promise<never> {
+    const step = modelStep(conversations[0]!);
+    return this.stop(step, this.#changed(step, conversations, difference));
+  }
+
+  #changed(step: string, conversations: readonly string[], difference?: string): Error {
+    const keys = conversations.slice(0, MAX_NAMED).flatMap((name) => {
+      const entry = this.#steps.ended(modelStep(name));
+      const digests = entry && digestsIn(entry);
+      return digests ? `'${recordKey(name, digests)}' for '${modelStep(name)}'` : [];
+    });
+    const details = { step, ...(difference !== undefined && { difference }) };
+    return PromptChanged(step, this.#steps.progress().mayBeOutdated(step), difference, keys.join(', '), { details });
+  }
+
   #doubt(step: string): Error {
-    const error = PromptChanged(step, this.#steps.progress().mayBeOutdated(step), undefined, { details: { step } });
+    const ai = parseAiStep(step);
+    const error = this.#changed(step, ai?.kind === 'model' && ai.round === 1 ? [ai.conversation] : []);
     // The retry of a handler has probably asked something else without any deployment, so waiting would not help.
     const mayWait = this.#steps.isWorkflow || !this.#steps.hasFailed;
     return mayWait ? error : Object.defineProperty(error, 'retryable', { value: false });

@@ -10,7 +10,7 @@ const NEXT: Readonly<Record<FindingKind, string>> = {
   approval: 'Use the new question only where flow.patched() is true, unless approvers should decide again.',
   kind: 'Give the new step another name, under flow.patched().',
   prompt:
-    "Make the change only where flow.patched() is true, or give the code a new version. Only if the same conversations begin in the same order, give each a key, and keep the recorded answers with changedPrompt: 'reuse'.",
+    'Make the change only where flow.patched() is true, or give the code a new version. A conversation that has had a key from its start may change its prompt.',
   version: "List the earlier code in the option 'previous', or keep an agent with it until these workflows have ended.",
   error: "Correct the code, or give it a new version and list the earlier code in the option 'previous'.",
   unreadable: 'Fix the cause, and check again.',

@@ -1,11 +1,9 @@
 // Invokes a graph once, and distinguishes a graph that finished from one that stopped part-way.
-import { setContextVariable } from '@langchain/core/context';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { GraphCallbackHandler, type Interrupt, isGraphInterrupt } from '@langchain/langgraph';
 import { NotSupported } from '../base/errors/errors.js';
-import { DRAW_LISTENER, type DrawListener, watchDraws } from './branches.js';
+import { CONCURRENT, concurrentQuestions, type QuestionWatcher, watchQuestions } from './concurrent-questions.js';
 import { type ModelMeter, modelsHooked } from './meter.js';
-import { concurrentQuestions, OUT_OF_ORDER } from './question-order.js';
 import type { MusterSaver } from './saver.js';
 
 /** What `compile()` returns. */
@@ -72,9 +70,8 @@ export async function invokeGraph(
   input: unknown,
   config: object,
   callbacks: readonly object[] = [],
-  onDraw?: DrawListener,
+  watcher?: QuestionWatcher,
 ): Promise<Invocation> {
-  watchDraws();
   const observer = new StopObserver();
   // A copy, because the same graph may run for several tasks concurrently.
   const graph = spec.graph.withConfig({ callbacks: [observer, spec.meter, ...callbacks] } as never) as RunnableGraph;
@@ -83,10 +80,9 @@ export async function invokeGraph(
   const options = { ...spec.config, ...config, streamMode: 'values', subgraphs: false };
   await modelsHooked;
   // The attempt may have begun in the async context of another graph's node. LangGraph would run it as a subgraph.
-  const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () => {
-    setContextVariable(DRAW_LISTENER, onDraw);
-    return graph.invoke(input, options);
-  });
+  const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () =>
+    watchQuestions(watcher, () => graph.invoke(input, options)),
+  );
   const state = await invoked.catch((error: unknown) => {
     // Retrying the error of a parallel node would resume the graph past the breakpoint.
     if (!observer.hitBreakpoint) throw error;
@@ -97,7 +93,7 @@ export async function invokeGraph(
       'Call interrupt() in a node instead. Replaying this task continues past the breakpoint',
     );
   const { interrupts } = observer;
-  if (interrupts.some(({ value }) => value === OUT_OF_ORDER)) throw concurrentQuestions();
+  if (interrupts.some(({ value }) => value === CONCURRENT)) throw concurrentQuestions();
   if (!interrupts.every(isQuestion))
     throw NotSupported(
       `A node of graph '${spec.name}' threw NodeInterrupt, which cannot receive an answer`,

@@ -1,6 +1,7 @@
 // Asks people the questions at which a graph has stopped. Each question is a decision in the history of the task.
 
 import type { Context } from '../agent/attempt/context.js';
+import { MAX_CHANGES } from '../agent/durable/completions.js';
 import { decisionStep } from '../agent/durable/waits.js';
 import { markHandled } from '../base/async/mark-handled.js';
 import { NonRetryableError } from '../base/errors/retry-errors.js';
@@ -26,14 +27,12 @@ const positionOf = ({ id }: Question): string => `${GRAPH_STEP}question:${id}/`;
 /** A different question at the same position is a different request. */
 const ownNameOf = (question: Question): string => positionOf(question) + digestOf(textOf(question));
 
-/** How often in a row a question may change before its task fails. */
-const MAX_CHANGES = 3;
 const ADVICE = 'compute what varies, such as the time, in an earlier node or in once()';
 
 export class Questions {
   readonly #steps: GraphSteps;
   readonly #context: Context;
-  /** The questions at which the graph stopped last, by the name of their step. */
+  /** The questions that have not been withdrawn, by the name of their step. */
   readonly #requests = new Map<string, Request>();
   /** By the own name of a question: the decided step that asked it at an earlier time. */
   readonly #decided = new Map<string, { readonly name: string; readonly asked: Asked }>();
@@ -43,16 +42,17 @@ export class Questions {
     this.#context = context;
   }
 
-  /** Asks these questions, withdraws other unanswered ones, and resolves to the answers that have been given. */
+  /** Asks these questions, and resolves to the answers that they have. If there are none, it withdraws all others. */
   async ask(questions: readonly Question[]): Promise<Answered[]> {
     if (questions.length === 0) return [];
-    const execution = await this.#steps.open();
     const asked = new Map(questions.map((question) => [this.#nameOf(question), question]));
-    const obsolete = [...this.#requests].filter(([name]) => !asked.has(name));
-    for (const [name] of obsolete) this.#requests.delete(name);
-    await execution.repeat(obsolete.flatMap(([name, { answer }]) => (answer === undefined ? [name] : [])));
+    await this.#withdraw((name) => !asked.has(name) && questions.some((each) => name.startsWith(positionOf(each))));
     for (const [name, question] of asked) if (!this.#requests.has(name)) this.#request(question);
-    return this.#given();
+    await (await this.#steps.open()).caughtUp();
+    const given = [...asked.keys()].flatMap((name) => this.#requests.get(name)!.answer ?? []);
+    // Until then, a node that receives its earlier answers again may still be on the way to its open question.
+    if (given.length === 0) await this.#withdraw((name) => !asked.has(name));
+    return given;
   }
 
   /** Reports the questions that were decided with another text, which ask() will ask again. Rejects with GRAPH_CHANGED. */
@@ -69,7 +69,7 @@ export class Questions {
         this.#decided.set(own, { name: last.name, asked: last.asked! });
         continue;
       }
-      if (exactQuestions && decided.length >= MAX_CHANGES) {
+      if (decided.length >= MAX_CHANGES) {
         // A replay then asks again.
         await execution.repeat(decided.map(({ name }) => name));
         throw new NonRetryableError(
@@ -83,10 +83,10 @@ export class Questions {
     }
   }
 
-  /** Resolves to at least one answer. The task is suspended if there is none yet. */
-  async next(): Promise<Answered[]> {
+  /** Resolves when a question has its answer. The task is suspended if there is none yet. */
+  async answered(): Promise<void> {
     await this.#steps.whileStopped(Promise.race([...this.#requests.values()].map(({ answered }) => answered)));
-    return this.#given();
+    await (await this.#steps.open()).caughtUp();
   }
 
   /** Drops the answer to a question, which is asked again if the graph still stops there. */
@@ -100,9 +100,11 @@ export class Questions {
     return this.#decided.get(own)?.name ?? own;
   }
 
-  async #given(): Promise<Answered[]> {
-    await (await this.#steps.open()).caughtUp();
-    return [...this.#requests.values()].flatMap(({ answer }) => answer ?? []);
+  async #withdraw(isObsolete: (name: string) => boolean): Promise<void> {
+    const execution = await this.#steps.open();
+    const obsolete = [...this.#requests].filter(([name]) => isObsolete(name));
+    for (const [name] of obsolete) this.#requests.delete(name);
+    await execution.repeat(obsolete.flatMap(([name, { answer }]) => (answer === undefined ? [name] : [])));
   }
 
   #request(question: Question): void {

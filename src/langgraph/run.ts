@@ -1,21 +1,29 @@
 // Runs a graph for one attempt at a task: resumes it from its checkpoint, and delivers answers until it has finished.
+//
+// Invariant: a decision applies only to the question that the person saw. LangGraph matches stored answers by position,
+// and interrupt() reveals its question only if it has no answer. So after every wait, the stored answers are discarded.
+// The nodes then ask again, and `Questions` answers from the task's history those questions that are unchanged.
 
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
+import { markHandled } from '../base/async/mark-handled.js';
 import { onAbort } from '../base/async/on-abort.js';
+import { inBackground } from '../base/async/service.js';
 import { errorMessage } from '../base/errors/record.js';
 import { AttemptSaver } from './attempt-saver.js';
+import { concurrentQuestions, type QuestionWatcher } from './concurrent-questions.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
 import { NodeLog } from './node-log.js';
 import { GraphOutput } from './output.js';
-import { concurrentQuestions, type QuestionOrder } from './question-order.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { RunningNodes } from './running-nodes.js';
 import { GraphSteps } from './steps.js';
-import type { Custody, Takeover } from './takeovers.js';
+
+/** Stands for a node in the write which records that a suspended graph has asked concurrent questions. */
+const LATE_BRANCH = 'concurrent-questions';
 
 export class GraphRun {
   readonly #spec: GraphSpec;
@@ -24,8 +32,10 @@ export class GraphRun {
   readonly #questions: Questions;
   readonly #log: NodeLog;
   readonly #output: GraphOutput;
-  readonly #takeover: Takeover | undefined;
-  readonly #order: QuestionOrder;
+  readonly #watcher: QuestionWatcher;
+  /** Rejects when concurrent code has asked questions. */
+  readonly #refused: Promise<never>;
+  #isRefused = false;
   readonly #control = new RunControl();
   /**
    * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
@@ -34,12 +44,10 @@ export class GraphRun {
    */
   readonly #delivered = new Set<string>();
 
-  constructor(spec: GraphSpec, context: Attempt, { takeover, order }: Custody) {
+  constructor(spec: GraphSpec, context: Attempt) {
     const steps = new GraphSteps(context);
     const asks = new RecordedAsks(context, steps);
     this.#spec = spec;
-    this.#takeover = takeover;
-    this.#order = order;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context);
@@ -49,6 +57,17 @@ export class GraphRun {
     );
     context.calls.findRun = () => this.#output.currentRun;
     setHost(this.#control, { context, asks });
+    let refuse!: (error: Error) => void;
+    this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
+    this.#watcher = {
+      isStrict: context.client.marks.defaults.exactQuestions,
+      onConcurrent: () => {
+        if (context.signal.aborted && !this.#isRefused)
+          inBackground(context.client.instance.emitter, 'stop a graph', this.#markDelivered([[LATE_BRANCH, [true]]]));
+        this.#isRefused = true;
+        refuse(concurrentQuestions());
+      },
+    };
   }
 
   async run(input: unknown): Promise<unknown> {
@@ -59,9 +78,10 @@ export class GraphRun {
       let { state, questions } = await this.#begin(input);
       while (questions.length > 0) {
         await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
-        if (this.#takeover !== undefined) await this.#questions.compare(questions);
+        await this.#questions.compare(questions);
         const given = await this.#questions.ask(questions);
-        ({ state, questions } = await this.#resume(given.length > 0 ? given : await this.#questions.next()));
+        if (given.length === 0) await Promise.race([this.#questions.answered(), this.#refused]);
+        ({ state, questions } = await (given.length > 0 ? this.#resume(given) : this.#askAgain()));
       }
       return state;
     } catch (error) {
@@ -76,12 +96,19 @@ export class GraphRun {
 
   async #begin(input: unknown): Promise<Invocation> {
     const stored = await this.#checkpoint();
-    // This also moves the decisions that were made during the suspension into the history.
-    const given = stored && (await this.#questions.ask(this.#openQuestions(stored)));
-    const isUnchecked = this.#takeover?.has('') === false;
-    if (this.#takeover !== undefined) this.#saver.discardAnswers(this.#takeover);
-    if (given === undefined) return this.#invoke(input);
-    if (!isUnchecked) return this.#resume(given);
+    if (stored === undefined) return this.#invoke(input);
+    const open = this.#openQuestions(stored);
+    if (this.#delivered.has(LATE_BRANCH)) {
+      await this.#markDelivered([[LATE_BRANCH, []]]);
+      throw concurrentQuestions();
+    }
+    // This moves the decisions that were made during the suspension into the history.
+    await this.#questions.ask(open);
+    return this.#askAgain();
+  }
+
+  #askAgain(): Promise<Invocation> {
+    this.#saver.discardAnswers();
     this.#delivered.clear();
     return this.#invoke(null);
   }
@@ -100,7 +127,6 @@ export class GraphRun {
   }
 
   async #resume(given: readonly Answered[]): Promise<Invocation> {
-    if (given.length === 0) return this.#invoke(null);
     // A zod schema may reject what its JSON Schema allows, and the error does not name the question.
     const checked = given.find(hasSchema);
     const answers = given.filter((answer) => answer === checked || !hasSchema(answer));
@@ -132,6 +158,7 @@ export class GraphRun {
   }
 
   async #invoke(input: unknown): Promise<Invocation> {
+    if (this.#isRefused) throw concurrentQuestions();
     const { id, signal } = this.#context;
     const abort = new AbortController();
     const off = onAbort(signal, (reason) => abort.abort(reason));
@@ -146,8 +173,8 @@ export class GraphRun {
       };
       const { nodesOutlastFailure } = this.#context.client.marks.defaults;
       const callbacks = [this.#output, ...(nodesOutlastFailure ? [new RunningNodes(this.#context)] : [])];
-      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, this.#order.onDraw);
-      if (this.#order.isViolated) throw concurrentQuestions();
+      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, this.#watcher);
+      if (this.#isRefused) throw concurrentQuestions();
       return invocation;
     } catch (error) {
       // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.

@@ -1,11 +1,20 @@
 // The identity of conversations in retries and chats, the remedy for a held task, and what checks and rehearsals claim.
 import { generateText, stepCountIs, streamText } from 'ai';
 import fc from 'fast-check';
-import { agent, type Context, capability, type Offer, workflow } from 'muster';
+import { agent, type Context, capability, type Flow, type Offer, workflow } from 'muster';
 import { durable, type ModelOptions } from 'muster/ai';
 import { chat, chatHandler } from 'muster/chat';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
-import { offerAt, outcome, result, start, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';
+import {
+  offerAt,
+  outcome,
+  replay,
+  result,
+  start,
+  stopAgents,
+  useManualWorld,
+  world,
+} from '../agent/manual-workflows.js';
 import { caseCount } from '../support/seeds.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
@@ -90,15 +99,25 @@ describe.each([
   });
 });
 
-it('shows a held task the difference, and a remedy that continues it', async () => {
-  await deploy(desk(() => ({ asks: true, note: `Try ${++ticks}` })));
+/** The keys by which the error of a held task names its records, in their order. */
+const keysIn = (message = ''): string[] => message.match(/#[\w-]{12}/g) ?? [];
+
+it.each(['0.2', '0.3'] as const)('shows a held task the difference, and a remedy: defaults %s', async (defaults) => {
+  const release = async (key?: string) => {
+    await stopAgents();
+    await offerAt(
+      defaults,
+      desk(() => ({ asks: true, note: `Try ${++ticks}`, key })),
+    );
+  };
+  await release();
   const id = await start('desk');
+  await release('#/ü '.repeat(99));
   await world.until(world.client.approve(id));
-  expect((await settled(id)).error?.message).toMatch(
-    /instructions were "Serve ann. Try \d+" and are now ".*changedPrompt: 'reuse'/,
-  );
+  const { error } = await settled(id);
+  expect(error?.message).toMatch(/instructions were "Serve ann. Try \d+" and are now "/);
   expect(paid).toEqual([]);
-  await deploy(desk(() => ({ asks: true, note: `Try ${++ticks}`, key: '#/ü '.repeat(99), changedPrompt: 'reuse' })));
+  await release(keysIn(error?.message)[0]);
   expect([await result(id), paid]).toEqual(['ann', ['ann/ann']]);
 });
 
@@ -113,42 +132,114 @@ it('holds an interrupted call after a rollback, if other code has taken its plac
   expect([(await settled(await start('desk'))).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann']]);
 });
 
-it("gives no customer the record of another under 'reuse', and continues if their order is the same", async () => {
-  const order = fc.shuffledSubarray(['ann', 'bob', 'cy'], { minLength: 2 });
-  const keys = fc.constantFrom('names', 'other', 'none');
-  const property = fc.asyncProperty(order, fc.option(order, { freq: 3 }), keys, async (before, changed, keys) => {
-    const after = changed ?? before;
-    const mails: string[] = [];
+it("gives a changed request only the record that its key names, even under 'reuse'", async () => {
+  const order = fc.shuffledSubarray(['ann', 'bob', 'cy'], { minLength: 1 });
+  const property = fc.asyncProperty(order, order, fc.boolean(), async (before, after, hasKeys) => {
+    const answers: string[] = [];
     paid = [];
     const release = (customers: string[], options: (customer: string) => Loop) =>
       workflow('desk', async (_, flow) => {
-        for (const [i, customer] of customers.entries()) {
-          const answer = await serve(flow.context, customer, { asks: i === 1, ...options(customer) });
-          await flow.step(`mail ${i}`, () => mails.push(`${customer}/${answer}`));
-          if (answer !== customer) mails.push(`${customer}/${answer}`);
+        for (const customer of customers) {
+          const asks = customer === customers.at(-1);
+          answers.push(
+            `${customer}/${await serve(flow.context, customer, { asks, note: now(), ...options(customer) })}`,
+          );
         }
       });
-    await deploy(release(before, () => ({ note: now() })));
+    await deploy(release(before, () => ({})));
     const id = await start('desk');
-    const keyOf = (customer: string) =>
-      ({ names: `refund ${customer}`, other: `#${customer.charCodeAt(0)}`, none: undefined })[keys];
-    await deploy(
-      release(after, (customer) => ({ note: `Be kind. ${now()}`, key: keyOf(customer), changedPrompt: 'reuse' })),
-    );
+    await deploy(release(after, (customer) => ({ key: hasKeys ? customer : undefined, changedPrompt: 'reuse' })));
     await world.until(world.client.approve(id));
     const { error } = await settled(id);
-    await world.until(world.client.cancel(id));
-    expect([...paid, ...mails].filter((each) => !/^(\w+)\/\1$/.test(each))).toEqual([]);
-    expect(paid).toEqual([...new Set(paid)]);
-    expect(error?.code).toBe(after[0] === before[0] && after[1] === before[1] ? undefined : 'PROMPT_CHANGED');
+    expect([error?.code, paid.length]).toEqual(['PROMPT_CHANGED', before.length - 1]);
+    await deploy(release(before, (customer) => ({ key: keysIn(error?.message)[before.indexOf(customer)] })));
+    expect((await settled(id)).status).toBe('completed');
+    expect(paid).toEqual(before.map((customer) => `${customer}/${customer}`));
+    expect(answers.filter((each) => !paid.includes(each))).toEqual([]);
   });
-  await fc.assert(property, { numRuns: caseCount(20) });
+  await fc.assert(property, { numRuns: caseCount(15), endOnFailure: true, examples: [[['ann'], ['bob'], false]] });
 });
 
-it('refuses a second conversation with tools that nothing tells from the first', async () => {
-  await deploy(workflow('desk', (_, { context }) => serve(context, 'ann').then(() => serve(context, 'ann'))));
-  expect((await outcome(await start('desk'))).error?.message).toContain('began with the same request');
-  expect(paid).toEqual(['ann/ann']);
+describe('conversations with one identity', () => {
+  const hosts = {
+    handler: (code: Code) => capability('desk').handle((_, context) => code(context)),
+    step: (code: Code) => workflow('desk', (_, flow) => flow.step('all', () => code(flow.context))),
+  };
+  const cases = (['handler', 'step'] as const).flatMap((host) =>
+    [undefined, 'shared'].flatMap((key) =>
+      [false, true].flatMap((skips) => [false, true].map((gainsKeys) => ({ host, key, skips, gainsKeys }))),
+    ),
+  );
+  it.each(cases)('are refused, and a replay confuses no customers: %j', async ({ host, key, skips, gainsKeys }) => {
+    const answers: Record<string, string> = {};
+    const release = (keyOf: (customer: string) => string | undefined, maySkip: boolean) =>
+      hosts[host](async (context) => {
+        for (const customer of ['ann', 'bob'].filter((each) => !(maySkip && each in answers))) {
+          const settings = loop(context, customer, { key: keyOf(customer) });
+          answers[customer] = (await generateText({ ...settings, system: 'Serve the customer.' })).text;
+        }
+        return null;
+      });
+    await deploy(release(() => key, skips));
+    const id = await start('desk');
+    expect((await outcome(id)).error).toMatchObject({
+      code: 'INVALID_INPUT',
+      message: expect.stringContaining('the same'),
+    });
+    await deploy(release((customer) => (gainsKeys ? customer : key), skips));
+    await replay(id);
+    const { error } = await settled(id);
+    expect([error?.code, answers, paid]).toEqual(['PROMPT_CHANGED', { ann: 'ann' }, ['ann/ann']]);
+    await deploy(release((customer) => (customer === 'ann' ? keysIn(error?.message)[0] : customer), false));
+    expect((await settled(id)).status).toBe('completed');
+    expect([answers, paid]).toEqual([{ ann: 'ann', bob: 'bob' }, ['ann/ann', 'bob/bob']]);
+  });
+
+  it.each([undefined, 'sample'])('are interchangeable without tools: key %s', async (key) => {
+    const code = workflow('desk', async (_, flow) => {
+      const model = durable(flow).model(
+        scripted(() => `${++ticks}`),
+        { key },
+      );
+      const samples = await Promise.all([1, 2].map(() => generateText({ model, prompt: 'Guess.' })));
+      await flow.sleep('replay', 3_600_000);
+      return samples.map(({ text }) => text).sort();
+    });
+    ticks = 0;
+    await deploy(code);
+    expect(await result(await start('desk'))).toEqual(['1', '2']);
+  });
+});
+
+describe.each(['0.2', '0.3'] as const)('an approval whose question changes, with defaults %s', (defaults) => {
+  const cases = ['workflow', 'handler'].flatMap((host) => [0, 1, 2, 3, 9].map((changes) => ({ host, changes })));
+  it.each(cases)('is answered for its own question, or fails after three answers: %j', async ({ host, changes }) => {
+    let usd = 0;
+    const code = async (steps: Pick<Flow, 'approval'>) => {
+      const amount = usd;
+      return (await steps.approval('pay', { question: `Pay ${amount}?` })) && amount;
+    };
+    await offerAt(
+      defaults,
+      host === 'workflow'
+        ? workflow('desk', (_, flow) => code(flow))
+        : capability('desk').handle((_, context) => code(context)),
+    );
+    const id = await start('desk');
+    let answers = 0;
+    while ((await settled(id)).status === 'suspended') {
+      usd = Math.min(++answers, changes);
+      await world.until(world.client.approve(id));
+    }
+    expect(answers).toBe(Math.min(changes + 1, 3));
+    if (changes >= 3) {
+      expect((await outcome(id)).error?.message).toContain('has changed after each of 3 answers');
+      await replay(id);
+      expect((await settled(id)).status).toBe('suspended');
+      await world.until(world.client.approve(id));
+    }
+    expect(await result(id)).toBe(usd);
+  });
 });
 
 it.each([true, false])('holds a reworded question only if the code has acted on its decision: %s', async (acts) => {
@@ -192,11 +283,14 @@ it('lets the code try a key again after an error, with another prompt', async ()
   expect([await result(id), paid]).toEqual(['ann', ['ann/ann']]);
 });
 
-it('refuses a key that two conversations share', async () => {
+it.each([
+  ['a key', 'bob', 'k'],
+  ['a request with tools', 'ann', undefined],
+])('refuses %s that two conversations of a workflow share', async (_, second, key) => {
   await deploy(
     workflow('desk', async (_, { context }) => [
-      await serve(context, 'ann', { key: 'k' }),
-      await serve(context, 'bob', { key: 'k' }),
+      await serve(context, 'ann', { key }),
+      await serve(context, second, { key }),
     ]),
   );
   expect([await outcome(await start('desk')), paid]).toMatchObject([{ error: { code: 'INVALID_INPUT' } }, ['ann/ann']]);

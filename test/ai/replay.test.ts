@@ -72,10 +72,10 @@ it('gives every call its own result and repeats none, in any order of concurrent
           return `found ${Object(options).messages[0].content}:${input.for}`;
         });
         const tools = ai.tools({ look });
-        const loop = async ({ question, streams }: (typeof loops)[number]) => {
+        const loop = async ({ question, streams }: (typeof loops)[number], i: number) => {
           await pause();
           const settings = {
-            model: ai.model(answers, { key: needsKey(question) ? question : undefined }),
+            model: ai.model(answers, { key: needsKey(question) ? `loop ${i}` : undefined }),
             tools,
             stopWhen,
             prompt: question,

@@ -74,21 +74,34 @@ describe.each([
   });
 });
 
-it('asks again without a deployment under defaults 0.3, until the question has changed three times', async () => {
-  await stage.close();
-  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
-  let usd = 1;
-  await stage.start(
-    graphCapability('desk', parallel({ pay: () => ({ log: [`${usd} ${interrupt(`Pay ${usd}?`)}`] }) })),
-  );
+describe.each(['0.2', '0.3'])('without a deployment, with defaults %s', (defaults) => {
+  const cases = [false, true].flatMap((suspends) => [1, 3].map((changes) => ({ suspends, changes })));
+  it.each(cases)('a changed question is asked again, at most three times: %j', async ({ suspends, changes }) => {
+    await stage.close();
+    stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+    let usd = 0;
+    await stage.start(
+      graphCapability('desk', parallel({ pay: () => ({ log: [`${usd} ${interrupt(`Pay ${usd}?`)}`] }) })),
+    );
+    const task = await stage.client.submit('desk', {});
+    for (let shown = 0; shown < Math.min(changes + 1, 3); shown++) {
+      await stage.asked(task, `Pay ${shown}?`);
+      if (suspends) await stage.untilSuspended(task);
+      usd = Math.min(shown + 1, changes);
+      await stage.answer(task, `Pay ${shown}?`, `for ${shown}`);
+    }
+    expect(await stage.client.outcome(task.id)).toMatchObject(
+      changes < 3 ? { output: { log: [`${usd} for ${usd}`] } } : { error: { code: 'GRAPH_CHANGED' } },
+    );
+  });
+});
+
+it('finishes in one process although each question states the time', async () => {
+  const body = () => ({ log: ['A', 'B'].map((what) => interrupt(`${what} at ${new Date().toISOString()}?`)) });
+  await stage.start(graphCapability('desk', parallel({ body })));
   const task = await stage.client.submit('desk', {});
-  for (const question of ['Pay 1?', 'Pay 2?', 'Pay 3?']) {
-    await stage.asked(task, question);
-    await stage.untilSuspended(task);
-    usd += 1;
-    await stage.answer(task, question, 'old');
-  }
-  expect(await stage.client.outcome(task.id)).toMatchObject({ error: { code: 'GRAPH_CHANGED' } });
+  expect([await answerOpen(task, 'a'), await answerOpen(task, 'b')].map((text) => text[0])).toEqual(['A', 'B']);
+  expect(await stage.client.result(task)).toEqual({ log: ['a', 'b'] });
 });
 
 const asks = () => ({ log: [interrupt('Pay?')] });

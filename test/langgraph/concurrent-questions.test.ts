@@ -60,6 +60,15 @@ const ORDERED: Record<string, (desk: Desk) => Graph> = {
     };
     return inNode(() => Promise.all([desk.lookUp('cy'), loop()]));
   },
+  'tasks in sequence, beside a slow one': (desk) => {
+    const slow = task('slow', () => desk.lookUp('cy'));
+    const pay = task('pay', (who: string) => desk.lookUp(who).then(() => desk.pay(who, ask(who))));
+    return entrypoint('main', async () => {
+      const other = slow();
+      for (const who of NAMES) await pay(who);
+      await other;
+    });
+  },
   'tasks that start together': (desk) => {
     const pay = task('pay', (who: string) => desk.lookUp(who).then(() => desk.pay(who, ask(who))));
     return entrypoint('main', () => Promise.all(NAMES.map((who) => pay(who))));
@@ -126,8 +135,29 @@ it.each<[string, (desk: Desk) => Graph]>([
     'branches that ask immediately',
     (desk) => inNode(() => Promise.all(NAMES.map(async (who) => desk.pay(who, ask(who))))),
   ],
-  ['tools that keep their order', RACING['a tool node']!],
+  ['tools that ask immediately', (desk) => toolNode(async (who) => desk.pay(who, ask(who)))],
 ])('only defaults 0.2 allow %s', async (_, graphOf) => {
   expect(await play('0.2', graphOf, [])).toEqual({ paid: ['ann'] });
   expect(await play('0.3', graphOf, [])).toEqual({ paid: [], error: expect.stringContaining('Concurrent code') });
+});
+
+it('stops in another process if a branch has asked after the suspension, until the task is replayed', async () => {
+  const stage = await Stage.open();
+  try {
+    let release!: () => void;
+    const slow = new Promise<void>((resolve) => (release = resolve));
+    const lookUp = async (who: string) => (who === 'bob' ? slow : undefined);
+    const first = await stage.start(graphCapability('desk', inNode(forAll({ lookUp, pay: String }, ask))));
+    const submitted = await stage.client.submit('desk', {});
+    await stage.untilSuspended(submitted);
+    release();
+    await first.stop();
+    await stage.start(graphCapability('desk', parallel({ body: () => ({ log: [ask('ann')] }) })));
+    await stage.answer(submitted, 'Pay ann?', 'yes');
+    expect((await stage.client.outcome(submitted.id)).error?.message).toContain('Concurrent code');
+    await stage.replay(submitted);
+    expect(await stage.client.result(submitted)).toEqual({ log: ['yes'] });
+  } finally {
+    await stage.close();
+  }
 });

@@ -2,6 +2,7 @@
 
 import functools
 import itertools
+import re
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -13,7 +14,7 @@ import pydantic_ai
 import pytest
 from pydantic_ai.models.test import TestModel
 
-from muster import Agent, Flow
+from muster import Agent, Flow, NonRetryable
 from muster.pydantic_ai import MusterDurability
 from muster.pydantic_ai._deps import deps_digest
 from muster.testing import Server, World, check_workflows
@@ -37,15 +38,22 @@ def name_of(run: pydantic_ai.RunContext[Deps]) -> str:
     return run.deps.customer.name
 
 
-async def serve(name: str, paid: list[str], instructions: str = "Help.", **options: Any) -> None:
+async def serve(
+    name: str, paid: list[str], instructions: str = "Help.", connection: object = None, **options: Any
+) -> None:
     def pay(run: pydantic_ai.RunContext[Deps]) -> str:
         paid.append(name_of(run))
         return name_of(run)
 
     clerk = pydantic_ai.Agent(TestModel(), deps_type=Deps, tools=[pay], capabilities=[MusterDurability(**options)])
-    result = await clerk.run("Refund.", deps=Deps(Customer(name)), instructions=instructions)
+    result = await clerk.run("Refund.", deps=Deps(Customer(name), connection), instructions=instructions)
     if name not in result.output:
         paid.append(f"{name} was told {result.output}")
+
+
+def keys_in(error: str) -> list[str]:
+    """The keys by which the error of a held task names its records."""
+    return re.findall(r"#[0-9a-f]{12}", error)
 
 
 def held(world: World, task: str) -> str:
@@ -99,9 +107,10 @@ def begin(world: World, agent: Agent) -> str:
 def test_a_held_task_shows_the_difference_and_its_remedy(muster_world: World) -> None:
     paid: list[str] = []
     task = begin(muster_world, release(paid, "Be brief."))
-    with release(paid, "Be kind."):
-        assert 'instructions were "Be brief." and are now "Be kind."' in held(muster_world, task)
     with release(paid, "Be kind.", key="refund", changed_prompt="reuse"):
+        error = held(muster_world, task)
+    assert 'instructions were "Be brief." and are now "Be kind."' in error
+    with release(paid, "Be kind.", key=keys_in(error)[0]):
         muster_world.result(task)
     assert paid == ["ann", "fee"]
 
@@ -124,12 +133,8 @@ def test_a_key_allows_new_instructions_which_a_check_reports(
 @pytest.mark.parametrize(
     ("level", "options", "after"),
     [
-        ("0.3", {}, ["cy", "bob"]),
-        ("0.2", {}, ["bob", "ann"]),
-        *(
-            ("0.3", {"key": name_of, "changed_prompt": "reuse"}, after)
-            for after in (["bob", "ann"], ["cy", "bob"], ["ann", "bob"])
-        ),
+        *(("0.2", {}, after) for after in (["bob", "ann"], ["cy", "bob"], ["ann", "cy"], ["bob"])),
+        ("0.3", {"changed_prompt": "reuse"}, ["cy", "dee"]),
     ],
 )
 def test_a_deployment_gives_no_customer_the_record_of_another(
@@ -137,40 +142,84 @@ def test_a_deployment_gives_no_customer_the_record_of_another(
 ) -> None:
     paid: list[str] = []
 
-    def version(names: list[str], wording: str, **given: Any) -> Agent:
+    def version(names: list[str], **given: Any) -> Agent:
         agent = Agent("desk", defaults=level)
 
         @agent.workflow
         async def refund(flow: Flow) -> None:
+            answers: list[str] = []
             for name in names:
-                await serve(name, paid, f"{wording} {name}." if level == "0.3" else wording, **given)
+                await serve(name, answers, **given)
+            await flow.step("report", paid.extend, answers)
             await flow.sleep("close", 3600)
+            paid.extend(answers)
 
         return agent
 
-    task = begin(muster_world, version(["ann", "bob"], "Help"))
-    with version(after, "Serve" if options else "Help", **options):
-        if after == ["ann", "bob"] or (after == ["bob", "ann"] and not options):
+    task = begin(muster_world, version(["ann", "bob"]))
+    with version(after, **options):
+        if set(after) <= {"ann", "bob"}:
             muster_world.result(task)
         else:
             held(muster_world, task)
     assert paid == ["ann", "bob"]
 
 
-def test_a_workflow_whose_deps_vary_resumes_at_level_0_2(muster_world: World) -> None:
+@pytest.mark.parametrize(("names", "fails"), [(["ann"], False), (["ann", "bob"], False), (["ann"], True)])
+def test_deps_may_vary_at_level_0_2_except_in_a_retry(muster_world: World, names: list[str], fails: bool) -> None:
     agent = Agent("desk", defaults="0.2")
-    clerk = pydantic_ai.Agent(TestModel(custom_output_text="Done."), deps_type=int, capabilities=[MusterDurability()])
-    request_ids = itertools.count()
+    paid: list[str] = []
+    replays = itertools.count()
 
     @agent.workflow
-    async def refund(flow: Flow) -> str:
-        result = await clerk.run("Refund.", deps=next(request_ids))
+    async def refund(flow: Flow) -> None:
+        replay = next(replays)
+        for name in names:
+            await serve(name, paid, connection=replay)
+        if fails and replay == 0:
+            raise ConnectionError
         await flow.sleep("close", 3600)
-        return result.output
 
     muster_world.start(agent)
-    assert muster_world.result(muster_world.client.submit("refund")) == "Done."
-    assert next(request_ids) == 2
+    task = muster_world.client.submit("refund")
+    if fails:
+        assert "the deps differ" in held(muster_world, task)
+    else:
+        muster_world.result(task)
+    assert paid == names
+    assert next(replays) > 1
+
+
+@pytest.mark.parametrize(
+    ("level", "key", "has_deps"), [("0.3", None, False), ("0.3", "shared", False), ("0.2", None, True)]
+)
+def test_a_replay_that_skips_a_customer_gives_no_record_to_the_next(
+    muster_world: World, level: Any, key: str | None, has_deps: bool
+) -> None:
+    agent = Agent("desk", defaults=level)
+    answers: dict[str, str] = {}
+
+    async def serve_one(name: str) -> None:
+        def pay() -> str:
+            return name
+
+        clerk = pydantic_ai.Agent[Any, str](TestModel(), tools=[pay], capabilities=[MusterDurability(key=key)])
+        answers[name] = (await clerk.run("Refund.", deps=name if has_deps else None)).output
+
+    @agent.capability
+    async def refunds() -> None:
+        for name in [each for each in ("ann", "bob") if each not in answers]:
+            await serve_one(name)
+            if has_deps:
+                raise NonRetryable("The mail was refused")
+
+    muster_world.start(agent)
+    task = muster_world.client.submit("refunds")
+    muster_world.until(lambda: muster_world.client.task(task)["status"] == "dead")
+    assert has_deps or "have the same" in str(muster_world.client.task(task))
+    muster_world.client.retry(task)
+    held(muster_world, task)
+    assert list(answers) == ["ann"]
 
 
 def test_a_check_reports_other_inputs_and_missing_fields(

@@ -2,6 +2,7 @@
 // in between, the next attempt finds the wait, and creates what is missing under the same idempotency key.
 
 import { inBackground } from '../../base/async/service.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { partitionOf } from '../../base/partitions.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -14,7 +15,7 @@ import { APPROVAL, REFUSAL } from '../../features/tasks/rules/reserved-keys.js';
 import type { Asked, Entry, WaitEntry } from '../../features/workflows/history.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import { isCancelledWithTree } from './cancelled-subtasks.js';
-import type { OpenWait } from './completions.js';
+import { isSameRequest, MAX_CHANGES, type OpenWait } from './completions.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 import type { ApprovalStep, TaskStep, VoteStep, WaitStep } from './step.js';
@@ -111,6 +112,11 @@ export class Registrar {
    */
   async create(wait: OpenWait): Promise<OpenWait | 'created' | 'unfinished' | 'nothing'> {
     const { host, view } = this.#deps;
+    if ((wait.entry.changes ?? 0) >= MAX_CHANGES)
+      throw InvalidInput(
+        `The question of approval '${wait.entry.target}'`,
+        `it has changed after each of ${MAX_CHANGES} answers. Compute what varies, such as the time, in a step or in once(), and replay the task`,
+      );
     const create = this.#creation(wait);
     if (create === undefined) return 'nothing';
     const created = await view.call(create).catch((error) => {
@@ -163,7 +169,7 @@ export class Registrar {
   async #termsOf(
     step: WaitStep,
     replaces: boolean,
-  ): Promise<Pick<WaitEntry, 'target' | 'inbox' | 'question' | 'asked'>> {
+  ): Promise<Pick<WaitEntry, 'target' | 'inbox' | 'question' | 'asked' | 'changes'>> {
     const { host, history, view } = this.#deps;
     switch (step.kind) {
       case 'sleep':
@@ -176,11 +182,15 @@ export class Registrar {
         await host.calls.storeOutput();
         return { question: step.question };
       case 'approval': {
+        const answers = [`${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
+        const asked = this.askedBy(step);
+        const open = history.progress.waits.get(step.name);
+        const dropsAnswer = !isSameRequest(open?.asked, asked) && (await view.observe(answers)).values.some(Boolean);
+        const changes = (open?.changes ?? 0) + Number(dropsAnswer);
         // An earlier request under this key must be neither answerable nor answered when the new one begins.
-        const earlier = [REQUESTED, `${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
         if (replaces || history.progress.requested.has(step.key))
-          await view.call(() => host.client.instance.ports.tasks.forget(host.id, earlier));
-        return { target: step.key, asked: this.askedBy(step) };
+          await view.call(() => host.client.instance.ports.tasks.forget(host.id, [REQUESTED, ...answers]));
+        return { target: step.key, asked, ...(changes > 0 && { changes }) };
       }
       default:
         return { target: await this.#targetOf(step) };

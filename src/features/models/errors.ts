@@ -27,10 +27,14 @@ export const StreamFailed = defineError(
 export const PromptChanged = defineError(
   'PROMPT_CHANGED',
   { status: 409, retryable: true },
-  (step: string, followsUndone?: boolean, difference?: string) =>
-    followsUndone
-      ? `Step '${step}' has run tools with a prompt that has changed since compensation, and asking again could repeat them. Cancel the task and submit another, or pass { changedPrompt: 'reuse' } to ai.model() to keep the recorded answers.`
-      : `The code no longer fits what step '${step}' recorded, and has been stopped${difference ? `: ${difference}` : ''}. Restoring the earlier code continues the task. If this is the same conversation in the same position, for example with new wording or the current time, keep its name and any key, and pass { key, changedPrompt: 'reuse' } to ai.model(): the key protects new tasks, and 'reuse' gives this task the record at the same position. If calls were added, removed or reordered, do that only where flow.patched() is true. If a retry skips finished conversations, let it make them again: they replay without effects.`,
+  (step: string, followsUndone?: boolean, difference?: string, keys?: string) => {
+    const remedy = keys
+      ? ` If a conversation is the same as a recorded one, for example with new wording or the current time, pass the key of that record to ai.model() in this task: ${keys}. Give it a key of your own in all other tasks.`
+      : '';
+    return followsUndone
+      ? `Step '${step}' has run tools with a prompt that has changed since compensation, and asking again could repeat them. Cancel the task and submit another.${remedy}`
+      : `The code no longer fits what step '${step}' recorded, and has been stopped${difference ? `: ${difference}` : ''}. Restoring the earlier code continues the task.${remedy} If calls were added, removed or reordered, do that only where flow.patched() is true. If a retry skips finished conversations, let it make them again: they replay without effects.`;
+  },
 );
 
 export const PriceUnknown = defineError(

@@ -105,6 +105,8 @@ export interface WaitEntry {
   /** For an event: the caller of the task may send it, as the answer to this question. */
   readonly question?: CallerQuestion;
   readonly asked?: Asked;
+  /** For an approval: how many answers in a row were dropped because the code then asked another question. */
+  readonly changes?: number;
   readonly undo?: true | undefined;
   /** The code of another step began it. */
   readonly nested?: true;

@@ -373,6 +373,7 @@ export const outlineResponse = z.strictObject({
   ),
   retry: retryPolicy.meta({ description: 'The retry policy of the task.' }),
   has_failed: z.boolean().meta({ description: 'An earlier attempt has failed or lost its agent.' }),
+  is_replayed: z.boolean().optional().meta({ description: 'The task has been replayed as a dead letter.' }),
 });
 export type Outline = z.output<typeof outlineResponse>;
 

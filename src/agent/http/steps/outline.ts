@@ -22,6 +22,7 @@ export async function outline(from: HostRequest): Promise<Outline> {
     steps: history === undefined ? [] : new StepNames(history.progress, capability).givenIn(stepsIn(history.progress)),
     retry: { max_attempts: task.max_attempts, ...policyOf({ message, offered }) },
     has_failed: task.failed_attempts + task.lost_attempts > 0,
+    ...(task.deaths ? { is_replayed: true } : {}),
   };
 }
 

@@ -2,7 +2,8 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from typing import NamedTuple, NoReturn
 
 from .._json import present
 from .._step_code import not_supported
@@ -12,10 +13,19 @@ from . import _exact
 from ._guessing import guess
 from ._history import History, prompt_changed
 from ._messages import digest_of, shown
-from ._records import Records, Start
+from ._records import Past, Records, Start, twin_step
+
+Mark = Callable[[str], Awaitable[object]]
+"""Records a step with this name."""
 
 _MAX_SHOWN = 4000
 """How much of a prompt is kept to show a difference."""
+
+
+class _Identified(NamedTuple):
+    start: Start
+    prompt: tuple[str, ...]
+    conversation: str
 
 
 class Conversations:
@@ -30,8 +40,8 @@ class Conversations:
         self._last: str | None = None
         self._counts: Counter[object] = Counter()
         self._numbers: Counter[str] = Counter()
-        self._prompts: dict[tuple[str, str], tuple[str, ...]] = {}
-        """By series and key."""
+        self._identified: dict[tuple[str, ...], _Identified] = {}
+        """By series and key, or else by series, request and `deps`."""
         self._unresolved: dict[Start, str | None] = {}
         """The runs without a conversation, and the digests of their first requests once these are known."""
 
@@ -48,15 +58,17 @@ class Conversations:
     def end(self, start: Start) -> None:
         self._unresolved.pop(start, None)
 
-    def release_key(self, start: Start) -> None:
-        """The run has failed, and the code may try again with another prompt."""
-        self._prompts.pop((start.series, start.keyed or ""), None)
+    def release_identity(self, start: Start) -> None:
+        """The run has failed, and the code may try again."""
+        self._identified = {own: each for own, each in self._identified.items() if each.start is not start}
 
     async def load(self) -> None:
         self._loading = self._loading or self.steps.spawn(self._load())
         await asyncio.shield(self._loading)
 
-    async def resolve(self, start: Start, request: str, instructions: str, *, reuses: bool) -> tuple[str, Json]:
+    async def resolve(
+        self, start: Start, request: str, instructions: str, *, reuses: bool, has_tools: bool, mark: Mark
+    ) -> tuple[str, Json]:
         """The conversation of a run, and the identity to record. `request`: a digest of its whole first request."""
         identity: Json = {
             "all": request,
@@ -70,16 +82,18 @@ class Conversations:
             "by": self.steps.attempt.task["capability"],
             "shown": {"messages": shown(start.prompt[:_MAX_SHOWN]), "instructions": shown(instructions[:_MAX_SHOWN])},
         }
-        if self._is_exact(start):
-            self.end(start)
-            self._require_unique_key(start, identity["instructions"])
-            past = _exact.find(self._records, start.series, identity, start.key, reuses=reuses)
-        else:
+        if not self._is_exact(start):
             past = await guess(self._records, self._unresolved, start, request, reuses=reuses)
-        if past is None:
-            return self._new_name(start.series), identity
-        past.claimed_by = request
-        return past.name, identity
+            return self._claim(past, start, request), identity
+        self.end(start)
+        own = (start.series, start.keyed) if start.keyed else (start.series, request, start.deps)
+        prompt = (start.messages, identity["instructions"], start.deps)
+        # Without tools, the answers to one prompt are interchangeable. Tools may act on a subject that it omits.
+        if (first := self._identified.get(own)) and (has_tools or first.prompt != prompt):
+            await self._refuse(first, mark)
+        name = self._claim(_exact.find(self._records, start.series, identity, start.key), start, request)
+        self._identified[own] = _Identified(start, prompt, name)
+        return name, identity
 
     def report(self, conversation: str, identity: Json, models: Sequence[Json]) -> None:
         """Tells a check how a run differs from its record. `models`: those without a stated price."""
@@ -92,7 +106,7 @@ class Conversations:
     def label(self, start: Start, what: str) -> str:
         """Identifies a run in the name of a step that may precede its first request."""
         same = (past.identity for past in self._records.own if past.identity["messages"] == start.messages)
-        is_taken = self._records.is_handler_retry and any(
+        is_taken = self._records.is_bound_to_deps(start) and any(
             each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same
         )
         if self._is_exact(start) or is_taken:
@@ -111,16 +125,23 @@ class Conversations:
     def _is_exact(self, start: Start) -> bool:
         return start.keyed is not None or self.steps.attempt.has_default("exact_conversations")
 
-    def _require_unique_key(self, start: Start, instructions: str) -> None:
-        """Only their order would tell runs with one key apart. The same run may be repeated."""
-        prompt = (start.messages, instructions, start.deps)
-        if start.keyed and self._prompts.setdefault((start.series, start.keyed), prompt) != prompt:
-            self._records.stop(
-                InvalidInput(
-                    "Two runs of an agent have the same key. Next: pass a function as `key` that names the subject of "
-                    "each run, such as `lambda run: run.deps.customer`."
-                )
+    async def _refuse(self, first: _Identified, mark: Mark) -> NoReturn:
+        # The replay of a handler's dead letter may skip the first run, and begin with the second.
+        if self.steps.versions is None and twin_step(first.conversation) not in self.steps.begun:
+            await mark(twin_step(first.conversation))
+        same = "key" if first.start.keyed else "request, tools and `deps`"
+        self._records.stop(
+            InvalidInput(
+                f"Two runs of an agent have the same {same}. Next: pass a function as `key` that names the subject of "
+                "each run, such as `lambda run: run.deps.customer`."
             )
+        )
+
+    def _claim(self, past: Past | None, start: Start, request: str) -> str:
+        if past is None:
+            return self._new_name(start.series)
+        past.claimed_by = request
+        return past.name
 
     def _new_name(self, series: str) -> str:
         while True:

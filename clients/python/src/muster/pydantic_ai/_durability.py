@@ -154,8 +154,8 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     `name` numbers the conversations of this agent separately, as 'model <name> 1'. `retry` overrides the task's retry
     policy for model calls. `emit` says whether answers and tool results go to the task's stream; by default, only those
     of streamed runs do. `prices` are in USD per million tokens, by model name. `approvals` has the terms of the
-    approvals of each tool. With `changed_prompt='reuse'`, a run whose prompt has changed keeps the record at its
-    position. `models` registers further models that a run may select.
+    approvals of each tool. With defaults 0.2 and `changed_prompt='reuse'`, a run without a key keeps the record at its
+    position if its prompt has changed. `models` registers further models that a run may select.
     """
 
     engine_spec: ClassVar[DurabilityEngineSpec] = DurabilityEngineSpec(
@@ -247,7 +247,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             with replay_scope():
                 return await super().wrap_run(ctx, handler=handler)
         except Exception:
-            conversations.release_key(start)
+            conversations.release_identity(start)
             raise
         finally:
             del state.runs[ctx.run_id]

@@ -1,84 +1,64 @@
 """Finds the record of a run without guessing. src/ai/exact-matcher.ts has the same rule.
 
 Invariant: a conversation is a step. Its identity is its key, or else its exact first request and its `deps`. A
-conversation without a record is held while a recorded one has not been reached, since it could be an edit of it.
+conversation without a record is held while a recorded one has not been reached, since it could be an edit of it. An
+identity is unique, since only their order would tell two such conversations apart.
 """
 
 import json
 from collections.abc import Mapping
 from typing import Any
 
-from ._history import prompt_changed
 from ._records import Past, Records, identity_step
-from ._subject import has_other_subject
 
 Identity = Mapping[str, Any]
 
+_AMBIGUOUS = "a second run had the same key or request, so neither identifies this record"
 _CONTEXT = 6
 """How many words are shown on each side of the first difference."""
 
 
-def find(records: Records, series: str, identity: Identity, key: str, *, reuses: bool) -> Past | None:
+def find(records: Records, series: str, identity: Identity, key: str) -> Past | None:
     """None: the run is new, and starts only once the code has reached the recorded ones."""
-    past = _recorded(records, series, identity, key, reuses)
+    unclaimed = [past for past in records.unclaimed if past.series == series]
+    if key.startswith("#") and (named := [past for past in unclaimed if past.key == key]):
+        return named[0]
+    past = _recorded(unclaimed, identity)
+    if past is not None and records.is_ambiguous(past):
+        records.stop(records.changed(past, _AMBIGUOUS))
     # Other code may have taken the place of a run that has no answer yet.
     if past is None or not (past.is_answered or past.has_acted):
-        for other in sorted(records.unclaimed, key=lambda each: each.series != series):
-            if not _may_skip(records, other, identity):
-                doubt = prompt_changed(f"model {other.name}", _mismatch(other, series, identity))
-                records.history.assume(doubt, [identity_step(other.name)])
-    elif past.follows_undone and not reuses and (changed := difference(past.identity, identity)):
-        records.stop(prompt_changed(f"model {past.name}", f"after compensation, {changed}"))
+        others = sorted(records.unclaimed, key=lambda each: each.series != series)
+        if unreached := [other for other in others if not _may_skip(records, other, identity)]:
+            first = unreached[0]
+            doubt = records.changed(
+                first, _AMBIGUOUS if records.is_ambiguous(first) else _mismatch(first, series, identity)
+            )
+            records.history.assume(doubt, [identity_step(other.name) for other in unreached])
+    elif past.follows_undone and (changed := difference(past.identity, identity)):
+        records.stop(records.changed(past, f"after compensation, {changed}"))
     return past
 
 
-def _recorded(records: Records, series: str, identity: Identity, key: str, reuses: bool) -> Past | None:
+def _recorded(unclaimed: list[Past], identity: Identity) -> Past | None:
     def equal(among: list[Past], *fields: str) -> list[Past]:
         return [
             past for past in among if all(past.identity.get(name, identity[name]) == identity[name] for name in fields)
         ]
 
-    unclaimed = [past for past in records.unclaimed if past.series == series]
     keyed = [past for past in unclaimed if _have_keys(past.identity, identity)]
     # Either side may lack the key: the run has gained it, or a rollback has removed it.
     others = [past for past in unclaimed if past not in keyed]
     found = equal(keyed, "keyed", "uses") or equal(others, "all", "deps")
-    if not found and reuses:
-        for past in equal([each for each in records.reused if each.series == series], "all", "deps"):
-            reordered = "the order of the runs has changed, so 'reuse' gave this record to another one"
-            records.stop(prompt_changed(f"model {past.name}", reordered))
-        found = equal(others if "keyed" in identity else equal(others, "deps"), "ordinal")
-        for past in found:
-            _verify_reuse(records, past, identity, key)
-        records.reused.extend(found)
     return min(found, key=lambda past: abs(past.identity["repeats"] - identity["repeats"]), default=None)
-
-
-def _verify_reuse(records: Records, past: Past, identity: Identity, key: str) -> None:
-    step = f"model {past.name}"
-    others = [each.identity for each in records.own if each is not past and each.series == past.series]
-    deps = identity["deps"]
-    has_foreign_deps = past.identity.get("deps", deps) != deps and any(each.get("deps") == deps for each in others)
-    texts = [_text_of(each) for each in others if "shown" in each]
-    # Release 0.2 recorded no text.
-    is_comparable = "shown" in past.identity and not past.follows_undone
-    if has_foreign_deps or (
-        is_comparable and has_other_subject(_text_of(identity), key, _text_of(past.identity), texts)
-    ):
-        other = "'reuse' does not apply, because the new run seems to have another subject"
-        records.stop(prompt_changed(step, f"{difference(past.identity, identity)}. {other}"))
-    # The run that owns the record may still follow.
-    records.history.assume(prompt_changed(step), [records.last or past.last])
-
-
-def _text_of(identity: Identity) -> str:
-    return " ".join(identity["shown"].values())
 
 
 def _may_skip(records: Records, past: Past, identity: Identity) -> bool:
     """The retry of a handler may omit finished work, if the new conversation cannot repeat its tools."""
     if not past.is_answered and not past.has_acted:
         return True
+    if records.is_ambiguous(past):
+        return False
     is_passed = any(each.claimed_by for each in records.own[records.own.index(past) :])
     if records.steps.versions is not None or not (is_passed or records.is_handler_retry):
         return False

@@ -21,15 +21,17 @@ _HARMLESS = (f"{BOOKKEEPING}get_", "#timer")
 """Timers and the listings of toolsets have no effect, and a recorded run may not continue without them."""
 
 
-def prompt_changed(step: str, difference: str | None = None, *, retryable: bool = True) -> MusterError:
+def prompt_changed(step: str, difference: str | None = None, keys: str = "", *, retryable: bool = True) -> MusterError:
     """A task is deferred with this error, since another agent may still have the earlier code."""
+    remedy = keys and (
+        " If a run is the same as a recorded one, for example with new wording or the current time, let the `key` of "
+        f"MusterDurability be that of the record in this task: {keys}. Give it a key of your own in all other tasks."
+    )
     return MusterError(
         f"The code no longer fits what step '{step}' recorded, and has been stopped"
-        f"{f': {difference}' if difference else ''}. Next: restore the earlier code, which continues the task. If this "
-        "is the same conversation, for example with new wording or the current time, keep its name and any key, and "
-        "use MusterDurability(key=..., changed_prompt='reuse'): the key protects new tasks, and 'reuse' gives this "
-        "task the record at the same position. If runs were added, removed or reordered, do that only where "
-        "flow.patched() is true. If a retry skips finished runs, let it make them again: they replay without effects.",
+        f"{f': {difference}' if difference else ''}. Next: restore the earlier code, which continues the task.{remedy} "
+        "If runs were added, removed or reordered, do that only where flow.patched() is true. If a retry skips "
+        "finished runs, let it make them again: they replay without effects.",
         code="PROMPT_CHANGED",
         retryable=retryable,
     )
@@ -40,6 +42,8 @@ class History:
         self.workflow: str = outline["workflow"]
         self.retry: Mapping[str, Any] = outline["retry"]
         self.has_failed: bool = outline["has_failed"]
+        self.is_retry: bool = self.has_failed or outline.get("is_replayed", False)
+        """Also in the replay of a dead letter."""
         self.steps: dict[str, Mapping[str, Any]] = {
             step["name"]: {**step, "place": place} for place, step in enumerate(outline["steps"])
         }

@@ -12,13 +12,22 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from .._steps import Steps
-from ._history import BOOKKEEPING, History
+from ..errors import MusterError
+from ._history import BOOKKEEPING, History, prompt_changed
+from ._messages import digest_of
 
 _STEP = re.compile(r"(?:#approval \d+:)?(model|tool \S+|approve \S+|check run) (.*?\d+)(?:\.(\d+))?(?:/\d+)?")
+_MAX_NAMED = 10
+"""How many records an error names."""
 
 
 def identity_step(conversation: str) -> str:
     return f"{BOOKKEEPING}run {conversation}/1"
+
+
+def twin_step(conversation: str) -> str:
+    """Marks a conversation whose identity a second one had too."""
+    return f"{BOOKKEEPING}twin {conversation}/1"
 
 
 @dataclass(frozen=True, eq=False)
@@ -60,6 +69,13 @@ class Past:
     expects_more: bool = True
     claimed_by: str | None = None
     """The digest of the request that has received it."""
+    claimed_with: str | None = None
+    """The digest of the `deps` of that run, if it has guessed."""
+
+    @property
+    def key(self) -> str:
+        """Names this record, and gives it to a run whatever its request."""
+        return f"#{digest_of([self.name, self.identity['all']])[:12]}"
 
     @property
     def series(self) -> str:
@@ -72,8 +88,6 @@ class Records:
         self.history = history
         self.by_name: dict[str, Past] = {}
         self.by_step: dict[str, Past] = {}
-        self.reused: list[Past] = []
-        """Those that another request has taken by their position."""
         self.last: str | None = None
         """The last step that code which follows the history reaches."""
         for name, step in history.steps.items():
@@ -99,6 +113,21 @@ class Records:
         # The API of release 0.2 sends no roles.
         role = self.history.steps[step].get("role")
         return step.startswith("#timer") or (role == "bookkeeping" if role else step.startswith(BOOKKEEPING))
+
+    def changed(self, past: Past, difference: str | None = None, *, retryable: bool = True) -> MusterError:
+        """The code does not fit a record. The error has its key, and those of the records that are still unreached."""
+        named = [past, *(each for each in self.unclaimed if each is not past)][:_MAX_NAMED]
+        keys = ", ".join(f"'{each.key}' for 'model {each.name}'" for each in named)
+        return prompt_changed(f"model {past.name}", difference, keys, retryable=retryable)
+
+    def is_ambiguous(self, past: Past) -> bool:
+        return twin_step(past.name) in self.history.steps
+
+    def is_bound_to_deps(self, start: Start) -> bool:
+        """Whether other `deps` mean another run. Otherwise they may only vary between replays, as a request id does."""
+        return self.history.is_retry or any(
+            (past.identity["messages"], past.identity.get("deps")) == (start.messages, start.deps) for past in self.own
+        )
 
     def stop(self, error: Exception) -> NoReturn:
         self.steps.attempt.fail(error)

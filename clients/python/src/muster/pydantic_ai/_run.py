@@ -114,9 +114,8 @@ class Run:
     async def call_model(self, request: ModelRequestParams, is_streamed: bool, body: Body) -> Any:
         settings, parameters = request.model_settings, request.model_request_parameters
         instructions, model = instructions_of(request.messages), request.run_context.model.model_name
-        await self._identify(
-            [instructions, schemas_of(parameters), settings, model], instructions, request.run_context.model
-        )
+        first = [instructions, schemas_of(parameters), settings, model]
+        await self._identify(first, instructions, request.run_context.model, has_tools=bool(parameters.function_tools))
         assert self._conversation is not None
         self._conversations.require_calls(self._conversation, self._round)
         self._round += 1
@@ -278,22 +277,25 @@ class Run:
                 return True
         return bool(edits) and ToolApproved(override_args={**arguments, **edits})
 
-    async def _identify(self, request: Any, instructions: str, model: object) -> None:
+    async def _identify(self, request: Any, instructions: str, model: object, *, has_tools: bool) -> None:
         """Finds the conversation when it is first needed."""
         async with self._identifying:
             if self._conversation is not None:
                 return
             digest, reuses = digest_of([self._start.messages, request]), self._options.changed_prompt == "reuse"
             self._conversation, identity = await self._conversations.resolve(
-                self._start, digest, instructions, reuses=reuses
+                self._start, digest, instructions, reuses=reuses, has_tools=has_tools, mark=self._mark
             )
             if self._steps.attempt.is_checked:
                 self._conversations.report(self._conversation, identity, unpriced(model, self._options.prices))
 
-            async def record() -> Json:
-                return {"prompt": identity}
+            await self._mark(identity_step(self._conversation), prompt=identity)
 
-            await self._step(identity_step(self._conversation), "bookkeeping", record)
+    async def _mark(self, step: str, **fields: Json) -> None:
+        async def record() -> Json:
+            return fields
+
+        await self._step(step, "bookkeeping", record)
 
     async def _continue_answer(self, ctx: RunContext[Any]) -> None:
         """A run may begin with the tool calls at the end of its message history. They form its first round."""
@@ -301,7 +303,7 @@ class Run:
             self._round = 1
             answers = [message for message in ctx.messages if isinstance(message, ModelResponse)]
             self._calls = [call.tool_call_id for call in answers[-1].tool_calls] if answers else []
-        await self._identify(None, "", ctx.model)
+        await self._identify(None, "", ctx.model, has_tools=True)
 
     async def _step(self, name: str, role: str, body: Callable[[], Awaitable[Json]], **fields: Any) -> Json:
         has_run = False

@@ -5,11 +5,9 @@ wrong: reworded instructions look like those for another customer. _exact.py rep
 """
 
 import logging
-from typing import NoReturn
 
 from ..._loop import pause
 from ...errors import MusterError
-from .._history import prompt_changed
 from .._records import Past, Records, Start, identity_step
 
 _RIVAL_POLLS = 200
@@ -41,6 +39,8 @@ class _Matcher:
         await self._await_rivals(start, request)
         del self._unresolved[start]
         past = self._recorded(start, request, reuses)
+        if past is not None:
+            self._guard_deps(past, start)
         if past is None:
             self._guard_new(start)
             if similar := [each for each in self._records.unclaimed if each.identity["messages"] == start.messages]:
@@ -70,7 +70,7 @@ class _Matcher:
 
     def _recorded(self, start: Start, request: str, reuses: bool) -> Past | None:
         series = [past for past in reversed(self._records.own) if past.series == start.series]
-        if self._records.is_handler_retry:
+        if self._records.is_bound_to_deps(start):
             series = [past for past in series if _has_deps(past, start)]
         similar = [past for past in series if past.identity["messages"] == start.messages]
         rivals = {(known, other.repeats) for other, known in self._unresolved.items()}
@@ -87,7 +87,7 @@ class _Matcher:
         for past in copies:
             # It was taken for an edit of this very request.
             if past.claimed_by not in (None, request):
-                self._stop(f"model {past.name}")
+                self._records.stop(self._doubt(past))
         asked = {known for known, _ in rivals}
         edits = (
             past
@@ -104,8 +104,20 @@ class _Matcher:
         # The retry of a handler often skips the work that it has done, and continues with similar work.
         if self._records.is_handler_retry and not (is_last and edited.expects_more):
             return None
-        self._records.history.assume(self._doubt(f"model {edited.name}"), [self._records.last or edited.last])
+        self._records.history.assume(self._doubt(edited), [self._records.last or edited.last])
         return edited
+
+    def _guard_deps(self, past: Past, start: Start) -> None:
+        """If one run has kept its `deps`, they do not vary between replays, and a run with other `deps` is new."""
+        past.claimed_with = start.deps
+        claimed = [
+            each for each in self._records.own if each.claimed_with and each.identity["messages"] == start.messages
+        ]
+        changed = [each for each in claimed if each.identity.get("deps", each.claimed_with) != each.claimed_with]
+        if changed and any(each.identity.get("deps") == each.claimed_with for each in claimed):
+            self._records.stop(self._doubt(changed[0], "the deps differ"))
+        if past in changed:
+            self._records.history.assume(self._doubt(past, "the deps differ"), [self._records.last or past.last])
 
     def _guard_new(self, start: Start) -> None:
         if not self._had_passed(start):
@@ -113,7 +125,7 @@ class _Matcher:
             for past in unclaimed:
                 if past.has_acted and (past.series == start.series or past.identity["messages"] == start.messages):
                     self._records.history.assume(
-                        self._doubt(f"model {past.name}", None if _has_deps(past, start) else "the deps differ"),
+                        self._doubt(past, None if _has_deps(past, start) else "the deps differ"),
                         [identity_step(past.name)],
                     )
             # Later steps may have used an answer that this run would replace.
@@ -126,15 +138,12 @@ class _Matcher:
             if self._records.is_incidental(step) or self._records.by_step.get(step) in answered:
                 continue
             if self._records.history.precedes(answered[0].last, step):
-                self._records.history.assume(self._doubt(f"model {answered[0].name}"), [step])
+                self._records.history.assume(self._doubt(answered[0]), [step])
             return
 
-    def _doubt(self, step: str, difference: str | None = None) -> MusterError:
+    def _doubt(self, past: Past, difference: str | None = None) -> MusterError:
         # Such a handler has probably asked something else without any deployment, so waiting would not help.
-        return prompt_changed(step, difference, retryable=not self._records.is_handler_retry)
-
-    def _stop(self, step: str) -> NoReturn:
-        self._records.stop(self._doubt(step))
+        return self._records.changed(past, difference, retryable=not self._records.is_handler_retry)
 
     def _had_passed(self, start: Start) -> bool:
         return start.reached is None or self._records.last is None or self._records.last in start.reached
