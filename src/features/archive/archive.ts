@@ -9,10 +9,11 @@ import type { RecoveryStore, TaskFacts } from '../recovery/store.js';
 import type { Purge, Reviewed } from '../retention/contract.js';
 import type { TaskStore } from '../tasks/store.js';
 import { Marks } from './marks.js';
+import { unpack } from './packing.js';
 import { ArchiveTables, type ExpiredTree } from './postgres-store.js';
 import { ArchiveReader } from './reader.js';
-import { type TaskLine, TOO_LARGE, unpack } from './record.js';
-import { type Claim, RedisTrees, type WholeTree } from './redis-trees.js';
+import type { TaskLine } from './record.js';
+import { type Claim, type ReadTree, RedisTrees, type WholeTree } from './redis-trees.js';
 import { toRow } from './rows.js';
 import type { Archive, Archiving } from './store.js';
 import { rowsOfRecord } from './terms.js';
@@ -72,13 +73,16 @@ export class PostgresArchive implements Archive {
   async catchUp(root: string): Promise<void> {
     const { recovery } = this.#deps;
     const tasks = await this.#storedTasks(root);
-    const facts = await Promise.all(tasks.map(({ id }) => recovery.facts(id)));
+    const facts: (TaskFacts | undefined)[] = [];
+    for (let from = 0; from < tasks.length; from += PAGE)
+      facts.push(...(await Promise.all(tasks.slice(from, from + PAGE).map(({ id }) => recovery.facts(id)))));
     if (!(await this.holds(root)) && !isOutdated(tasks, facts)) return;
     // The mark makes the next pass continue here, if this one is interrupted.
     await this.#trees.reserve(root, root, true);
     // Ending the tasks removes them from the queues, timers and limits.
-    for (const { id, outcome } of tasks.toSorted((a, b) => Number(a.fields.finished_at) - Number(b.fields.finished_at)))
-      await recovery.conclude(id, JSON.parse(outcome!));
+    const ends = tasks.map((task) => ({ task, at: Number(task.fields.finished_at) }));
+    for (const { task } of ends.sort((a, b) => a.at - b.at))
+      await recovery.conclude(task.id, JSON.parse(task.outcome!));
     await this.reader.restore(root);
   }
 
@@ -111,25 +115,24 @@ export class PostgresArchive implements Archive {
     const { loss, stage } = await this.#deps.recovery.check();
     if (loss !== undefined && pausesWork(stage)) return { trees: 0, tasks: 0, skipped: [], more: false };
     const skipped = shared.map((root) => ({ root, why: 'one of its runs also has tasks of another tree' }));
-    let batch: { claim: Claim; tree: WholeTree }[] = [];
+    let batch: ReadTree[] = [];
     let [trees, tasks, size] = [0, 0, 0];
     const flush = async (): Promise<void> => {
-      const stored = await this.tables.put(
-        await Promise.all(batch.map(({ claim, tree }) => toRow(claim, tree, now, keepsAnswers))),
-      );
+      const stored = await this.tables.put(await Promise.all(batch.map((read) => toRow(read, now, keepsAnswers))));
       for (const { tree } of await this.#trees.delete(batch.filter(({ claim }) => stored.has(claim.root)))) {
         trees += 1;
         tasks += tree.tasks.length;
       }
       [batch, size] = [[], 0];
     };
-    for await (const { claim, tree, bytes } of this.#trees.read(claims)) {
-      if (tree === undefined) {
-        await this.#trees.skip(claim);
-        skipped.push({ root: claim.root, why: TOO_LARGE });
-      } else if (await this.#isSettled(claim, tree)) {
-        batch.push({ claim, tree: await this.#withCancellations(tree) });
-        size += bytes;
+    for await (const read of this.#trees.read(claims)) {
+      if ('why' in read) {
+        await this.#trees.skip(read.claim);
+        skipped.push({ root: read.claim.root, why: read.why });
+      } else if (await this.#isSettled(read.claim, read.tree)) {
+        await this.#addCancellations(read.tree);
+        batch.push(read);
+        size += read.bytes;
         if (size >= BATCH_BYTES) await flush();
       }
     }
@@ -149,9 +152,8 @@ export class PostgresArchive implements Archive {
     return dead.length === 0 || (await this.#deps.tasks.unpublishedDeadLetters(dead)).length === 0;
   }
 
-  async #withCancellations(whole: WholeTree): Promise<WholeTree> {
-    if (whole.tree.cancelled === undefined) return whole;
-    const tasks = [];
+  async #addCancellations(whole: WholeTree): Promise<void> {
+    if (whole.tree.cancelled === undefined) return;
     for (let from = 0; from < whole.tasks.length; from += PAGE) {
       const some = whole.tasks.slice(from, from + PAGE);
       const found = await this.#deps.tasks.covered(
@@ -159,9 +161,8 @@ export class PostgresArchive implements Archive {
         some.map(({ id }) => id),
       );
       const covered = new Map(found.map((task) => [task.id, task]));
-      tasks.push(...some.map((task) => ({ ...task, covered: covered.get(task.id) })));
+      for (const task of some) task.covered = covered.get(task.id);
     }
-    return { ...whole, tasks };
   }
 
   async *expire({ before, dryRun, drained }: Purge): AsyncGenerator<Reviewed> {

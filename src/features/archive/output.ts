@@ -6,8 +6,8 @@ import { isUnder } from '../output/rules.js';
 import { type OutputPage, PAGE_BYTES, PAGE_RECORDS, type ReadQuery, type Unreadable } from '../output/store.js';
 import type { OutputLine, TreeRecord } from './record.js';
 
-/** The position of the last item of a record. */
-export const positionOf = (record: string): string => record.slice(0, record.indexOf(' '));
+/** The position of the last item of a record. It is converted, because a slice would keep the record on the heap. */
+export const positionOf = (record: string): string => String(BigInt(record.slice(0, record.indexOf(' '))));
 
 /**
  * Separates the chunks that MUSTER_STREAM_RETENTION_MS applies to, by the rule of output/sweep.lua. `lasting` is the
@@ -53,7 +53,8 @@ export const joinOutput = (earlier: readonly OutputLine[], later: readonly Outpu
 
 interface Entry {
   readonly last: number;
-  readonly record: string;
+  /** Of its record in the line. */
+  readonly index: number;
   readonly line: OutputLine;
 }
 
@@ -68,7 +69,7 @@ export class ArchivedOutput {
     this.#lines = new Map(lines.map((line) => [`${line.channel} ${line.id}`, line]));
     this.#pathOf = pathOf;
     for (const line of lines) {
-      const own = line.records.map((record) => ({ last: Number(positionOf(record)), record, line }));
+      const own = Array.from(line.records, (record, index) => ({ last: Number(positionOf(record)), index, line }));
       const tree = `${line.channel} #${line.fields.root ?? splitTaskId(line.id).run}`;
       const all = this.#entries.get(tree) ?? [];
       for (const entry of own) all.push(entry);
@@ -93,16 +94,20 @@ export class ArchivedOutput {
     for (const end = Math.min(entries.length, at + PAGE_RECORDS); at < end && bytes < PAGE_BYTES; at++) {
       const entry = entries[at]!;
       const task = entry.line.id;
+      const record = recordOf(entry);
       if ((root === undefined || id === root || isUnder(id, task, this.#pathOf(task))) && !isDiscarded(entry))
-        shown.push(`${task} ${droppedBefore(entry)} ${entry.record}`);
+        shown.push(`${task} ${droppedBefore(entry)} ${record}`);
       next = entry.last;
-      bytes += entry.record.length;
+      bytes += record.length;
     }
     return toPage([`${next} ${Number(at < entries.length)}`, ...shown].join('\n'));
   }
 }
 
-function headerOf({ record }: Entry) {
+const recordOf = ({ line, index }: Entry): string => line.records.at(index)!;
+
+function headerOf(entry: Entry) {
+  const record = recordOf(entry);
   const [, count, , number, segment] = record.slice(0, record.indexOf('\n')).split(' ');
   return { count, number, segment };
 }

@@ -3,6 +3,8 @@
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import type { Tables, Version } from '../../base/postgres/tables.js';
 import type { ListedRun, RunCursor } from '../tasks/store-types.js';
+import { type FirstPieces, firstPieces, initial, PackedColumns } from './columns.js';
+import type { Packed } from './packing.js';
 import type { TreeRow } from './rows.js';
 import type { RunQuery, RunRow } from './terms.js';
 
@@ -68,6 +70,15 @@ const VERSIONS: readonly Version[] = [
   (schema) => `
     ALTER TABLE ${schema}.archived_runs ADD COLUMN has_tenant_terms boolean NOT NULL DEFAULT false;
     CREATE INDEX ON ${schema}.archived_runs (part, root) WHERE NOT has_tenant_terms`,
+  (schema) => `
+    CREATE UNLOGGED TABLE ${schema}.archived_pieces (
+      root text COLLATE "C" NOT NULL,
+      part smallint NOT NULL,
+      number integer NOT NULL,
+      piece bytea NOT NULL,
+      PRIMARY KEY (root, part, number)
+    );
+    ALTER TABLE ${schema}.archived_pieces ALTER piece SET STORAGE EXTERNAL`,
 ];
 
 /** The term of every run. */
@@ -79,6 +90,7 @@ const MAX_COUNTED = 1000;
 
 /** The number of records that addTenantTerms() reads. */
 const TREES_PER_UPGRADE = 25;
+const RUNS_PER_INSERT = 1000;
 
 export interface FoundRun extends RunCursor {
   readonly root: string;
@@ -95,9 +107,9 @@ export interface ExpiredTree {
 }
 
 export interface PackedTree {
-  readonly record: Buffer;
-  readonly output: Buffer | null;
-  readonly chunks: Buffer | null;
+  readonly record: Packed;
+  readonly output: Packed | null;
+  readonly chunks: Packed | null;
 }
 
 const storedRun = (run: RunRow) => ({ ...run, listed: JSON.stringify(run.listed), terms: [ANY, ...run.terms] });
@@ -106,11 +118,13 @@ export class ArchiveTables {
   readonly #tables: Tables;
   readonly #schema: string;
   readonly #part: number;
+  readonly #columns: PackedColumns;
 
   constructor(postgres: Postgres, partition: number) {
     this.#tables = postgres.tables('archive', VERSIONS);
     this.#schema = this.#tables.schema;
     this.#part = partition;
+    this.#columns = new PackedColumns(postgres, partition);
   }
 
   /** Resolves to the roots that were stored. A tree that another process has read later is left as it is. */
@@ -130,42 +144,48 @@ export class ArchiveTables {
           part,
           JSON.stringify(rows.map((row) => row.columns)),
           rows.map((row) => row.columns.root),
-          rows.map((row) => row.record),
-          rows.map((row) => row.output),
+          rows.map((row) => initial(row.record)),
+          rows.map((row) => initial(row.output)),
         ],
       );
       const roots = new Set(written.map(({ root }) => root));
       const stored = rows.filter((row) => roots.has(row.columns.root));
-      const runs = stored.flatMap(({ columns: { root }, runs }) => runs.map((run) => ({ ...storedRun(run), root })));
+      const runs = stored.flatMap(({ columns: { root }, runs }) => runs.map((run) => ({ run, root })));
       await this.#deleteParts(
         query,
         [...roots],
-        runs.map(({ run }) => run),
+        runs.map(({ run }) => run.run),
       );
       const chunked = stored.filter(({ chunks }) => chunks !== null);
-      await query(
-        `WITH chunks AS (
-          INSERT INTO ${schema}.archived_chunks (part, root, finished_at, chunks)
-          SELECT $1::smallint, * FROM unnest($3::text[], $4::bigint[], $5::bytea[])
-        ), runs AS (
-          INSERT INTO ${schema}.archived_runs
-          SELECT run, $1, root, at, listed, facts, terms, text, true
-          FROM jsonb_populate_recordset(NULL::${schema}.archived_runs, $2) RETURNING run, at, terms
-        ) INSERT INTO ${schema}.archived_terms SELECT unnest(terms), $1, at, run FROM runs`,
-        [
-          part,
-          JSON.stringify(runs),
-          chunked.map((row) => row.columns.root),
-          chunked.map((row) => row.columns.finished_at),
-          chunked.map((row) => row.chunks),
-        ],
-      );
+      if (chunked.length > 0)
+        await query(
+          `INSERT INTO ${schema}.archived_chunks (part, root, finished_at, chunks)
+          SELECT $1::smallint, * FROM unnest($2::text[], $3::bigint[], $4::bytea[])`,
+          [
+            part,
+            chunked.map((row) => row.columns.root),
+            chunked.map((row) => row.columns.finished_at),
+            chunked.map((row) => initial(row.chunks)),
+          ],
+        );
+      for (let from = 0; from < runs.length; from += RUNS_PER_INSERT) {
+        const some = runs.slice(from, from + RUNS_PER_INSERT).map(({ run, root }) => ({ ...storedRun(run), root }));
+        await query(
+          `WITH runs AS (
+            INSERT INTO ${schema}.archived_runs
+            SELECT run, $1::smallint, root, at, listed, facts, terms, text, true
+            FROM jsonb_populate_recordset(NULL::${schema}.archived_runs, $2) RETURNING run, at, terms
+          ) INSERT INTO ${schema}.archived_terms SELECT unnest(terms), $1, at, run FROM runs`,
+          [part, JSON.stringify(some)],
+        );
+      }
+      for (const row of stored) await this.#columns.complete(query, row.columns.root, row);
       return roots;
     });
   }
 
   /** Adds the terms of tenants to some trees that an earlier version stored. Resolves to whether there were any. */
-  async addTenantTerms(rowsOf: (record: Buffer) => Promise<readonly RunRow[]>): Promise<boolean> {
+  async addTenantTerms(rowsOf: (record: Packed) => Promise<readonly RunRow[]>): Promise<boolean> {
     const [schema, part] = [this.#schema, this.#part];
     const due = await this.#tables.query<{ root: string }>(
       `SELECT DISTINCT root FROM ${schema}.archived_runs WHERE part = $1 AND NOT has_tenant_terms
@@ -175,12 +195,13 @@ export class ArchiveTables {
     if (due.length === 0) return false;
     const roots = due.map(({ root }) => root);
     await this.#tables.transaction(async (query) => {
-      const trees = await query<{ record: Buffer }>(
-        `SELECT record FROM ${schema}.archived_trees WHERE part = $1 AND root = ANY($2) ORDER BY root FOR UPDATE`,
+      const trees = await query<FirstPieces>(
+        `SELECT ${firstPieces('record')} FROM ${schema}.archived_trees
+        WHERE part = $1 AND root = ANY($2) ORDER BY root FOR UPDATE`,
         [part, roots],
       );
       let runs: readonly RunRow[] = [];
-      for (const { record } of trees) runs = runs.concat(await rowsOf(record));
+      for (const tree of trees) runs = runs.concat(await rowsOf(this.#columns.read(query, tree, 'record')!));
       await query(
         `WITH runs AS (
           UPDATE ${schema}.archived_runs AS old SET listed = given.listed, facts = given.facts, terms = given.terms
@@ -226,22 +247,30 @@ export class ArchiveTables {
     return new Map(rows.map(({ name, ...tree }) => [name, tree]));
   }
 
-  async records(roots: readonly string[]): Promise<(Buffer | undefined)[]> {
-    const rows = await this.#tables.query<{ root: string; record: Buffer }>(
-      `SELECT root, record FROM ${this.#schema}.archived_trees WHERE part = $1 AND root = ANY($2)`,
+  async records(roots: readonly string[]): Promise<(Packed | undefined)[]> {
+    const { query } = this.#tables;
+    const rows = await query<FirstPieces>(
+      `SELECT ${firstPieces('record')} FROM ${this.#schema}.archived_trees WHERE part = $1 AND root = ANY($2)`,
       [this.#part, roots],
     );
-    const found = new Map(rows.map(({ root, record }) => [root, record]));
+    const found = new Map(rows.map((row) => [row.root, this.#columns.read(query, row, 'record')!]));
     return roots.map((root) => found.get(root));
   }
 
   async whole(root: string): Promise<PackedTree | undefined> {
-    const [row] = await this.#tables.query<PackedTree>(
-      `SELECT record, output, chunks FROM ${this.#schema}.archived_trees LEFT JOIN ${this.#schema}.archived_chunks
-      USING (root, part) WHERE part = $1 AND root = $2`,
+    const { query } = this.#tables;
+    const [row] = await query<FirstPieces>(
+      `SELECT ${firstPieces('record', 'output', 'chunks')} FROM ${this.#schema}.archived_trees
+      LEFT JOIN ${this.#schema}.archived_chunks USING (root, part) WHERE part = $1 AND root = $2`,
       [this.#part, root],
     );
-    return row;
+    return (
+      row && {
+        record: this.#columns.read(query, row, 'record')!,
+        output: this.#columns.read(query, row, 'output'),
+        chunks: this.#columns.read(query, row, 'chunks'),
+      }
+    );
   }
 
   /** Records that the tree runs again, so that this copy does not take its place if Redis loses it. */

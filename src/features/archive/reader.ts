@@ -8,8 +8,9 @@ import { systemClock } from '../../base/time/clock.js';
 import type { RecoveryStore } from '../recovery/store.js';
 import type { Location, Marks } from './marks.js';
 import { ArchivedOutput, joinOutput } from './output.js';
+import { unpack } from './packing.js';
 import type { ArchiveTables, PackedTree } from './postgres-store.js';
-import { type OutputLine, toRecord, unpack } from './record.js';
+import { type OutputLine, toRecord } from './record.js';
 import type { RedisTrees } from './redis-trees.js';
 import { ArchivedTree, treeTaskOf } from './tree.js';
 
@@ -17,6 +18,8 @@ import { ArchivedTree, treeTaskOf } from './tree.js';
 const CACHE = { maxBytes: 32 * 1024 * 1024, maxAgeMs: 10_000 };
 /** A larger record counts as this much, since paging through it would otherwise load it for every page. */
 const MAX_COUNTED_BYTES = 0.45 * CACHE.maxBytes;
+/** Above this size, the cache holds only one record. */
+const HUGE_BYTES = 64 * 1024 * 1024;
 /** Parsed JSON takes about this many times its size. */
 const HEAP_FACTOR = 3;
 /** How long a read waits for PostgreSQL while nothing shows a loss, and how long it then does without. */
@@ -128,7 +131,11 @@ export class ArchiveReader {
     const known = this.#cache.get(key) as Promise<T> | undefined;
     if (known !== undefined) return known;
     const keep = (entry: Promise<T>, bytes: number): void => {
-      this.#cache.set(key, entry, Math.min(HEAP_FACTOR * bytes, MAX_COUNTED_BYTES));
+      this.#cache.set(
+        key,
+        entry,
+        bytes > HUGE_BYTES ? 1.2 * MAX_COUNTED_BYTES : Math.min(HEAP_FACTOR * bytes, MAX_COUNTED_BYTES),
+      );
       // An idle process would hold it indefinitely.
       if (HEAP_FACTOR * bytes > MAX_COUNTED_BYTES) setTimeout(() => this.#cache.take(key), CACHE.maxAgeMs).unref();
     };

@@ -10,10 +10,10 @@ import { RUN, TASK } from '../tasks/keys.js';
 import { isNewer } from '../tasks/records.js';
 import { tenantIndex } from '../tasks/redis/run-indexes.js';
 import { type Command, deleting, inParts, type Layout, layoutsOf, pairs, toProperties, writing } from './layout.js';
+import { held, onHeap } from './off-heap.js';
 import { positionOf } from './output.js';
 import {
   asStored,
-  fits,
   type Hash,
   type OutputLine,
   type RunLine,
@@ -24,6 +24,8 @@ import {
   withNames,
 } from './record.js';
 import { scripts } from './scripts.js';
+import { MAX_LINE_BYTES, type TreeSize, whyTooLarge } from './size.js';
+import { errorOf } from './tree.js';
 
 /** A tree that is reserved for the archive. See lua/claim.lua. */
 export interface Claim {
@@ -48,10 +50,24 @@ export interface WholeTree extends TreeRecord {
   readonly output: readonly OutputLine[];
 }
 
-/** `tree` is unset if it is too large. */
 export interface ReadTree {
   readonly claim: Claim;
-  readonly tree?: WholeTree;
+  readonly tree: WholeTree;
+  readonly bytes: number;
+}
+
+export interface LargeTree {
+  readonly claim: Claim;
+  /** Why it cannot be archived. */
+  readonly why: string;
+}
+
+/** The keys of one task, run or tree. `bytes` is the average of the groups that were read together. */
+interface Group {
+  readonly properties: ReturnType<typeof toProperties>;
+  readonly bytes: number;
+  /** Of all those groups. Infinite if this one was too large to read. */
+  readonly replyBytes: number;
 }
 
 /** See lua/move.lua. */
@@ -97,22 +113,29 @@ export class RedisTrees {
   }
 
   /** Yields the trees as they are read, so that the caller need not hold all of them. */
-  async *read(claims: readonly Claim[]): AsyncGenerator<ReadTree & { readonly bytes: number }> {
+  async *read(claims: readonly Claim[]): AsyncGenerator<ReadTree | LargeTree> {
     const { tree: ofTree, run: ofRun, task: ofTask } = this.#layouts;
+    const sized: { claim: Claim; size: TreeSize }[] = [];
+    for (const claim of claims) {
+      const size = { text: 0, runs: claim.runs.length, tasks: claim.size, records: 0, errors: 0, largest: 0 };
+      const why = whyTooLarge(size);
+      if (why === undefined) sized.push({ claim, size });
+      else yield { claim, why };
+    }
     const roots = this.#groups(
       ofTree,
-      claims.map(({ root }) => root),
+      sized.map(({ claim }) => claim.root),
     );
     const runs = this.#groups(
       ofRun,
-      claims.flatMap((claim) => claim.runs.map(([id]) => id)),
+      sized.flatMap(({ claim }) => claim.runs.map(([id]) => id)),
     );
     const heads = [];
-    for (const claim of claims) {
-      const tree = treeLine(claim.root, (await roots.next()).value.properties);
+    for (const { claim, size } of sized) {
+      const tree = treeLine(claim.root, await nextOf(roots, size));
       const lines: RunLine[] = [];
       for (const [id, at, indexes] of claim.runs) {
-        const { fields, ...rest } = (await runs.next()).value.properties;
+        const { fields, ...rest } = await nextOf(runs, size);
         lines.push({
           kind: 'run',
           id,
@@ -123,42 +146,43 @@ export class RedisTrees {
         });
       }
       lines.sort((a, b) => (isNewer({ at: a.at, run: a.id }, { at: b.at, run: b.id }) ? -1 : 1));
-      heads.push({ claim, tree, runs: lines, ids: idsOf(claim.root, lines) });
+      heads.push({ claim, size, tree, runs: lines, ids: idsOf(claim.root, lines) });
     }
     const groups = this.#groups(
       ofTask,
       heads.flatMap(({ ids }) => ids),
     );
-    for (const { claim, ids, ...head } of heads) {
+    for (const { claim, size, ids, ...head } of heads) {
       const [tasks, output]: [TaskLine[], OutputLine[]] = [[], []];
-      let bytes = 0;
       for (const id of ids) {
-        const group = (await groups.next()).value;
-        bytes += group.bytes;
-        if (fits(bytes, ids.length)) addTask(id, group.properties, tasks, output);
+        const properties = await nextOf(groups, size);
+        if (whyTooLarge(size) === undefined) addTask(id, properties, { tasks, output, size });
       }
-      yield !fits(bytes, ids.length) ? { claim, bytes: 0 } : { claim, tree: { ...head, tasks, output }, bytes };
+      const why = whyTooLarge(size);
+      yield why === undefined ? { claim, tree: { ...head, tasks, output }, bytes: size.text } : { claim, why };
     }
   }
 
-  /** `bytes` is the average of the groups that were read together. */
-  async *#groups(layout: Layout, ids: readonly string[]) {
-    const types = JSON.stringify(layout.parts.map(([, type]) => type));
+  async *#groups(layout: Layout, ids: readonly string[]): AsyncGenerator<Group, never> {
     for (let from = 0; from < ids.length; ) {
-      const names = ids.slice(from, from + TASKS_PER_CALL).map((id) => layout.parts.map(([, , key]) => key(id)));
-      const text = (await this.#run(
-        scripts.read,
-        BYTES_PER_CALL,
-        types,
-        layout.usual,
-        JSON.stringify(names),
-      )) as string;
-      const groups = JSON.parse(text) as (false | string | string[])[][];
-      for (const values of groups)
-        yield { properties: toProperties(layout, values), bytes: text.length / groups.length };
+      const groups = await this.#readGroups(layout, ids.slice(from, from + TASKS_PER_CALL));
       from += groups.length;
+      while (groups.length > 0) yield groups.shift()!;
     }
     return undefined as never;
+  }
+
+  /** Reads the first of these groups. */
+  async #readGroups(layout: Layout, ids: readonly string[]): Promise<Group[]> {
+    const types = JSON.stringify(layout.parts.map(([, type]) => type));
+    const names = JSON.stringify(ids.map((id) => layout.parts.map(([, , key]) => key(id))));
+    const text = (await this.#run(scripts.read, BYTES_PER_CALL, types, layout.usual, names, MAX_LINE_BYTES)) as string;
+    const groups = JSON.parse(text) as (false | (false | string | string[])[])[];
+    return groups.map((values) => ({
+      properties: toProperties(layout, values || []),
+      bytes: text.length / groups.length,
+      replyBytes: values === false ? Number.POSITIVE_INFINITY : text.length,
+    }));
   }
 
   /** Leaves a tree in Redis. */
@@ -167,16 +191,25 @@ export class RedisTrees {
   }
 
   /** Marks the trees as archived and deletes them, except those that have changed. Resolves to the deleted ones. */
-  async delete<Tree extends Required<ReadTree>>(trees: readonly Tree[]): Promise<Tree[]> {
+  async delete(trees: readonly ReadTree[]): Promise<ReadTree[]> {
     const steps = trees.map(({ claim, tree }) => this.#deletion(claim, tree));
-    const hasRun = await this.#move(steps.map(([first]) => first!));
-    for (const [i, [, ...rest]] of steps.entries())
-      for (const step of rest) hasRun[i] &&= (await this.#move([step]))[0]!;
+    const hasRun = await this.#move(steps.map((own) => own.next().value!));
+    for (const [i, rest] of steps.entries()) for (const step of rest) hasRun[i] &&= (await this.#move([step]))[0]!;
     return trees.filter((_, i) => hasRun[i]);
   }
 
+  *#deletion({ root, token, digest }: Claim, tree: WholeTree): Generator<Step, undefined> {
+    const ids = idsOf(root, tree.runs);
+    for (let from = 0; from < ids.length; from += TASKS_PER_CALL) {
+      const commands = ids.slice(from, from + TASKS_PER_CALL).map((id) => deleting(this.#layouts.task, id));
+      const step = { root, token, commands, ...(from + TASKS_PER_CALL >= ids.length && { ends: true as const }) };
+      yield from === 0 ? { ...step, seals: digest, commands: this.#unlisting(tree).concat(commands) } : step;
+    }
+  }
+
   /** The first step removes the tree from every index, so that no list or stream shows a part of it. */
-  #deletion({ root, token, digest }: Claim, { tree, runs, output }: WholeTree): Step[] {
+  #unlisting({ tree, runs, output }: WholeTree): Command[] {
+    const { root } = tree;
     const keys = this.#keys;
     const ids = runs.map(({ id }) => id);
     const first: Command[] = [
@@ -204,16 +237,10 @@ export class RedisTrees {
     if (tree.cancelled !== undefined) first.push(['ZREM', keys.sweeps, root]);
     for (const { id, channel, fields, records } of output) {
       if ((fields.root ?? root) === root) continue;
-      const entries = records.map((record) => `${positionOf(record)} ${id}`);
+      const entries = Array.from(records, (record) => `${positionOf(record)} ${id}`);
       first.push(...inParts('ZREM', keys.outputIndex(channel, fields.root!), entries));
     }
-    const groups = idsOf(root, runs).map((id) => [deleting(this.#layouts.task, id)]);
-    const [own = [], ...rest] = inCalls(groups);
-    const steps: Step[] = [
-      { root, token, seals: digest, commands: first.concat(own) },
-      ...rest.map((commands) => ({ root, token, commands })),
-    ];
-    return steps.with(-1, { ...steps.at(-1)!, ends: true });
+    return first;
   }
 
   /** Resolves to the token, or to undefined if the tree is in Redis and not outdated. */
@@ -228,14 +255,7 @@ export class RedisTrees {
     const endedAt = tasks.reduce((last, { fields }) => Math.max(last, Number(fields.finished_at)), 0);
     // Not before the caller has made its change.
     const checkAt = Math.max(endedAt + this.#retentionMs(), now + RESTORED_MS);
-    const parts = new Map<string, object>(
-      tasks.map((task) => [task.id, { ...task, fields: asStored(TASK, task.fields) }]),
-    );
-    for (const { id, channel, fields, records } of output) {
-      const scored = records.flatMap((record) => [record, positionOf(record)]);
-      parts.set(id, { ...parts.get(id), [`${channel}_state`]: asStored(OUTPUT, fields), [channel]: scored });
-    }
-    for (const commands of inCalls([...parts].map(([id, part]) => writing(this.#layouts.task, id, part))))
+    for (const commands of inCalls(taskWrites(this.#layouts.task, tasks, output)))
       if (!(await this.#move([{ root, token, commands }]))[0]) return;
 
     const expiring = [keys.budget, keys.budgetReservations, keys.taskCosts, keys.spenders, keys.spendingSteps];
@@ -254,7 +274,7 @@ export class RedisTrees {
         ...inParts(
           'ZADD',
           keys.outputIndex(channel, fields.root ?? root),
-          records.map(positionOf).flatMap((last) => [last, `${last} ${id}`]),
+          Array.from(records, positionOf).flatMap((last) => [last, `${last} ${id}`]),
         ),
       ]),
     ].flat();
@@ -293,33 +313,68 @@ function idsOf(root: string, runs: readonly RunLine[]): string[] {
   return ids.includes(root) ? ids : [...ids, root];
 }
 
-function addTask(id: string, properties: object, tasks: TaskLine[], output: OutputLine[]): void {
+/** Adds the next group to the size of its tree. */
+async function nextOf(groups: AsyncGenerator<Group, never>, size: TreeSize): Promise<Group['properties']> {
+  const { properties, bytes, replyBytes } = (await groups.next()).value;
+  size.text += bytes;
+  size.largest = Math.max(size.largest, replyBytes);
+  return properties;
+}
+
+function addTask(
+  id: string,
+  properties: object,
+  { tasks, output, size }: { tasks: TaskLine[]; output: OutputLine[]; size: TreeSize },
+): void {
   const { fields, chunks, chunks_state, logs, logs_state, ...rest } = properties as Partial<
     Record<'fields' | `${Channel}_state`, Hash> & Record<Channel, Scored>
   >;
-  if (fields !== undefined) tasks.push({ kind: 'task', id, fields: withNames(TASK, fields), ...rest });
+  if (fields !== undefined) {
+    const task: TaskLine = { kind: 'task', id, fields: withNames(TASK, fields), ...rest };
+    size.errors += errorOf(task).length;
+    tasks.push(held(task, size.text));
+  }
   for (const channel of CHANNELS) {
     const [state, scored = []] = channel === 'logs' ? [logs_state, logs] : [chunks_state, chunks];
     if (state === undefined) continue;
     const records = Array.from(pairs(scored), ([record]) => record);
-    output.push({ kind: 'output', id, channel, fields: withNames(OUTPUT, state), records });
+    size.records += records.length;
+    output.push(
+      held<OutputLine>({ kind: 'output', id, channel, fields: withNames(OUTPUT, state), records }, size.text),
+    );
+  }
+}
+
+/** The commands that write each task with its output. A root that is a run has only output. */
+function* taskWrites(layout: Layout, tasks: WholeTree['tasks'], output: WholeTree['output']): Generator<Command[]> {
+  const taskOf = new Map(tasks.map((task) => [task.id, task]));
+  const outputOf = new Map<string, OutputLine[]>();
+  for (const line of output) outputOf.set(line.id, [...(outputOf.get(line.id) ?? []), line]);
+  for (const id of new Set([...taskOf.keys(), ...outputOf.keys()])) {
+    const task = taskOf.get(id);
+    const parts: Record<string, unknown> = task ? { ...onHeap(task), fields: asStored(TASK, task.fields) } : {};
+    for (const { channel, fields, records } of outputOf.get(id) ?? []) {
+      parts[`${channel}_state`] = asStored(OUTPUT, fields);
+      parts[channel] = [...records].flatMap((record) => [record, positionOf(record)]);
+    }
+    yield writing(layout, id, parts);
   }
 }
 
 /** Divides groups of commands among calls. A group stays together, so that each task is whole or absent. */
-function inCalls(groups: readonly (readonly Command[])[]): Command[][] {
-  const calls: Command[][] = [];
-  let [count, bytes] = [TASKS_PER_CALL, 0];
+function* inCalls(groups: Iterable<readonly Command[]>): Generator<Command[]> {
+  let call: Command[] = [];
+  let [count, bytes] = [0, 0];
   for (const group of groups) {
-    if (count >= TASKS_PER_CALL || bytes >= BYTES_PER_CALL) {
-      calls.push([]);
-      [count, bytes] = [0, 0];
-    }
     count += 1;
     for (const command of group) {
-      calls.at(-1)!.push(command);
+      call.push(command);
       for (const argument of command) bytes += argument.length;
     }
+    if (count < TASKS_PER_CALL && bytes < BYTES_PER_CALL) continue;
+    yield call;
+    call = [];
+    [count, bytes] = [0, 0];
   }
-  return calls;
+  if (count > 0) yield call;
 }

@@ -5,8 +5,9 @@ import type { ExecutionState } from '../search/contract.js';
 import { isAlone } from '../tasks/records.js';
 import { FAILURE_READER } from '../tasks/rules/reserved-keys.js';
 import { divideOutput } from './output.js';
-import { pack, type TaskLine } from './record.js';
-import type { Claim, WholeTree } from './redis-trees.js';
+import { type Packed, pack } from './packing.js';
+import type { TaskLine } from './record.js';
+import type { ReadTree, WholeTree } from './redis-trees.js';
 import { type RunRow, rowOf, storable } from './terms.js';
 import { ArchivedTree, fieldsOf } from './tree.js';
 
@@ -28,19 +29,23 @@ export interface TreeRow {
     readonly letters: readonly string[];
     readonly queued: readonly string[];
   };
-  readonly record: Buffer;
-  readonly output: Buffer | null;
-  readonly chunks: Buffer | null;
+  readonly record: Packed;
+  readonly output: Packed | null;
+  readonly chunks: Packed | null;
   readonly runs: readonly RunRow[];
 }
 
 /** `readAt`: when the tree was claimed. */
-export async function toRow(claim: Claim, whole: WholeTree, readAt: number, keepsAnswers: boolean): Promise<TreeRow> {
+export async function toRow(
+  { claim, tree: whole, bytes }: ReadTree,
+  readAt: number,
+  keepsAnswers: boolean,
+): Promise<TreeRow> {
   const { root } = claim;
   const tree = new ArchivedTree(whole);
   const { lasting, expiring } = divideOutput(whole, whole.output, keepsAnswers);
   const [record, output, chunks] = await Promise.all(
-    [[whole.tree, ...whole.runs, ...whole.tasks], lasting, expiring].map(pack),
+    [[whole.tree, ...whole.runs, ...whole.tasks], lasting, expiring].map((lines) => pack(lines, bytes)),
   );
   // A root that was deleted, or is in another partition, is represented by its oldest descendant.
   const top = tree.run(root) ?? whole.runs.at(-1)!;

@@ -8,7 +8,8 @@ import { isOfRoot, searchedStrings } from '../tasks/records.js';
 import { labelDigest } from '../tasks/redis/run-indexes.js';
 import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
 import type { ListedRun, PageFilter, RunFilter } from '../tasks/store-types.js';
-import { type RunLine, toRecord, unpack } from './record.js';
+import { type Packed, unpack } from './packing.js';
+import { type RunLine, toRecord } from './record.js';
 import { ArchivedTree, errorOf, outlineOf, wholeOf } from './tree.js';
 
 export interface RunRow {
@@ -77,7 +78,7 @@ export function rowOf(tree: ArchivedTree, run: RunLine): RunRow {
   };
 }
 
-export async function rowsOfRecord(packed: Buffer): Promise<RunRow[]> {
+export async function rowsOfRecord(packed: Packed): Promise<RunRow[]> {
   const tree = new ArchivedTree(toRecord((await unpack(packed)).lines));
   return tree.record.runs.map((run) => rowOf(tree, run));
 }

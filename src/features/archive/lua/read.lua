@@ -5,6 +5,7 @@
 -- ARGV[3]: JSON, the type of each key of a group
 -- ARGV[4]: the number of keys at the start of a group that usually exist
 -- ARGV[5]: JSON, the keys of each group
+-- ARGV[6]: the bytes above which a group is replaced by false
 -- Reply: JSON, for each of the first groups the values of its keys; false or nothing for a key that does not exist
 local max, types, usual = tonumber(ARGV[2]), cjson.decode(ARGV[3]), tonumber(ARGV[4])
 local READ = {
@@ -22,8 +23,9 @@ for _, keys in ipairs(cjson.decode(ARGV[5])) do
     local value = READ[types[i]](keys[i])
     values[i] = value and (type(value) == 'string' or #value > 0) and value
   end
-  groups[#groups + 1] = #values == 0 and '[]' or cjson.encode(values)
-  bytes = bytes + #groups[#groups]
+  local group = #values == 0 and '[]' or cjson.encode(values)
+  groups[#groups + 1] = #group > tonumber(ARGV[6]) and 'false' or group
+  bytes = bytes + #group
   if bytes >= max then break end
 end
 return '[' .. table.concat(groups, ',') .. ']'
