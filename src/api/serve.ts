@@ -9,7 +9,7 @@ import { type ConnectOptions, connect } from '../client/connect.js';
 import { openAccess } from '../features/access/open.js';
 import { RedisKeyStore } from '../features/access/redis-store.js';
 import { keysFor } from '../features/catalog.js';
-import { keysWithConfiguration } from '../features/configuration/stores.js';
+import { durableKeys } from '../features/recovery/configured.js';
 import { startApi } from './api.js';
 
 export interface ServedApi {
@@ -40,10 +40,7 @@ export async function serveApi(options: Omit<ConnectOptions, 'name' | 'memory'> 
       );
     const redis = await openRedis({ url, tls: clientTls(config), prefix, name: 'muster-api-keys' });
     closeSteps.push(async () => redis.disconnect());
-    const keys = keysWithConfiguration(
-      new RedisKeyStore(redis, keysFor(keyPrefix(redis, prefix))),
-      ports.configuration,
-    );
+    const keys = durableKeys(new RedisKeyStore(redis, keysFor(keyPrefix(redis, prefix))), ports);
     const authenticator = openAccess(config, keys, ports.clock, isLoopback(host));
     const api = await startApi(client, { host, port, authenticator });
     closeSteps.unshift(() => api.stop());

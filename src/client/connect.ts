@@ -303,7 +303,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
     const report = (error: string): void => emitToAll('loop.failed', { loop: 'configuration', error });
     const { withRecovery } =
       require('../features/recovery/barrier.js') as typeof import('../features/recovery/barrier.js');
-    joined = withRecovery(withConfiguration(joined, { redis, keys, postgres, report }));
+    joined = withRecovery(withConfiguration(joined, { redis, keys, postgres, report }), report);
   }
   return {
     bus,

@@ -10,7 +10,7 @@ import { RedisKeyStore } from '../features/access/redis-store.js';
 import { allowedCapabilities, forbiddenCapability, missingPermission } from '../features/access/rules.js';
 import type { Credentials, KeyStore } from '../features/access/store.js';
 import { keysFor } from '../features/catalog.js';
-import { keysWithConfiguration } from '../features/configuration/stores.js';
+import { durableKeys } from '../features/recovery/configured.js';
 
 export interface McpAccess {
   /** Rejects like an authenticator, and with FORBIDDEN if the credentials may not act for the agent of the server. */
@@ -33,7 +33,7 @@ export async function openMcpAccess({ instance }: Client, agentId: string, inMem
       'MUSTER_AUTH is required, but API keys are stored in Redis; use SWARM_BACKEND=redis, or set MUSTER_OIDC_ISSUER',
     );
   const keys = redis === undefined ? NO_KEYS : new RedisKeyStore(redis, keysFor(keyPrefix(redis, prefix)));
-  const authenticator = openAccess(config, keysWithConfiguration(keys, ports.configuration), ports.clock, true);
+  const authenticator = openAccess(config, durableKeys(keys, ports), ports.clock, true);
   return {
     async admit(credentials) {
       const principal = await authenticator.authenticate(credentials);

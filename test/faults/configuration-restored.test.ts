@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { capability } from '../../src/agent/capability.js';
 import { RedisKeyStore } from '../../src/features/access/redis-store.js';
 import { keysFor } from '../../src/features/catalog.js';
-import { keysWithConfiguration } from '../../src/features/configuration/stores.js';
+import { durableKeys } from '../../src/features/recovery/configured.js';
 import { startServices } from '../../src/local/services.js';
 import { DRIVERS } from '../features/configuration/kinds.js';
 import { eventually } from '../support/eventually.js';
@@ -20,10 +20,10 @@ describeWithPostgres('after Redis restarts from an older copy', () => {
     const w = await world({ redisUrl: services.redisUrl, settings: { MUSTER_POSTGRES_URL: await postgresUrl() } });
     try {
       const { client } = w;
-      const { agents, configuration } = client.instance.ports;
+      const { agents } = client.instance.ports;
       const by = {
         client,
-        keys: keysWithConfiguration(new RedisKeyStore(w.redis, keysFor(w.keyPrefix)), configuration),
+        keys: durableKeys(new RedisKeyStore(w.redis, keysFor(w.keyPrefix)), client.instance.ports),
       };
       const started: string[] = [];
       const offer = (name: string) => capability(name).handle(() => void started.push(name));

@@ -12,16 +12,23 @@ import { admitAttempt, needsAdmission } from '../../features/admission/before-ha
 import { graceMsOf, hasGraceIfCancelled } from '../../features/admission/grace.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import { announceStart } from '../../features/tasks/attempts/claim.js';
-import { type EndedAttempt, failureOf, settleAttempt, unstarted } from '../../features/tasks/attempts/settle.js';
+import {
+  type EndedAttempt,
+  failureOf,
+  isCausedByStore,
+  settleAttempt,
+  unstarted,
+} from '../../features/tasks/attempts/settle.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { withInputLoaded } from '../../features/tasks/large-input.js';
 import type { TaskBackup } from '../../features/tasks/recovery/backup.js';
 import { tasksBlamedBy } from '../../features/tasks/replay/blame.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { SettleAnswer, WaitingTaskFilter } from '../../features/tasks/store-types.js';
+import { needsDatabase, outageRefusal } from '../../features/workflows/needs-database.js';
 import { WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { Offer } from '../capability.js';
-import { isOutage, throughDatabaseOutages, throughOutages } from '../durable/outage.js';
+import { isOutage, throughOutages } from '../durable/outage.js';
 import type { Slot } from '../intake/slots.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import { type Ending, Lifetime } from './lifetime.js';
@@ -88,6 +95,10 @@ export class Executor {
     const { task } = this.#offered;
     try {
       const offer = this.#resolveOffer();
+      if (this.#deps.backup !== undefined && task.grant.attempt > 1 && !needsDatabase(offer.record.tags)) {
+        const outage = await outageRefusal(this.attempt.client.instance, task.grant);
+        if (outage !== undefined) return unstarted(failureOf(outage, this.#deps.clock.now()));
+      }
       const refusal = needsAdmission(task) ? await this.#admit(offer) : undefined;
       if (refusal !== undefined) return refusal;
       if (offer.refusal !== undefined) return unstarted(failureOf(offer.refusal, this.#deps.clock.now()));
@@ -187,8 +198,7 @@ export class Executor {
     const resources = this.#resources;
     // In a workflow, effects are steps, for which the engine waits.
     const recorded = this.isWorkflow ? undefined : resources.effects?.close();
-    const deferral = isOutage(thrown) ? this.#deps.backup?.deferral() : undefined;
-    if (deferral !== undefined) await this.#awaitDatabase();
+    const deferral = (this.isWorkflow ? isOutage : isCausedByStore)(thrown) ? this.#deps.backup?.deferral() : undefined;
     const error = deferral ?? resources.files?.explain(thrown) ?? thrown;
     if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
     const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
@@ -204,17 +214,6 @@ export class Executor {
     await this.attempt.recordedWaits
       .close(blamed)
       .catch((error) => reportFailure(this.#deps.emitter, 'record a wait', error));
-  }
-
-  /** A handler that PostgreSQL has failed runs again once, after the outage, so that it does not keep repeating its work. */
-  async #awaitDatabase(): Promise<void> {
-    const { client, steps, signal } = this.attempt;
-    const probe = async (): Promise<void> => {
-      const problem = await client.instance.ports.database!.probe();
-      if (problem !== undefined) throw problem;
-    };
-    // It rejects only if the attempt has ended otherwise.
-    await Promise.allSettled([throughDatabaseOutages(steps.host, signal, probe)]);
   }
 
   #close(end: Ending): void {

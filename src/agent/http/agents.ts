@@ -26,7 +26,7 @@ import { type AgentRecord, agentCard, isReplica } from '../../features/registry/
 import { AgentNotFound, AgentReplaced } from '../../features/registry/errors.js';
 import { findAgent } from '../../features/registry/manage.js';
 import { reportUnenforced } from '../../features/registry/unenforced.js';
-import { failedWith } from '../../features/tasks/attempts/settle.js';
+import { failedWith, reportedFailure } from '../../features/tasks/attempts/settle.js';
 import { settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
@@ -344,7 +344,7 @@ export class HttpAgents {
    * with LEASE_LOST.
    */
   async fail(attempt: AttemptRef, error: unknown, advice: RetryAdvice): Promise<void> {
-    await this.#settle(attempt, failedWith(error, advice));
+    await this.#settle(attempt, reportedFailure(error, advice));
   }
 
   /** Ends an attempt whose time limit the agent has enforced. Rejects with LEASE_LOST. */

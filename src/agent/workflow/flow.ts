@@ -9,7 +9,10 @@ import type { Context } from '../attempt/context.js';
 import type { Stored } from '../durable/values.js';
 import type { ApprovalStepOptions, Decision, DecisionOptions, Named, SubtaskOptions } from '../durable/waits.js';
 
-/** Compensates for a step. Receives the step's result and the context of the compensation task. Runs once. */
+/**
+ * Compensates for a step. Receives the step's result and the context of the compensation task. Like a step, it runs again
+ * if a crash or a loss of Redis interrupts it; `context.once` provides an idempotency key.
+ */
 export type Undo<T> = (result: T, context: Context) => unknown;
 
 export interface StepOptions<T> {

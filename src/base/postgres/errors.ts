@@ -50,6 +50,12 @@ export function queryError(where: string, error: unknown): unknown {
   if (error instanceof MusterError) return error;
   const state = stateOf(error);
   if (state === '42501') return PostgresRefused(where, textOf(error), { cause: error });
+  if (state === '22P05' && /has no equivalent|conversion between/.test(textOf(error)))
+    return StoreUnreachable(
+      `PostgreSQL at ${where} cannot store a character: ${textOf(error)}. Nothing was stored`,
+      "dump the database, and restore it to one that was created with ENCODING 'UTF8'",
+      { cause: error },
+    );
   if (state !== undefined && !UNAVAILABLE.test(state)) return error;
   return PostgresUnavailable(where, textOf(error), { cause: error });
 }

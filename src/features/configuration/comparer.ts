@@ -26,8 +26,6 @@ const MAX_TRIES = 5;
 export type Wanted = ReadonlyMap<Kind, ReadonlySet<string>>;
 
 export interface Compared {
-  /** When the kinds were checked, in ms by the Redis clock. */
-  readonly at: number;
   /** The revisions of the compared items, by `<kind> <name>`. */
   readonly revisions: ReadonlyMap<string, number>;
   readonly hasRestored: boolean;
@@ -58,13 +56,13 @@ export class Comparer {
       // With one turn at a time, revisions are committed in their order.
       await query('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`muster ${this.#table}`]);
       const turn = await this.#copy.beginTurn();
-      const { process, checks } = await this.#copy.checks(kinds);
+      const { process, revisions: checked } = await this.#copy.checks(kinds);
       const rows = await query<{ kind: Kind; latest: string | null; missed: string[] }>(
         `SELECT k.kind,
            (SELECT max(revision) FROM ${this.#table} c WHERE c.kind = k.kind) AS latest,
            ARRAY(SELECT name FROM ${this.#table} c WHERE c.kind = k.kind AND c.revision > k.since) AS missed
          FROM unnest($1::text[], $2::bigint[]) AS k (kind, since)`,
-        [kinds, checks.map((check) => check?.revision ?? 0)],
+        [kinds, checked],
       );
       const latest = new Map(rows.map((row) => [row.kind, Number(row.latest)]));
       const work: Work = { query, turn, latest, revisions: new Map(), hasRestored: false };
@@ -73,8 +71,8 @@ export class Comparer {
           for (let tries = 1; !(await this.#compareItems(work, kind, names)); tries++)
             if (tries === MAX_TRIES) throw lostData();
       // Before the commit: if that fails, the bases are ahead of PostgreSQL, and the items are saved again.
-      const at = await this.#copy.endTurn(turn, process, latest);
-      return { at, revisions: work.revisions, hasRestored: work.hasRestored };
+      await this.#copy.endTurn(turn, process, latest);
+      return { revisions: work.revisions, hasRestored: work.hasRestored };
     });
   }
 

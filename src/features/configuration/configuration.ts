@@ -1,13 +1,12 @@
-// Decides when a process compares the configuration with PostgreSQL, and how long its callers wait for that.
+// Compares the configuration with PostgreSQL for a change, a manager or the recovery, and limits how long callers wait.
 import type { Redis } from 'ioredis';
-import { PostgresUnavailable, StoreUnreachable } from '../../base/errors/errors.js';
+import { PostgresUnavailable } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Postgres } from '../../base/postgres/client.js';
-import { isDenied } from '../../base/redis/store-errors.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import { type Compared, Comparer } from './comparer.js';
-import { ALL_KINDS, CONTROLS, type Kind } from './kinds.js';
+import { ALL_KINDS, type Kind } from './kinds.js';
 import type { ConfigurationStore } from './store.js';
 import { lostData, WorkingCopy } from './working-copy.js';
 
@@ -22,45 +21,21 @@ export interface ConfigurationDeps {
   readonly clock?: Clock;
 }
 
-/** Managers check every second. Without them, a process checks what it reads after this time. */
-const FRESH_MS = 3000;
-/** How long a change waits for PostgreSQL, and a read after a restart or loss of Redis. */
+/** How long a caller waits for PostgreSQL. */
 const WAIT_MS = 5000;
-/** How long a read waits if nothing suggests a loss. */
-const SHORT_WAIT_MS = 500;
-/** While PostgreSQL is unavailable, reads start a check this often, and do not wait for it. */
-const RETRY_MS = 2000;
-/** A failover loses less than this. */
-const REWOUND_MS = 5000;
-
-const NotRestored = (why: unknown): Error =>
-  StoreUnreachable(
-    `Redis has lost the configuration, and it is not restored yet: ${errorMessage(why).replace(/\.$/, '')}`,
-    'check that PostgreSQL and a manager are running',
-  );
 
 export class Configuration implements ConfigurationStore {
   readonly #deps: ConfigurationDeps;
   readonly #clock: Clock;
   readonly #copy: WorkingCopy;
   readonly #comparer: Comparer;
-  /** The latest check of each kind that this process has seen, in ms by the Redis clock. */
-  readonly #seen = new Map<Kind, number>();
-  /**
-   * The kinds for which this process relies on the checks of others: those that it has compared once, and the controls,
-   * since thousands of agents cannot all connect to PostgreSQL.
-   */
-  readonly #trusted = new Set<Kind>(CONTROLS);
   /** The turn that has not begun. Callers join it, so a process has one connection to PostgreSQL for this. */
   #next: { readonly wanted: Map<Kind, Set<string>>; readonly done: Promise<Compared> } | undefined;
   #last: Promise<unknown> = Promise.resolve();
-  /** Set from a failed or overdue turn until one succeeds. `at` is monotonic. */
-  #failure: { readonly at: number; readonly error: unknown; readonly isOverdue: boolean } | undefined;
+  /** Set from a failed or overdue turn until one succeeds. */
+  #failure: { readonly error: unknown; readonly isOverdue: boolean } | undefined;
   /** How often Redis has reconnected. */
   #connections = 0;
-
-  /** The run_id of the Redis process, as of the latest verify(). */
-  process = '';
 
   constructor(deps: ConfigurationDeps) {
     this.#deps = deps;
@@ -74,11 +49,13 @@ export class Configuration implements ConfigurationStore {
     });
   }
 
-  async restore(): Promise<void> {
-    await this.#within(WAIT_MS, this.#turn(ALL_KINDS));
+  async restore(kinds = ALL_KINDS): Promise<void> {
+    await this.#within(this.#turn(kinds));
   }
 
   async adopt(): Promise<number> {
+    // Agents of release 0.2.0 connect to PostgreSQL themselves unless Redis shows a recent comparison.
+    await this.restore();
     let items = 0;
     for (const kind of ALL_KINDS) {
       const { differing, total } = await this.#comparer.scan(kind);
@@ -88,42 +65,10 @@ export class Configuration implements ConfigurationStore {
     return items;
   }
 
-  /**
-   * Call it before reading these kinds. Restores them if Redis may have lost some. If that fails, the caller continues
-   * with what Redis has, unless it is `strict` and the loss is certain: then this rejects with STORE_UNAVAILABLE.
-   */
-  async verify(kinds: readonly Kind[], { strict = false } = {}): Promise<void> {
-    // Before the read: a check that this process sees meanwhile may be later than the one that it reads.
-    const seen = kinds.map((kind) => this.#seen.get(kind) ?? 0);
-    const { now, process, checks } = await this.#copy.checks(kinds);
-    this.process = process;
-    const isLost = checks.some((check, i) => seen[i]! - (check?.at ?? 0) > REWOUND_MS);
-    const isSuspect =
-      kinds.some((kind) => !this.#trusted.has(kind)) ||
-      checks.some((check, i) => check?.process !== process || check.at < seen[i]!);
-    if (!isLost) for (const [i, kind] of kinds.entries()) this.#seen.set(kind, Math.max(seen[i]!, checks[i]?.at ?? 0));
-    if (!isSuspect && checks.every((check) => now - check!.at < FRESH_MS)) return;
-    const failure = this.#failure;
-    if (failure !== undefined && !isLost && !isDenied(failure.error)) {
-      if (failure.isOverdue || this.#clock.monotonic() - failure.at < RETRY_MS) return;
-      this.#failure = { ...failure, at: this.#clock.monotonic() };
-      // The failure was reported when it began.
-      this.#turn(kinds).catch(() => undefined);
-      return;
-    }
-    try {
-      await this.#within(isSuspect ? WAIT_MS : SHORT_WAIT_MS, this.#turn(kinds));
-    } catch (error) {
-      // The Redis user of an agent can find that a pause is missing, but only a manager may restore it.
-      if (strict && (isLost || isDenied(error))) throw NotRestored(error);
-      if (failure === undefined) this.#deps.report(`Using the configuration in Redis: ${errorMessage(error)}`);
-    }
-  }
-
   /** Applies a caller's change in Redis, and saves it. `didChange` tells from the result whether there was one. */
   async change<T>(kind: Kind, name: string, apply: () => Promise<T>, didChange = (_: T) => true): Promise<T> {
     // The change must apply to the current item. If PostgreSQL is unavailable, that is reported below.
-    await this.#within(WAIT_MS, this.#turn([kind])).catch(() => undefined);
+    await this.#within(this.#turn([kind])).catch(() => undefined);
     const endChange = await this.#copy.beginChange(kind, name);
     const result = await apply();
     if (!didChange(result)) return result;
@@ -147,7 +92,7 @@ export class Configuration implements ConfigurationStore {
 
   /** If it fails, resolves to undefined, and a manager saves the item later. */
   #save(kind: Kind, name: string): Promise<Compared | undefined> {
-    return this.#within(WAIT_MS, this.#turn([kind], [name])).catch((error) => {
+    return this.#within(this.#turn([kind], [name])).catch((error) => {
       this.#deps.report(`The ${kind} '${name}' is only in Redis until a manager saves it: ${errorMessage(error)}`);
       return undefined;
     });
@@ -178,10 +123,6 @@ export class Configuration implements ConfigurationStore {
     try {
       const compared = await this.#comparer.compare(wanted);
       if (compared.hasRestored) await this.#deps.onRestored?.();
-      for (const kind of wanted.keys()) {
-        this.#seen.set(kind, compared.at);
-        this.#trusted.add(kind);
-      }
       this.#failure = undefined;
       return compared;
     } catch (error) {
@@ -194,18 +135,18 @@ export class Configuration implements ConfigurationStore {
   #failing(): (error: unknown, isOverdue: boolean) => void {
     const connections = this.#connections;
     return (error, isOverdue) => {
-      if (connections === this.#connections) this.#failure = { at: this.#clock.monotonic(), error, isOverdue };
+      if (connections === this.#connections) this.#failure = { error, isOverdue };
     };
   }
 
-  /** Rejects after `ms`, or immediately while an earlier turn is overdue, so that a hung PostgreSQL delays few calls. */
-  #within(ms: number, turn: Promise<Compared>): Promise<Compared> {
+  /** Rejects after WAIT_MS, or immediately while an earlier turn is overdue, so that a hung PostgreSQL delays few calls. */
+  #within(turn: Promise<Compared>): Promise<Compared> {
     if (this.#failure?.isOverdue === true) return Promise.reject(this.#failure.error);
     const fail = this.#failing();
     return new Promise((resolve, reject) => {
-      const cancel = this.#clock.after(ms, () => {
-        const error = PostgresUnavailable(this.#deps.postgres.where, `no response within ${ms} ms`);
-        fail(error, ms === WAIT_MS);
+      const cancel = this.#clock.after(WAIT_MS, () => {
+        const error = PostgresUnavailable(this.#deps.postgres.where, `no response within ${WAIT_MS} ms`);
+        fail(error, true);
         reject(error);
       });
       turn.finally(cancel).then(resolve, reject);

@@ -1,4 +1,4 @@
-// Runs in every manager: restores the configuration that Redis has lost, and saves what only Redis has.
+// Runs in every manager: saves the configuration that only Redis has.
 import { repeat, type Service } from '../../base/async/service.js';
 import type { Instance } from '../instance.js';
 
@@ -13,9 +13,5 @@ export function configurationKeeper({ ports, emitter }: Instance): Service[] {
     const items = await configuration.adopt();
     return Math.max(INTERVAL_MS, items * MS_PER_ITEM);
   };
-  const options = { clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true };
-  return [
-    repeat('restore configuration', () => configuration.restore(), options),
-    repeat('save configuration', adopt, options),
-  ];
+  return [repeat('save configuration', adopt, { clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true })];
 }

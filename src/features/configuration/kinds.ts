@@ -1,5 +1,5 @@
-// The kinds of configuration. To add one, declare it here, and name the store methods that read and change it in
-// stores.ts.
+// The kinds of configuration. To add one, declare it here, and name the store methods that change it in stores.ts, and
+// those that read it in recovery/configured.ts.
 import { type LuaModule, loadScript, type Script } from '../../base/redis/script.js';
 import type { Keys } from '../catalog.js';
 import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
@@ -37,5 +37,3 @@ export const KINDS = {
 export type Kind = keyof typeof KINDS;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];
-/** The kinds that keep tasks from starting. */
-export const CONTROLS: readonly Kind[] = ['limit', 'limit-pause', 'pause', 'breaker', 'tenant'];

@@ -8,16 +8,6 @@ import type { Keys } from '../catalog.js';
 import { KINDS, type Kind } from './kinds.js';
 import type { WorkingItem } from './rules.js';
 
-/** The last comparison of a kind with PostgreSQL. */
-export interface Check {
-  /** Ms by the Redis clock. */
-  readonly at: number;
-  /** Redis had every save up to this revision. */
-  readonly revision: number;
-  /** The run_id of the Redis process. A restore or failover starts another. */
-  readonly process: string;
-}
-
 /** One comparison with PostgreSQL. Its writes are refused if Redis has lost data since it began. */
 export interface Turn {
   readonly id: string;
@@ -39,30 +29,22 @@ export const lostData = (): Error => StoreUnavailable('it lost data while the co
 export class WorkingCopy {
   readonly #redis: Redis;
   readonly #keys: Keys;
-  #process: string | undefined;
 
   constructor(redis: Redis, keys: Keys) {
     this.#redis = redis;
     this.#keys = keys;
-    redis.on('close', () => {
-      this.#process = undefined;
-    });
   }
 
-  /** The time, the Redis process, and the last check of each of these kinds. */
-  checks(kinds: readonly Kind[]): Promise<{ now: number; process: string; checks: (Check | undefined)[] }> {
+  /** For each kind, the revision up to which Redis has every save. `process`: its run_id, which release 0.2.0 compares. */
+  checks(kinds: readonly Kind[]): Promise<{ process: string; revisions: number[] }> {
     const redis = this.#redis;
     return withStoreErrors(async () => {
-      const [[seconds, micros], stored] = await Promise.all([
-        redis.time(),
+      const [info, stored] = await Promise.all([
+        redis.info('server'),
         redis.hmget(this.#keys.configurationChecks, ...kinds),
       ]);
-      this.#process ??= /^run_id:(\w+)/m.exec(await redis.info('server'))?.[1] ?? '';
-      const checks = stored.map((text) => {
-        const [at, revision, process = ''] = text?.split(' ') ?? [];
-        return at === undefined ? undefined : { at: Number(at), revision: Number(revision), process };
-      });
-      return { now: Number(seconds) * 1000 + Math.floor(Number(micros) / 1000), process: this.#process, checks };
+      const revisions = stored.map((text) => Number(text?.split(' ')[1] ?? 0));
+      return { process: /^run_id:(\w+)/m.exec(info)?.[1] ?? '', revisions };
     }, 'configuration');
   }
 
@@ -99,10 +81,10 @@ export class WorkingCopy {
     return { id, at: await this.#mark(['begin turn', this.#keys.configurationChecks, id]) };
   }
 
-  /** Records the check of each kind, with the revision that it reached. Resolves to its time in ms. */
-  async endTurn(turn: Turn, process: string, revisions: ReadonlyMap<Kind, number>): Promise<number> {
+  /** Records the check of each kind, with the revision that it reached. */
+  async endTurn(turn: Turn, process: string, revisions: ReadonlyMap<Kind, number>): Promise<void> {
     const checks = [...revisions].flatMap(([kind, revision]) => [kind, `${revision} ${process}`]);
-    return Math.floor((await this.#mark(['end turn', this.#keys.configurationChecks, turn.id, ...checks])) / 1000);
+    await this.#mark(['end turn', this.#keys.configurationChecks, turn.id, ...checks]);
   }
 
   /** Resolves to the function that marks the item as changed, and resolves to the time of that in µs. */

@@ -14,6 +14,7 @@ interface Rights {
   readonly user: string;
   readonly isReplica: boolean;
   readonly isReadOnly: boolean;
+  readonly encoding: string;
   readonly hasSchema: boolean;
   /** The user may create tables in the schema, or create the schema if it is missing. */
   readonly mayCreate: boolean;
@@ -23,7 +24,7 @@ interface Rights {
 
 const RIGHTS = `SELECT quote_ident(current_user) AS "user",
     pg_is_in_recovery() AS "isReplica", current_setting('transaction_read_only')::boolean AS "isReadOnly",
-    own IS NOT NULL AS "hasSchema",
+    current_setting('server_encoding') AS encoding, own IS NOT NULL AS "hasSchema",
     coalesce(has_schema_privilege(own, 'USAGE') AND has_schema_privilege(own, 'CREATE'),
       has_database_privilege(current_database(), 'CREATE')) AS "mayCreate",
     ARRAY(SELECT DISTINCT relname::text FROM pg_class, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
@@ -39,7 +40,10 @@ export async function postgresProblems(postgres: Postgres | undefined, database?
       return [{ ...about, cause, next: 'set it to the database of the managers' }];
     }
     const problem = problemOf(await readRights(postgres), postgres);
-    return problem === undefined ? [] : [{ ...about, ...problem }];
+    if (problem !== undefined) return [{ ...about, ...problem }];
+    const cause = await database?.announced();
+    const next = 'give that process the MUSTER_POSTGRES_URL that works here';
+    return cause === undefined ? [] : [{ ...about, cause, effect: 'that process takes no workflows or graphs', next }];
   } catch (error) {
     return [{ ...about, cause: errorMessage(error), next: 'check MUSTER_POSTGRES_URL', isUnavailable: true }];
   }
@@ -62,7 +66,7 @@ function readRights(postgres: Postgres): Promise<Rights> {
 }
 
 function problemOf(
-  { user, isReplica, isReadOnly, hasSchema, mayCreate, denied }: Rights,
+  { user, isReplica, isReadOnly, encoding, hasSchema, mayCreate, denied }: Rights,
   { schema, where }: Postgres,
 ): { cause: string; next: string } | undefined {
   if (isReplica) return { cause: `${where} is a replica`, next: 'set MUSTER_POSTGRES_URL to its primary' };
@@ -70,6 +74,12 @@ function problemOf(
     return {
       cause: `transactions of ${user} at ${where} are read-only`,
       next: 'turn off default_transaction_read_only; a managed service may have turned it on because its disk is full',
+    };
+  // SQL_ASCII stores any bytes.
+  if (encoding !== 'UTF8' && encoding !== 'SQL_ASCII')
+    return {
+      cause: `the database at ${where} has the encoding ${encoding}, which lacks most characters`,
+      next: "dump it, and restore it to a database that was created with ENCODING 'UTF8'",
     };
   if (!mayCreate && !hasSchema)
     return {

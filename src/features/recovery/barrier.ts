@@ -8,13 +8,15 @@ import type { Stores } from '../stores.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { NewTask } from '../tasks/store-types.js';
 import { recoverStep } from '../workflows/recovery.js';
+import { withConfiguredReads } from './configured.js';
 import { pausesWork } from './contract.js';
 import { Coordinator } from './coordinator.js';
 import { Recovering } from './errors.js';
 import type { RecoveryStore } from './store.js';
 
-export function withRecovery(stores: Stores): Stores {
-  const recovery = new Coordinator(stores);
+export function withRecovery(unguarded: Stores, report: (problem: string) => void): Stores {
+  const recovery = new Coordinator(unguarded);
+  const stores = withConfiguredReads(unguarded, recovery, report);
   const { agents, workflows } = stores;
   return {
     ...stores,
@@ -78,6 +80,8 @@ function submissions({ tasks, retention }: Stores, recovery: Coordinator): Parti
 function changes(tasks: TaskStore, recovery: Coordinator): Partial<TaskStore> {
   return {
     claim: (request) => recovery.open(request.id).then(() => tasks.claim(request)),
+    // Tasks are assigned to advertised slots without a claim.
+    setOpenings: (...args) => recovery.controlsRestored().then(() => tasks.setOpenings(...args)),
     settle: (how) =>
       recovery.wasOpen(how.id) ? tasks.settle(how) : recovery.open(how.id).then(() => tasks.settle(how)),
     cancel: (id, how) => recovery.open(id).then(() => tasks.cancel(id, how)),

@@ -16,6 +16,8 @@ export interface RecoveryState {
   readonly now: number;
   /** Redis rejects writes, so no pass can proceed. */
   readonly isReadOnly: boolean;
+  /** The run_id of the Redis process. */
+  readonly runId: string;
   /** Identifies the pass. Each loss begins another. */
   readonly pass: string;
   readonly stage: Stage | 'done';

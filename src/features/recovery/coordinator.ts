@@ -22,14 +22,16 @@ const POLL_MS = 25;
 const MANAGER_FIRST_MS = 1500;
 const RETRY_MS = 500;
 
+const isUnconfigured = (stage: RecoveryState['stage']): boolean => stage === 'configuration';
+
 interface Partition {
   readonly number: number;
   readonly store: RecoveryStore;
   isRunning?: boolean;
   /** When this process may try to run the pass again, on the monotonic clock. */
   retryAt: number;
-  /** Why its latest try failed. */
-  failure?: unknown;
+  /** Why its latest try at a pass failed. */
+  failure?: { readonly pass: string | undefined; readonly error: unknown } | undefined;
   /** The first pass took too long. */
   isOverdue?: boolean;
   /** The poll that the waiting calls share. */
@@ -71,13 +73,35 @@ export class Coordinator implements Recovery {
 
   /** Whether the latest check let work on this id continue, and no connection has broken since. */
   wasOpen(id: string): boolean {
-    const known = this.#of(id).store.known;
-    return known !== undefined && !pausesWork(known.stage);
+    const [first, known] = [this.#first.store, this.#of(id).store.known];
+    const lacksControls = first.isConnected && isUnconfigured(first.known?.stage ?? 'configuration');
+    return known !== undefined && !pausesWork(known.stage) && !lacksControls;
   }
 
   /** Waits until work on this id may continue. Rejects with STORE_UNAVAILABLE. */
   open(id: string): Promise<RecoveryState> {
-    return this.#wait(this.#of(id), pausesWork);
+    const partition = this.#of(id);
+    const own = this.#wait(partition, pausesWork);
+    return partition === this.#first ? own : Promise.all([own, this.controlsRestored()]).then(([state]) => state);
+  }
+
+  configured(): Promise<RecoveryState> {
+    return this.#wait(this.#first, isUnconfigured);
+  }
+
+  /** The same, except that the other partitions continue while the first is unavailable. */
+  async controlsRestored(): Promise<void> {
+    if (this.#reachable.includes(this.#first)) await this.configured();
+  }
+
+  /** Waits for the configuration unless its restoration fails. Rejects only if Redis is unavailable. */
+  async configuredIfPossible(): Promise<void> {
+    const first = this.#first;
+    const state = await first.store.check();
+    if (!isUnconfigured(state.stage) || state.isReadOnly) return;
+    if (first.failure?.pass === state.pass) this.#run(first);
+    // The pass reports its failure.
+    else await Promise.allSettled([this.configured()]);
   }
 
   /** The same for a read. A Redis that rejects writes cannot be recovered, but stays readable. */
@@ -87,7 +111,7 @@ export class Coordinator implements Recovery {
 
   /** The same for work on all partitions. Of several, none delays the others: see unlessPaused() in barrier.ts. */
   async openAll(): Promise<RecoveryState[]> {
-    if (this.#partitions.length === 1) return [await this.#wait(this.#partitions[0]!, pausesWork)];
+    if (this.#partitions.length === 1) return [await this.#wait(this.#first, pausesWork)];
     const checks = await Promise.allSettled(this.#reachable.map(({ store }) => store.check()));
     return checks.flatMap((check) => (check.status === 'fulfilled' ? check.value : []));
   }
@@ -121,9 +145,14 @@ export class Coordinator implements Recovery {
         await this.#wait(partition, (stage) => stage !== 'done');
   }
 
+  /** It has the configuration. */
+  get #first(): Partition {
+    return this.#partitions[0]!;
+  }
+
   /** The task store rejects an id whose partition this process does not know. */
   #of(id: string): Partition {
-    return this.#partitions[partitionOf(id)] ?? this.#partitions[0]!;
+    return this.#partitions[partitionOf(id)] ?? this.#first;
   }
 
   /** The other partitions continue while one is unavailable. */
@@ -139,7 +168,7 @@ export class Coordinator implements Recovery {
       const waitedMs = clock.monotonic() - began;
       const isOwnTurn = loss === undefined || Math.abs(now - loss.at) >= MANAGER_FIRST_MS;
       if (this.#manager !== undefined || isOwnTurn) this.#run(partition, !pausesWork(stage));
-      const { failure } = partition;
+      const failure = partition.failure?.pass === state.pass ? partition.failure.error : undefined;
       if (loss === undefined) {
         // Plain tasks of a new installation do not depend on PostgreSQL.
         partition.isOverdue ||= waitedMs >= FIRST_WAIT_MS;
@@ -176,7 +205,7 @@ export class Coordinator implements Recovery {
         },
         (error) => {
           if (partition.failure === undefined && !signal.aborted) reportFailure(instance.emitter, 'recovery', error);
-          partition.failure = error;
+          partition.failure = { pass: store.known?.pass, error };
         },
       )
       .finally(() => {

@@ -1,18 +1,21 @@
 // Proves that this process has the installation's database. The first manager gives the database an id, and Redis holds a
-// copy. Invariant: no statement runs on a connection whose database has another id than that copy.
+// copy. Invariant: no statement runs on a connection whose database has another id than that copy, or is a replica.
 import type { Redis } from 'ioredis';
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import { isMissing } from '../../base/postgres/errors.js';
 import type { Version } from '../../base/postgres/tables.js';
+import { type Command, writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import { systemNames } from '../../base/time/clock.js';
+import { systemClock, systemNames } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
-import { WrongDatabase } from './errors.js';
+import { OnReplica, WrongDatabase } from './errors.js';
 import type { Database } from './store.js';
 
 const VERSIONS: readonly Version[] = [
   (schema) => `CREATE TABLE ${schema}.installation (part smallint PRIMARY KEY, id text NOT NULL)`,
 ];
+
+const ANNOUNCED_MS = 15_000;
 
 export class InstallationDatabase implements Database {
   /** The id that Redis has, or had before it was emptied. */
@@ -24,6 +27,7 @@ export class InstallationDatabase implements Database {
   /** By connection: the value of `expected` for which it was verified. */
   readonly #verified = new WeakMap<object, string>();
   #proven: string | undefined;
+  #announcedAt: number | undefined;
   #probing: Promise<Error | undefined> | undefined;
 
   constructor(redis: Redis, keys: Keys, postgres: Postgres | undefined, partition = 0) {
@@ -64,6 +68,18 @@ export class InstallationDatabase implements Database {
     }
   }
 
+  async announce(problem: string | undefined): Promise<void> {
+    const [now, at, key] = [systemClock.monotonic(), this.#announcedAt, this.#keys.databaseProblem];
+    if (problem === undefined ? at === undefined : at !== undefined && now < at + ANNOUNCED_MS / 3) return;
+    this.#announcedAt = problem === undefined ? undefined : now;
+    const command: Command = problem === undefined ? ['DEL', key] : ['SET', key, problem, 'PX', ANNOUNCED_MS];
+    await writeAll(this.#redis, this.#keys.prefix, [command]);
+  }
+
+  async announced(): Promise<string | undefined> {
+    return (await withStoreErrors(() => this.#redis.get(this.#keys.databaseProblem), 'recovery')) ?? undefined;
+  }
+
   /** undefined: no manager has used this database. */
   async storedId(query: Query = this.postgres!.query): Promise<string | undefined> {
     const text = `SELECT id FROM ${this.postgres!.schema}.installation WHERE part = $1`;
@@ -91,6 +107,9 @@ export class InstallationDatabase implements Database {
 
   async #verify(query: Query, connection: object): Promise<void> {
     if (this.#verified.get(connection) === (this.expected ?? '')) return;
+    // A replica has the same id, but may lack the latest ends.
+    const [server] = await query<{ isReplica: boolean }>('SELECT pg_is_in_recovery() AS "isReplica"');
+    if (server!.isReplica) throw OnReplica(this.postgres!.where);
     const expected = await this.#readExpected();
     const found = expected === '' ? '' : await this.storedId(query);
     if (found !== expected) {

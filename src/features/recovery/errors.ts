@@ -13,6 +13,12 @@ export const WrongDatabase = defineError(
   (problem: string) =>
     `This installation keeps its workflows in PostgreSQL, but ${problem}. Next: set MUSTER_POSTGRES_URL to the database of the managers. If that is lost, see docs/operations/storage.md#the-installations-database.`,
 );
+export const OnReplica = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (where: string) =>
+    `PostgreSQL at ${where} is a replica, which may lack the latest changes. Nothing was stored. Next: wait for the end of a failover, or set MUSTER_POSTGRES_URL to its primary.`,
+);
 /** Defers a task without using up an attempt. */
 export const DatabaseUnavailable = defineError(
   'DATABASE_UNAVAILABLE',

@@ -21,10 +21,11 @@ export interface PassDeps {
 
 /** Returns early if another process holds the pass, or Redis loses data again. */
 export async function runPass(deps: PassDeps): Promise<void> {
-  const { instance, store, isManager } = deps;
+  const { instance, store, partition, isManager } = deps;
   const { id, ports, emitter } = instance;
-  // First, so that a process that cannot use the database never takes the lease.
-  const { pass } = await store.checkWithDatabase(isManager);
+  // First, so that a process never takes the lease if it cannot use the database, or may not write the configuration.
+  const { pass, stage } = await store.checkWithDatabase(isManager);
+  if (stage === 'configuration' && partition === 0 && !isManager) await ports.configuration!.restore();
   const hold = (progress?: PassProgress): Promise<boolean> => store.hold(pass, id, LEASE_MS, progress);
   if (!(await hold())) return;
   const options = { clock: ports.clock, emitter, everyMs: LEASE_MS / 4, startsWithWait: true, stopWaits: true };

@@ -72,6 +72,7 @@ export class RedisRecoveryStore implements RecoveryStore {
     this.known = {
       now: Number(stored.now),
       isReadOnly: stored.is_read_only,
+      runId: process,
       pass: stored.pass,
       stage: stored.stage,
       cursor: stored.cursor,

@@ -12,6 +12,7 @@ import { scanQueue } from '../dead-letters/scan-queue.js';
 import type { Instance } from '../instance.js';
 import type { TaskMessage } from '../tasks/contract.js';
 import { catchUp } from '../workflows/catch-up.js';
+import { stopForgotten } from '../workflows/forgotten.js';
 import { recover, recoverBudget, submissionOf } from '../workflows/recovery.js';
 import type { RecoveryState, Stage } from './contract.js';
 import { Recovering } from './errors.js';
@@ -21,7 +22,6 @@ export interface StageDeps {
   readonly instance: Instance;
   readonly store: RecoveryStore;
   readonly partition: number;
-  readonly isManager: boolean;
   readonly signal: AbortSignal;
   readonly state: RecoveryState;
 }
@@ -45,9 +45,10 @@ export const RUN_STAGE: Readonly<Record<Stage, (deps: StageDeps) => Steps>> = {
   'dead letters': deadLetters,
 };
 
-/** Other processes may lack the rights. They restore each kind when they read it. */
-async function* configuration({ instance: { ports }, isManager, partition }: StageDeps): Steps {
-  if (isManager && partition === 0) await ports.configuration!.restore();
+/** The first partition has the configuration, and the others a copy of its pauses and breakers. */
+async function* configuration({ instance: { ports }, store, partition }: StageDeps): Steps {
+  if (partition === 0) await ports.configuration!.restore();
+  else if (ports.recoveries![0]!.isConnected && store.known?.loss !== undefined) await ports.copyGates!();
   yield { count: 0 };
 }
 
@@ -66,10 +67,12 @@ async function* outdatedTasks(deps: StageDeps): Steps {
   }
 }
 
-/** Recreates the tasks of the workflows that have not ended. */
+/** Recreates the tasks of the workflows that have not ended, and stops those that PostgreSQL no longer has. */
 async function* lostWorkflows(deps: StageDeps): Steps {
-  const { instance } = deps;
+  const { instance, partition, state } = deps;
   const { tasks, workflows, charges } = instance.ports;
+  if (state.loss !== undefined && state.intactUntil > 0)
+    for await (const count of stopForgotten(instance, partition, state.now - state.intactUntil)) yield { count };
   const lost: Lost[] = [];
   for (const ids of chunks(own(deps, await workflows.submissions!.open()), PAGE)) {
     const missing = new Set(await tasks.missing(ids));

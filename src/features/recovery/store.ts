@@ -65,6 +65,10 @@ export interface Database {
   problem(): Promise<Error | undefined>;
   /** The same, from a new query. */
   probe(): Promise<Error | undefined>;
+  /** Tells operators that this process takes no workflows, or that it does again. Repeat it while the problem lasts. */
+  announce(problem: string | undefined): Promise<void>;
+  /** The latest such problem of any process. */
+  announced(): Promise<string | undefined>;
 }
 
 export interface Recovery {
@@ -72,6 +76,8 @@ export interface Recovery {
   attach(instance: Instance): Cancel;
   /** For managers: checks for a loss, and continues its recovery in the background until `signal` aborts. */
   lead(manager: Instance, signal: AbortSignal): Promise<void>;
+  /** Waits until Redis has the configuration. Rejects with STORE_UNAVAILABLE. */
+  configured(): Promise<RecoveryState>;
   /** Resolves once Redis has what PostgreSQL knows about these ids. Rejects with STORE_UNAVAILABLE. */
   recall(ids: readonly string[]): Promise<void>;
   /** Whether all stages have ended, so that what Redis lacks does not exist. Ask after reading Redis. */

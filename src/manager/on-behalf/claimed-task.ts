@@ -16,7 +16,7 @@ import { withInputLoaded } from '../../features/tasks/large-input.js';
 import { levelOfTask } from '../../features/tasks/rules/level.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
-import { databaseRefusal, needsDatabase } from '../../features/workflows/needs-database.js';
+import { databaseRefusal, needsDatabase, outageRefusal } from '../../features/workflows/needs-database.js';
 import type { InputCheck } from './input-check.js';
 
 /** Stored chunks that the code emitted outside steps, and is expected to repeat. */
@@ -86,7 +86,7 @@ export async function deliverable(
     await settleFor(await settleForDeps(instance), await heldAttempt(ports.tasks, task, holder, grant), end);
   };
   const offered = ports.database && (await instance.agents()).offered(agentOf(holder), message.capability);
-  const refusal = needsDatabase(offered?.tags) ? await databaseRefusal(instance) : undefined;
+  const refusal = needsDatabase(offered?.tags) ? await databaseRefusal(instance) : await outageRefusal(instance, grant);
   if (refusal !== undefined) return settle(unstarted(failureOf(refusal, ports.clock.now())));
   const admission = await admitAttempt(instance, claimed, agentOf(holder));
   if ('end' in admission) return admission.end === 'cancelled' ? undefined : settle(admission.end);

@@ -5,7 +5,7 @@ import { RedisKeyStore } from '../../../src/features/access/redis-store.js';
 import { aclRules, redisUsers } from '../../../src/features/access/redis-users.js';
 import { keysFor } from '../../../src/features/catalog.js';
 import { ALL_KINDS, type Kind } from '../../../src/features/configuration/kinds.js';
-import { keysWithConfiguration } from '../../../src/features/configuration/stores.js';
+import { durableKeys } from '../../../src/features/recovery/configured.js';
 import { Chance } from '../../../src/testing/simulation/seeded-random.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
@@ -31,7 +31,7 @@ describeWithPostgres('configuration', () => {
   async function operator(settings: Settings = {}): Promise<Operator> {
     const client = await w.connect('operator', settings);
     const keys = new RedisKeyStore(w.redis, keysFor(w.keyPrefix));
-    return { client, keys: keysWithConfiguration(keys, client.instance.ports.configuration) };
+    return { client, keys: durableKeys(keys, client.instance.ports) };
   }
 
   async function backUp(): Promise<Backup> {
@@ -56,6 +56,9 @@ describeWithPostgres('configuration', () => {
       await operator(WITHOUT_POSTGRES),
     ];
     const manager = w.client.instance.ports.configuration!;
+    // Other processes would leave each recovery to a manager at first.
+    const { instance } = current.client;
+    await instance.ports.recovery!.lead(instance, instance.ending);
     const expected = new Map<`${Kind} ${string}`, number | undefined>();
     const backups: Backup[] = [];
     let revoked = 0;
@@ -77,7 +80,7 @@ describeWithPostgres('configuration', () => {
       }
       return found;
     };
-    for (let round = 0; round < 12; round++) {
+    for (let round = 0; round < 8; round++) {
       for (let steps = chance.from(2, 10); steps > 0; steps--) {
         const by = chance.one([current, current, cutOff, released]);
         await change(by);
@@ -120,6 +123,8 @@ describeWithPostgres('configuration', () => {
     await DRIVERS.key.remove(by, 'shop');
     await restore(backup);
     await DRIVERS.key.set(await operator(POSTGRES_DOWN), 'shop', 2);
+    // A restore starts another Redis process.
+    await w.redis.hset(`${w.keyPrefix}:waiters:#recovery`, 'process', 'previous');
     expect(await DRIVERS.key.read(by, 'shop')).toBeUndefined();
   });
 

@@ -1,7 +1,10 @@
 // Redis is emptied, or returns to a random earlier moment. What has ended in PostgreSQL has ended, and no effect repeats.
 
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { capability, NonRetryableError, workflow } from 'muster';
 import { readProblems } from '../../../src/features/overview/problems.js';
+import { metricsOf } from '../../../src/telemetry/metrics-endpoint.js';
 import { Chance } from '../../../src/testing/index.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
@@ -61,12 +64,13 @@ describeWithPostgres('the recovery', () => {
     return w.redis.callBuffer('EVAL', dump, 0, `${w.keyPrefix}:*`) as Promise<Snapshot>;
   }
 
-  async function replaceRedis(data: Snapshot = []): Promise<void> {
+  async function replaceRedis(data: Snapshot = [], ageMs = 0): Promise<void> {
     const drop = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('DEL', key) end";
     const all = w.redis.multi().eval(drop, 0, `${w.keyPrefix}:*`);
     for (const [key, dump] of data) all.restore(key, 0, dump);
     // As after a failover, the data comes from another process.
     if (data.length > 0) all.hset(`${w.keyPrefix}:waiters:#recovery`, 'process', 'previous');
+    if (ageMs > 0) all.hincrby(`${w.keyPrefix}:waiters:#recovery`, 'beat_at', -ageMs);
     await all.exec();
   }
 
@@ -136,6 +140,48 @@ describeWithPostgres('the recovery', () => {
     expect(effects.log).toEqual(numbers);
   });
 
+  it('exports a loss and an outage under the labels that the alerts select', async () => {
+    const proxy = await TcpProxy.start(await postgresUrl());
+    await open({ MUSTER_POSTGRES_URL: proxy.url });
+    await replaceRedis();
+    await w.until('store.recovered');
+    await w.stopManagers();
+    proxy.refuse(true);
+    proxy.cut();
+    const metrics = await metricsOf((await w.manager()).instance);
+    const alerts = readFileSync(join(__dirname, '../../../deploy/prometheus/rules/alerts.yml'), 'utf8');
+    const selected = alerts.match(/muster_problems\{check="[^"]+"\}/g)!;
+    expect(selected).toHaveLength(2);
+    await eventually(metrics.metrics, (text) => selected.every((series) => text.includes(`${series} 1`)));
+    await proxy.stop();
+  });
+
+  it.each([
+    ['waiting', 'purge'],
+    ['queued', 'retention period'],
+  ])('does not start a %s workflow again whose history a %s has deleted', async (state) => {
+    await open();
+    const { instance } = w.client;
+    if (state === 'waiting') await w.join('ann', offers);
+    else await (await w.join('ann', offers)).stop();
+    const { id } = await submit('one');
+    if (state === 'waiting') await waitsForFate(id);
+    const data = await snapshot();
+    const bob = await w.join('bob', offers);
+    await waitsForFate(id);
+    await w.client.workflows.send(id, 'fate', 'completed');
+    await w.client.result(`${id}.undo-1`);
+    await bob.stop();
+    await w.stopManagers();
+    await instance.ports.workflows.delete(id);
+    await replaceRedis(data, state === 'queued' ? 2 * 86_400_000 : 0);
+    await w.manager();
+    await w.join('cat', offers);
+    await w.until('letter.kept');
+    expect(await w.client.task(id)).toMatchObject({ status: 'dead', error: { code: 'HISTORY_DELETED' } });
+    expect(effects.one).toEqual(['book', 'charge', 'ship']);
+  });
+
   it('ends if all work was archived', async () => {
     await open();
     await w.join('ann', offers);
@@ -192,6 +238,7 @@ describeWithPostgres('the recovery', () => {
     const task = await w.client.submit('append', { n: 1 });
     for (const why of ['has no MUSTER_POSTGRES_URL', 'has none of its data'])
       await w.until('loop.failed', ({ loop, error }) => loop === 'take workflows' && error.includes(why));
+    await eventually(checks, (found) => found.includes('PostgreSQL'));
     await w.client.result(await w.client.submit('charge', { name: 'plain' }));
     await w.join('right', offers);
     expect(await w.client.outcome(task)).toMatchObject({
@@ -203,7 +250,10 @@ describeWithPostgres('the recovery', () => {
   it('runs plain tasks in the slot of a workflow that waits for PostgreSQL, and fails no task', async () => {
     const proxy = await TcpProxy.start(await postgresUrl());
     await open({ MUSTER_POSTGRES_URL: proxy.url });
-    const list = capability('list').handle(async (_, { client }) => (await client.workflows.list()).length);
+    const list = capability('list').handle(async (_, { client }) => {
+      effects.list = [...(effects.list ?? []), 'list'];
+      return (await client.workflows.list()).length;
+    });
     await w.join('ann', [...offers, list], { concurrency: 1 });
     const once = { retry: { max_attempts: 1 } };
     const task = await w.client.submit('append', { n: 1 }, { ...once, requiresApproval: true });
@@ -217,12 +267,15 @@ describeWithPostgres('the recovery', () => {
     proxy.cut();
     resume();
     const listing = await w.client.submit('list', {}, once);
-    await w.until('task.started', { task: listing.id });
+    await eventually(
+      () => w.seen('task.put_off', { task: listing.id }),
+      ({ length }) => length >= 2,
+    );
     await w.client.result(await w.client.submit('charge', { name: 'plain' }));
     expect(await checks()).toEqual(['PostgreSQL']);
     proxy.refuse(false);
     await Promise.all([w.client.result(task), w.client.result(listing)]);
-    expect(effects).toEqual({ log: ['1'], plain: ['charge'] });
+    expect(effects).toEqual({ log: ['1'], plain: ['charge'], list: ['list', 'list'] });
     await proxy.stop();
   });
 });

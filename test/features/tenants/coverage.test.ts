@@ -36,7 +36,7 @@ const REDIS = {
     'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
-    'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery',
+    'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
   ),
   /** docs/guides/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),
@@ -49,7 +49,7 @@ const POSTGRES = {
     'conversations conversation_turns',
     'archived_trees archived_chunks archived_runs archived_terms',
   ),
-  ofTheInstallation: words('journal_head versions installation'),
+  ofTheInstallation: words('journal_head versions installation archived_pieces'),
 };
 
 it('accounts for every Redis key', () => {

@@ -16,9 +16,9 @@ from ._output import Output
 from ._pools import metering
 from ._session import Session
 from ._settings import Endpoint
-from ._transport import Transport, segment
+from ._transport import Transport, awaited_outage, segment
 from ._untrusted import Mark, current_work, passed_on, tenant_headers
-from .errors import LeaseLost, Suspended, TaskTimeout
+from .errors import LeaseLost, MusterError, Suspended, TaskTimeout
 
 current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
 before_handler: list[Callable[["Attempt"], object]] = []
@@ -67,12 +67,15 @@ class Attempt:
         """Like `has_returned`, but also if the attempt was aborted."""
         self.submitted: set[str] = set()
         """The tasks that its handler has submitted, through any client."""
+        self.outage: list[MusterError] = []
+        """See `awaited_outage`."""
         self._timer: asyncio.TimerHandle | None = None
 
     def enter(self) -> None:
         """Sets the context variables of its handler."""
         current_attempt.set(self)
         current_work.set(self)
+        awaited_outage.set(self.outage)
         for prepare in before_handler:
             prepare(self)
 

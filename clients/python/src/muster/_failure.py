@@ -7,6 +7,7 @@ from typing import Any
 from ._json import present
 from ._options import code_of
 from ._provider_faults import FailedResponse, failed_response
+from ._transport import OWN_OUTAGES
 from .errors import MusterError, NonRetryable, RateLimited, RetryLater
 
 _MAX_RETRY_AFTER = 86_400
@@ -23,6 +24,10 @@ def failure_of(error: Any) -> dict[str, Any]:
     if advice := vars(error).get("_muster_advice"):
         return {"error": error_record(error), **advice}
     chain = _chain_of(error)
+    # The API defers the task if it sees such a code, and it does not see causes.
+    own = next((each for each in chain if isinstance(each, MusterError)), error)
+    if own is not error and own.code in OWN_OUTAGES:
+        return failure_of(own)
     # A framework's copy of a response may lack its headers, so the exception that has the response comes first.
     by_evidence = sorted(chain, key=lambda each: vars(each).get("response") is None)
     response = next(filter(None, map(_response_in, by_evidence)), None)

@@ -27,6 +27,12 @@ log = logging.getLogger("muster")
 request_chain: ContextVar[str | None] = ContextVar("muster.chain", default=None)
 """Set in the handler of a request. The API uses it to end cycles of requests."""
 
+OWN_OUTAGES = ("STORE_UNAVAILABLE", "STORE_REFUSED", ApiUnavailable.code)
+"""The errors with which an attempt ends without counting as failed."""
+
+awaited_outage: ContextVar[list[MusterError] | None] = ContextVar("muster.outage", default=None)
+"""Set in a handler. While one of its calls is being retried because of such an error, the list holds that error."""
+
 Content = bytes | str | Callable[[], AsyncIterator[bytes]]
 """A request body. A function is called again for each retry."""
 
@@ -125,6 +131,8 @@ class Transport:
         sent.update(headers or {})
         give_up_at: float | None = None
         backoff = 0.1
+        if (outage := awaited_outage.get()) is None:
+            outage = []
         while True:
             body = content() if callable(content) else content
             request = self._http.build_request(
@@ -136,6 +144,7 @@ class Transport:
                 error, delay, is_transient = self._unavailable(repr(cause)), 0.0, True
             else:
                 if response.is_success:
+                    outage.clear()
                     return response
                 error, delay = self._error_of(response), retry_after(response.headers) or 0.0
                 is_transient = error.retryable and (response.status_code in (408, 429) or response.status_code >= 500)
@@ -144,7 +153,9 @@ class Transport:
                 give_up_at = time.monotonic() + (self.retry_for if retry_for is None else retry_for)
             delay = max(delay, backoff * random.uniform(0.5, 1))
             if not is_transient or time.monotonic() + delay > give_up_at:
+                outage.clear()
                 raise error
+            outage[:] = [error] if error.code in OWN_OUTAGES else []
             if is_first:
                 log.warning("Retrying %s %s: %s", method, path, error)
             await pause(delay)

@@ -234,6 +234,8 @@ async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _E
         handler.cancel()
         end = _end_after(attempt.aborted.result())
         if isinstance(attempt.aborted.result(), TaskTimeout):
+            if attempt.outage:
+                end = {"end": "fail", **failure_of(attempt.outage[0])}
             await _wait_for_handler(attempt, handler)
     else:
         end = handler.result()

@@ -2,12 +2,13 @@
 // the only output on stdout, so that scripts can capture it.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { errorMessage } from '../../../base/errors/record.js';
 import { systemClock, systemNames } from '../../../base/time/clock.js';
 import { ApiKeys, type KeyView } from '../../../features/access/api-keys.js';
 import { ROLES, type Role } from '../../../features/access/contract.js';
 import { RedisKeyStore } from '../../../features/access/redis-store.js';
 import { Configuration } from '../../../features/configuration/configuration.js';
-import { keysWithConfiguration } from '../../../features/configuration/stores.js';
+import { savingKeys } from '../../../features/configuration/stores.js';
 import { currentActor } from '../../../features/journal/actor.js';
 import { quote, readDuration } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
@@ -96,10 +97,12 @@ function readRole(given: string): Role {
 }
 
 function withKeys<T>(output: Output, work: (keys: ApiKeys) => Promise<T>): Promise<T> {
-  return withRedis(({ config, redis, keys, postgres, journal }) => {
+  return withRedis(async ({ config, redis, keys, postgres, journal }) => {
     const report = (problem: string): void => output.note(problem);
     const configuration = postgres && new Configuration({ redis, keys, postgres, report });
-    const store = keysWithConfiguration(new RedisKeyStore(redis, keys), configuration);
+    // This command runs no recovery, which would need RabbitMQ.
+    await configuration?.restore(['key']).catch((error) => report(`Using the keys in Redis: ${errorMessage(error)}`));
+    const store = savingKeys(new RedisKeyStore(redis, keys), configuration);
     return work(new ApiKeys({ store, journal, clock: systemClock, names: systemNames, actor: currentActor(config) }));
   });
 }

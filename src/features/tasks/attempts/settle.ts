@@ -8,8 +8,10 @@ import { reportFailure } from '../../../base/async/service.js';
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceWithSource, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
+import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { agentOf } from '../../../base/instances.js';
 import { splitTaskId } from '../../../base/names.js';
+import { isDenied } from '../../../base/redis/store-errors.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import type { Clock, Random } from '../../../base/time/clock.js';
 import type { MusterEvents } from '../../catalog.js';
@@ -95,7 +97,15 @@ export async function settleAttempt(
     await pauseLimit(deps, end, policyOf(attempt), attempt.pausable);
     rateLimited = await countRateLimited(deps, attempt);
   }
-  let verdict = verdictOf(end, { message, offered, failedAttempts, rateLimited, maxAttempts, random: random() });
+  let verdict = verdictOf(end, {
+    message,
+    offered,
+    attempt: attempt.attempt,
+    failedAttempts,
+    rateLimited,
+    maxAttempts,
+    random: random(),
+  });
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
@@ -305,7 +315,8 @@ export function deferringCause(thrown: unknown): unknown {
 /** The end of an attempt whose handler threw. A deferring cause is reported instead, so that the task is deferred. */
 export function failureOf(thrown: unknown, nowMs: number): Failed {
   const cause = deferringCause(thrown);
-  if (cause === undefined) return failedWith(thrown, adviceWithSource(thrown, nowMs));
+  if (cause === undefined)
+    return isCausedByStore(thrown) ? outageOf(thrown) : failedWith(thrown, adviceWithSource(thrown, nowMs));
   const details = propertyOf(cause, 'details');
   // The handler requested a lock that it already holds. Every retry would do the same.
   const isOwnLock = propertyOf(propertyOf(details, 'circle'), 'length') === 1;
@@ -314,6 +325,25 @@ export function failureOf(thrown: unknown, nowMs: number): Failed {
   if (isOwnLock || wouldRecur) return failedWith(cause, { retryable: false });
   const ms = propertyOf(details, 'retry_after_ms');
   return failedWith(cause, { retryable: true, retryAfterMs: typeof ms === 'number' ? ms : undefined });
+}
+
+/**
+ * Whether the thrown value is or wraps the error of an unavailable store. A missing permission never ends, and a handler
+ * that wraps the error in a NonRetryableError has ruled out another run.
+ */
+export function isCausedByStore(thrown: unknown): boolean {
+  const decisive = causesOf(thrown).find((at) =>
+    ['MusterError', 'NonRetryableError'].includes(String(propertyOf(at, 'name'))),
+  );
+  return propertyOf(decisive, 'name') === 'MusterError' && isStoreOutage(decisive) && !isDenied(decisive);
+}
+
+const outageOf = (error: unknown): Failed => ({ ...failedWith(error, { retryable: true }), isOutage: true });
+
+/** The end of an attempt as an HTTP agent has reported it. Such an agent reaches the stores only through the API. */
+export function reportedFailure(error: unknown, advice: RetryAdvice): Failed {
+  const isOutage = isStoreOutage(error) || propertyOf(error, 'code') === 'API_UNAVAILABLE';
+  return { ...failedWith(error, advice), ...(isOutage && { isOutage }) };
 }
 
 /** Marks the end of an attempt that was refused before its handler. */

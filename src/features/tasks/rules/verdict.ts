@@ -29,10 +29,14 @@ export const RATE_LIMIT_WAIT = 'RATE_LIMIT_WAIT';
  */
 const DEFAULT_WAIT_MS = 10_000;
 const MAX_WAIT_MS = 300_000;
+/** Doubles with each attempt, since the handler runs again without knowing whether the outage has ended. */
+const OUTAGE_WAIT_MS = 1000;
 
 /** An error, and what it says about its retry. */
 export interface Failure extends RetryAdvice {
   readonly error: ErrorRecord;
+  /** Muster's own stores have caused it, so it does not count as a failed attempt. */
+  readonly isOutage?: true;
 }
 
 /** How an attempt ended. */
@@ -62,6 +66,8 @@ export interface SettleContext {
   readonly message: { readonly retry?: RetryPolicy | undefined };
   /** The retry policy of its capability, if known. */
   readonly offered: RetryPolicy | undefined;
+  /** The number of this attempt, including those that did not fail. */
+  readonly attempt?: number;
   /** Attempts that failed before this one. */
   readonly failedAttempts: number;
   /** Rate-limit responses that cost no attempt, before this one. Needed only if this attempt met one. */
@@ -95,6 +101,7 @@ function decide(end: AttemptEnd, about: SettleContext): Verdict {
       if (!shouldRetry(end, policyOf(about)))
         return { do: 'die', reason: permanentReason(end.error), error: end.error };
       if (DEFERRING_CODES.includes(end.error.code)) return defer(end.error, end.retryAfterMs ?? DEFAULT_WAIT_MS, about);
+      if (end.isOutage === true) return defer(end.error, OUTAGE_WAIT_MS * 2 ** ((about.attempt ?? 1) - 1), about);
       return (
         waitForRateLimit(end, about) ?? retryOrDie(end.error, 'attempts_exhausted', about, advisedMs(end, about.random))
       );

@@ -2,44 +2,39 @@
 // current Redis process. Neither an emptied Redis, a restored backup nor a failover therefore refills it.
 import { errorMessage } from '../../base/errors/record.js';
 import { overlay } from '../../base/overlay.js';
-import { systemClock } from '../../base/time/clock.js';
+import { systemClock as clock } from '../../base/time/clock.js';
 import type { BudgetStore, StoredBudget, TenantPeriod } from '../budgets/store.js';
 import { tenantOfBudget } from '../budgets/tenant.js';
 import { isStoreUnavailable } from '../journal/record.js';
 import type { Stores } from '../stores.js';
-import type { Configuration, ConfigurationDeps } from './configuration.js';
+import type { Recovery } from './store.js';
 
 /** After a failed comparison, usage that is at most somewhat behind is used for this long without another. */
 const RETRY_MS = 30_000;
 
-export function restoringTenants(
-  stores: Stores,
-  configuration: Configuration,
-  { report, clock = systemClock }: ConfigurationDeps,
-): BudgetStore {
+export function restoringTenants(stores: Stores, recovery: Recovery, report: (problem: string) => void): BudgetStore {
   const { budgets } = stores;
   const running = new Map<string, Promise<void>>();
   let failedAt = Number.NEGATIVE_INFINITY;
 
-  const restore = (tenant: TenantPeriod): Promise<void> => {
+  const restore = (tenant: TenantPeriod, runId: string): Promise<void> => {
     const { restoreTenantUsage } =
       require('../budgets/restore-tenant.js') as typeof import('../budgets/restore-tenant.js');
     const { name } = tenant;
     const done =
-      running.get(name) ??
-      restoreTenantUsage(stores, tenant, clock.now(), configuration.process).finally(() => running.delete(name));
+      running.get(name) ?? restoreTenantUsage(stores, tenant, clock.now(), runId).finally(() => running.delete(name));
     running.set(name, done);
     return done;
   };
 
   const findRestored = async (id: string): Promise<StoredBudget> => {
-    await configuration.verify(['tenant'], { strict: true });
+    const { runId } = await recovery.configured();
     const budget = (await budgets.find(id))!;
     const { checked } = budget.tenant!;
-    if (Object.keys(budget.limits).length === 0 || checked === configuration.process) return budget;
+    if (Object.keys(budget.limits).length === 0 || checked === runId) return budget;
     if (checked !== undefined && clock.monotonic() - failedAt < RETRY_MS) return budget;
     try {
-      await restore(budget.tenant!);
+      await restore(budget.tenant!, runId);
     } catch (error) {
       // All of the usage may be missing, so the caller waits for PostgreSQL.
       if (checked === undefined || !isStoreUnavailable(error)) throw error;
