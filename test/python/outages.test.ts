@@ -25,7 +25,7 @@ describeWithPostgres('an outage of PostgreSQL', () => {
       const retry = { max_attempts: 1 };
       const readers = [
         await w.client.submit('read', { task, how: 'failing' }, { retry }),
-        await w.client.submit('read', { task, how: 'waiting' }, { retry, timeoutMs: 1000 }),
+        await w.client.submit('read', { task, how: 'waiting' }, { retry, timeoutMs: 3000 }),
       ];
       await eventually(
         () => readers.map(({ id }) => deferrals.filter((each) => each === id).length),

@@ -10,10 +10,10 @@ async def read(context: Context, task: str, how: str) -> object:
     """Reads an archived result. Only the context's client waits for the end of an outage."""
     print("effect", how)
     if how == "waiting":
-        return await context.client.result(task)
+        return (await context.client.task(task))["result"]
     async with AsyncClient(retry_for=0) as client:
         try:
-            return await client.result(task)
+            return (await client.task(task))["result"]
         except MusterError as error:
             raise RuntimeError("The lookup failed.") from error
 
