@@ -15,7 +15,9 @@ jest.setTimeout(90_000);
 
 /** It hardly compresses, and takes two bytes per character on the heap. */
 const textOf = (seed: string, bytes: number): string =>
-  `“${createHash('shake256', { outputLength: (bytes / 4) * 3 }).update(seed).digest('base64')}`;
+  `“${createHash('shake256', { outputLength: (bytes / 4) * 3 })
+    .update(seed)
+    .digest('base64')}`;
 
 const write = capability('write').handle(async (input, context) => {
   const { bytes, chunks } = input as { bytes: number; chunks: number };
@@ -32,7 +34,10 @@ describeWithPostgres('a large tree', () => {
   });
   afterEach(() => w.close());
 
-  async function finished(count: number, parameters: Record<string, number>): Promise<{ id: string; tasks: readonly string[] }> {
+  async function finished(
+    count: number,
+    parameters: Record<string, number>,
+  ): Promise<{ id: string; tasks: readonly string[] }> {
     const tasks = Array.from({ length: count }, (_, n) => ({ key: `t${n}`, capability: 'write', parameters }));
     const run = await w.client.run({ tasks });
     await w.client.runOutcome(run.id);

@@ -158,23 +158,22 @@ describeWithPostgres('the recovery', () => {
 
   it.each([
     ['waiting', 'purge'],
-    ['queued', 'retention period'],
+    ['blocked', 'retention period'],
   ])('does not start a %s workflow again whose history a %s has deleted', async (state) => {
     await open();
     const { instance } = w.client;
-    if (state === 'waiting') await w.join('ann', offers);
-    else await (await w.join('ann', offers)).stop();
-    const { id } = await submit('one');
+    const ann = await w.join('ann', offers);
+    const { id } = await w.client.submit('order', { name: 'one' }, { requiresApproval: state === 'blocked' });
     if (state === 'waiting') await waitsForFate(id);
     const data = await snapshot();
-    const bob = await w.join('bob', offers);
+    if (state === 'blocked') await w.client.approve(id);
     await waitsForFate(id);
     await w.client.workflows.send(id, 'fate', 'completed');
     await w.client.result(`${id}.undo-1`);
-    await bob.stop();
+    await ann.stop();
     await w.stopManagers();
     await instance.ports.workflows.delete(id);
-    await replaceRedis(data, state === 'queued' ? 2 * 86_400_000 : 0);
+    await replaceRedis(data, state === 'blocked' ? 2 * 86_400_000 : 0);
     await w.manager();
     await w.join('cat', offers);
     await w.until('letter.kept');

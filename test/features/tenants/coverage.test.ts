@@ -62,7 +62,9 @@ it('accounts for every PostgreSQL table', () => {
   const files = (readdirSync(src, { recursive: true }) as string[]).filter((file) => file.endsWith('.ts'));
   const tables = files.flatMap((file) =>
     [
-      ...readFileSync(path.join(src, file), 'utf8').matchAll(/CREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?\$\{schema\}\.(\w+)/g),
+      ...readFileSync(path.join(src, file), 'utf8').matchAll(
+        /CREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?\$\{schema\}\.(\w+)/g,
+      ),
     ].map(([, name]) => name),
   );
   expect(Object.values(POSTGRES).flat().sort()).toEqual(tables.sort());
