@@ -26,10 +26,12 @@ describeWithPostgres("the installation's database", () => {
     const [row] = await admin.query<{ data_directory: string }>('SHOW data_directory');
     await admin.query(`COPY (SELECT 1) TO '${row!.data_directory}/standby.signal'`);
     await server.kill();
-    await server.restart();
+    // It counts as started only once it is a primary.
+    const restarted = server.restart();
     await eventually(causes, (text) => text.includes('is a replica'));
     await expect(workflows.find('order')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
     await admin.query('SELECT pg_promote()');
+    await restarted;
     expect(await workflows.find('order')).toBeUndefined();
   }, 60_000);
 
