@@ -49,9 +49,7 @@ async def hop(path: list[str], context: Context) -> Any:
     client = outer if path[0].startswith("outer") else context.client
     if path[0].endswith("request"):
         return await client.request("hop", "hop", {"path": path[1:]})
-    return await client.result(
-        await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path))
-    )
+    return await client.result(await client.submit("hop", {"path": path[1:]}, idempotency_key=str(path)))
 
 
 @agent.capability
