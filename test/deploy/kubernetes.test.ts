@@ -531,6 +531,12 @@ describe('[describe] additional rules', () => {
     expect(problems(all).join()).toContain('it watches muster.task.code-review.p0');
   });
 
+  withKustomize('a namespace with the documented label reaches the AMQP ports of RabbitMQ', () => {
+    const from = [{ namespaceSelector: { matchLabels: { 'muster.dev/amqp': 'allowed' } } }];
+    const ports = [5672, 5671].map((port) => ({ protocol: 'TCP', port }));
+    expect(named(resources('prod'), 'NetworkPolicy', 'muster-rabbitmq').spec.ingress).toContainEqual({ from, ports });
+  });
+
   withKustomize('nothing is exposed unnecessarily', () => {
     const all = resources('prod');
     const policies = all.filter(({ kind }) => kind === 'NetworkPolicy');

@@ -147,8 +147,8 @@ test('a subtask whose failure only another caller has read is not superseded', a
   expect([body.task, body.superseded]).toEqual([unawaited.id, undefined]);
 });
 
-test('with defaults 0.3, a cancelled handler keeps its lock until it returns', async () => {
-  fleet.note('stubborn', ['persists']);
+test('with defaults 0.3, a handler that is cancelled or times out keeps its lock until it returns', async () => {
+  fleet.note('stubborn', ['persists', 'locks']);
   const python = await startAgent('stubborn.py', { api: http.api.url });
   const persist = (seconds: number) => fleet.client.submit('persists', { seconds }, { locks: ['db:orders'] });
   const submittedAt = Date.now();
@@ -158,4 +158,10 @@ test('with defaults 0.3, a cancelled handler keeps its lock until it returns', a
   const startedAt = 1000 * Number(await fleet.client.result(await persist(0)));
   expect(startedAt - submittedAt).toBeGreaterThanOrEqual(2000);
   expect(startedAt - submittedAt).toBeLessThan(30_000);
+
+  const lockedFrom = Date.now();
+  await fleet.client.submit('locks', { seconds: 4 }, { timeoutMs: 3000, retry: { max_attempts: 1 } });
+  await python.printed('locks for 4');
+  const lockedAt = 1000 * Number(await fleet.client.result(await fleet.client.submit('locks', { seconds: 0 })));
+  expect(lockedAt - lockedFrom).toBeGreaterThanOrEqual(4000);
 });

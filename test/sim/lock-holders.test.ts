@@ -40,8 +40,9 @@ it('waiters never stall the holder, and running code never exceeds a concurrency
     tenantSlots: fc.constantFrom(1, 2, 50),
     fetchMode: fc.constantFrom('pull', 'push', 'auto'),
     waiting: fc.constantFrom(2, 10_000),
+    usesOuterClient: fc.boolean(),
   });
-  const check = fc.asyncProperty(plan, async ({ jobs, slots, tenantSlots, fetchMode, waiting }) => {
+  const check = fc.asyncProperty(plan, async ({ jobs, slots, tenantSlots, fetchMode, waiting, usesOuterClient }) => {
     const world = await ManualWorld.open();
     const { client } = world;
     const [code, sections] = [gauge(world), gauge(world)];
@@ -57,9 +58,10 @@ it('waiters never stall the holder, and running code never exceeds a concurrency
     };
     const offers = [
       capability('pay').handle(() => code.busy(200)),
-      capability('plain').handle((job, context) =>
-        context.lock(LOCK, () => sections.during(() => waitOf(job, context).then(() => code.busy(50)))),
-      ),
+      capability('plain').handle((job, context) => {
+        const section = () => sections.during(() => waitOf(job, context).then(() => code.busy(50)));
+        return usesOuterClient ? client.locks.acquire(LOCK, section) : context.lock(LOCK, section);
+      }),
       workflow('durable', (job, flow) =>
         flow.context.lock(LOCK, async () => {
           await (job === 'sleeps' ? flow.sleep('pause', 5000) : flow.task('pay', 'pay', {}));
@@ -81,7 +83,7 @@ it('waiters never stall the holder, and running code never exceeds a concurrency
     await world.until(running.stop());
     await world.close();
   });
-  await fc.assert(check, { numRuns: caseCount(24), endOnFailure: true });
+  await fc.assert(check, { numRuns: caseCount(32), endOnFailure: true });
 });
 
 it('waiters keep their slots from a backlog while the holder needs none', async () => {
@@ -132,4 +134,76 @@ describe.each([
     await world.until(running.stop());
     await world.close();
   });
+});
+
+describe.each([
+  ['a limit', 'plain', { limits: ['gpu'] }],
+  ['locks', 'plain', { locks: [LOCK] }],
+  ['an order key', 'plain', { orderKey: 'chat' }],
+  ['context.lock()', 'locking', {}],
+  ['a section of a workflow', 'section', {}],
+  ['a lock that a workflow releases itself', 'releasing', {}],
+  ['locks, as a workflow', 'durable', { locks: [LOCK] }],
+])('with defaults 0.3, a task with %s excludes others exactly until its code returns', (_, name, options) => {
+  it.each(['timeout', 'timeout and retry', 'deadline'])('after a %s, whenever it is replayed', async (end) => {
+    const times = [fc.integer({ min: 6000, max: 12_000 }), fc.integer({ min: 3500, max: 5500 })] as const;
+    const check = fc.asyncProperty(...times, async (workMs, replayMs) => {
+      const world = await ManualWorld.open();
+      const { client, clock } = world;
+      const code = gauge(world);
+      const work = () => code.busy(code.starts.length === 0 ? workMs : 50);
+      const offers = [
+        capability('plain').handle(work),
+        capability('locking').handle((_, context) => context.lock(LOCK, work)),
+        workflow('durable', (_, flow) => flow.step('work', work)),
+        workflow('section', (_, flow) => flow.context.lock(LOCK, () => flow.step('work', work))),
+        workflow('releasing', async (_, flow) => {
+          const held = await flow.context.client.locks.acquire(LOCK);
+          await flow.step('work', work).finally(held.release);
+        }),
+      ];
+      await client.limits.set('gpu', { concurrency: 1 });
+      const running = await agent('ann', offers, { concurrency: 4, defaults: '0.3' }).start(client);
+      const retry = { max_attempts: end === 'timeout and retry' ? 2 : 1, base_ms: 100 };
+      const limit = end === 'deadline' ? { deadlineAt: new Date(clock.now() + 2000) } : { timeoutMs: 2000 };
+      const { id } = await client.submit(name, {}, { ...options, ...limit, retry });
+      await world.advance(500);
+      const next = await client.submit(name, {}, options);
+      const replay = () => world.until(client.instance.taskCommands.redrive({ id }));
+      await world.advance(replayMs - 500);
+      await replay();
+      await world.until(client.result(next));
+      await world.until(client.outcome(id));
+      await replay();
+      expect((await world.until(client.outcome(id))).status).toBe('completed');
+      expect(code.most).toBe(1);
+      expect(code.starts[1]! - code.starts[0]!).toBeLessThan(workMs + 1500);
+      await world.until(running.stop());
+      await world.close();
+    });
+    await fc.assert(check, { numRuns: caseCount(1), endOnFailure: true });
+  });
+});
+
+it('a waiter whose order key blocks the holder fails, since a retry would keep its turn, and can be replayed', async () => {
+  const world = await ManualWorld.open();
+  const { client } = world;
+  const ordered = { orderKey: 'account' };
+  const offers = [
+    capability('pay').handle(() => null),
+    capability('waiter').handle((_, context) => context.lock(LOCK, () => null)),
+    workflow('holder', (_, flow) =>
+      flow.context.lock(LOCK, () => flow.sleep('pause', 2000).then(() => flow.task('pay', 'pay', {}, ordered))),
+    ),
+  ];
+  const running = await agent('ann', offers, { concurrency: 4 }).start(client);
+  const holder = await client.submit('holder', {});
+  await world.advance(1000);
+  const { id } = await client.submit('waiter', {}, ordered);
+  expect((await world.until(client.outcome(id))).error?.code).toBe('WAIT_CIRCLE');
+  await world.until(client.result(holder));
+  await world.until(client.instance.taskCommands.redrive({ id }));
+  await world.until(client.result(id));
+  await world.until(running.stop());
+  await world.close();
 });

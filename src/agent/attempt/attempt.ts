@@ -163,7 +163,7 @@ export class Attempt implements Context, Host {
   }
 
   get client(): Client {
-    this.lockHolder.waitFor ??= (...wait) => this.#waits.forLock(...wait);
+    this.lockHolder.waitFor ??= this.lockWait;
     this.#client ??= this.#deps.clientFor(
       withLiveMark(originBelow(this.id, this.#task), this),
       (id, wait, signal) => this.#waits.withClient(id, wait, signal),
@@ -180,6 +180,11 @@ export class Attempt implements Context, Host {
       if (this.#lifetime.isAborted) return wait(signal);
       return this.#waits.withClient(id, () => wait(signal), signal, keepsSlot);
     };
+  }
+
+  /** The lock waits of all clients. */
+  get lockWait(): LockHolder['waitFor'] {
+    return (...wait) => this.#waits.forLock(...wait);
   }
 
   /** Deduplicates the writes of `client` across attempts. */

@@ -52,7 +52,7 @@ export class Lifetime {
     this.timeLimit = new TimeLimit(clock, (limitMs) => {
       const error = TimedOut(`Task '${id}'`, limitMs);
       const end = { kind: 'timed_out', error: errorRecord(error) } as const;
-      const graceMs = graceMsOf(grant, message);
+      const graceMs = this.#hasLockGrace && this.lockHolder.hasSections?.() ? GRACE_MS : graceMsOf(grant, message);
       if (graceMs === undefined || this.isAborted) return this.stop(error, end);
       // The end of the attempt lets the next task start, so it waits for the handler.
       this.#timeout = end;

@@ -11,6 +11,8 @@ export class AttemptHolder implements LockHolder {
   workflow: WorkflowLocks | undefined;
   grace: LockHolder['grace'];
   waitFor: LockHolder['waitFor'];
+  /** Whether the store has tickets for the sections of a workflow, which the end of the attempt may pass on. */
+  hasSections: (() => boolean) | undefined;
   #over: AbortController | undefined;
   #ended = false;
   #why: Error | undefined;

@@ -3,6 +3,7 @@ import { markHandled } from '../../base/async/mark-handled.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Await } from '../../base/waiting.js';
 import type { Instance } from '../../features/instance.js';
+import type { LockHolder } from '../../features/locks/keeper.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Origin } from '../../features/tasks/origin.js';
 import { passedOn, type Untrusted } from '../../features/tasks/untrusted/contract.js';
@@ -60,6 +61,7 @@ export function withLiveMark(
 type WorkHost = Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'> & {
   readonly message: Pick<Origin, 'tenant' | 'budgeted'>;
   readonly outerWait: Await;
+  readonly lockWait: LockHolder['waitFor'];
 };
 
 /** An attempt, for the clients that its handler uses besides `context.client`. */
@@ -97,6 +99,10 @@ export class AttemptWork implements Work {
 
   get during(): Await {
     return this.#host.outerWait;
+  }
+
+  get lockUser(): Pick<LockHolder, 'task' | 'waitFor'> {
+    return { task: this.#host.id, waitFor: this.#host.lockWait };
   }
 
   get defaults(): DefaultsLevel {

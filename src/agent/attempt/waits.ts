@@ -93,7 +93,8 @@ export class AttemptWaits {
     let isRecorded = false;
     const lendIfNeeded = async (): Promise<void> => {
       const borrowers = await lockDemand.borrowers(lock, grant.id);
-      if (!isWaiting || borrowers.length === 0) return;
+      // The wait of another client than the handler's may outlast the attempt.
+      if (!isWaiting || !this.#lifetime.isOpen || borrowers.length === 0) return;
       // The other half remains for the holders, which may wait for their subtasks.
       if (loans.size === 0 && maxWaiting > 0 && waiting() >= maxWaiting / 2)
         return refuse(occupiedError(lock, borrowers[0]!, `a slot of agent '${agentId}'`));
@@ -105,7 +106,8 @@ export class AttemptWaits {
         ms,
         async () => {
           await lendIfNeeded().catch((error) => isWaiting && reportFailure(emitter, 'lent slots', error));
-          if (isWaiting && (loans.size === 0 || hasLimits)) cancelCheck = checkIn(Math.min(2 * ms, MAX_CHECK_MS));
+          const mayLendMore = this.#lifetime.isOpen && (loans.size === 0 || hasLimits);
+          if (isWaiting && mayLendMore) cancelCheck = checkIn(Math.min(2 * ms, MAX_CHECK_MS));
         },
         'poll',
       );

@@ -87,6 +87,10 @@ export class LockTickets {
     return this.#hasTaskLocks || this.#opened.history.progress.hasLocks;
   }
 
+  get hasStored(): boolean {
+    return this.#stored.size > 0;
+  }
+
   get #hasTaskLocks(): boolean {
     return (this.#holder.within ?? []).length > 0;
   }

@@ -31,6 +31,7 @@ export async function runTask(versions: Versions, input: unknown, attempt: Attem
   const code = codeOf(history);
   announceWorkflow(attempt, history);
   const tickets = new LockTickets(host, attempt.lockHolder, opened);
+  attempt.lockHolder.hasSections = () => tickets.hasStored;
   try {
     await tickets.resume();
     return await runCode(code, input, attempt, opened, tickets);

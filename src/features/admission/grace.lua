@@ -24,6 +24,12 @@ local function begin(id, task)
   if task.order_key then order().keep_turn(id, task.order_key) end
 end
 
+-- Whether the task keeps anything for a handler that may still be running.
+local function lasts(id, task)
+  if (tonumber(redis.call('ZSCORE', STOPPING, entry_of(id, task.order_key))) or 0) > now then return true end
+  return task.limit and limits().is_in_grace(id, task.limit)
+end
+
 -- The handler has returned. A manager passes on what it had.
 local function cut_short(id, task)
   if task.limit then limits().end_grace(id, task.limit) end
@@ -50,6 +56,7 @@ return {
   is_stopping = is_stopping,
   lock_place = lock_place,
   begin = begin,
+  lasts = lasts,
   cut_short = cut_short,
   finish = finish,
   finish_due = finish_due,

@@ -117,6 +117,13 @@ local function begin_grace(id, limit, ms)
   end
 end
 
+local function is_in_grace(id, limit)
+  for _, use in ipairs(uses_of(limit)) do
+    if read_limit(use.key).stopping[id] then return true end
+  end
+  return false
+end
+
 local function end_grace(id, limit)
   for _, use in ipairs(uses_of(limit)) do set_stopping(use.key, id, nil) end
 end
@@ -316,6 +323,7 @@ return {
   free_slots = free_slots,
   leave_limit = leave_limit,
   begin_grace = begin_grace,
+  is_in_grace = is_in_grace,
   end_grace = end_grace,
   ms_until_next = ms_until_next,
   check = check,

@@ -9,6 +9,7 @@ import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
+import { GRACE_MS } from '../admission/grace.js';
 import { scheduleOfTask } from '../schedules/rules.js';
 import type { TaskMessage } from '../tasks/contract.js';
 import { decodeRun, decodeTask, eventHeaders, parseBody, translateTask } from '../tasks/dispatch/read-message.js';
@@ -145,6 +146,8 @@ export function resultOfRedrive(
   if (answer.outcome === 'retired') return refused('RETIRED', retiredText(answer.workflow), true);
   if (answer.outcome === 'deduplicated') return deduplicated(`task '${answer.id}'`);
   if (answer.outcome === 'order_full') return orderFull();
+  if (answer.outcome === 'stopping')
+    return refused('STOPPING', `its last handler may still be running; retry in ${GRACE_MS / 1000} seconds`);
   if (answer.outcome === 'fell')
     return refused(
       'FELL',

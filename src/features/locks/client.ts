@@ -6,6 +6,7 @@ import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import { currentActor } from '../journal/actor.js';
+import { currentWork } from '../tasks/untrusted/work.js';
 import { type Lock, type LockMode, lockModes, lockName } from './contract.js';
 import type { AcquireOptions, HeldLock, LockHolder } from './keeper.js';
 import { freeLocks, toLock } from './manage.js';
@@ -35,6 +36,9 @@ export interface LockQuery {
 
 const OPTIONS: NamesOf<LockOptions> = { mode: true, waitMs: true, ttlMs: true, signal: true };
 const QUERY: NamesOf<LockQuery> = { type: true, agent: true, task: true, limit: true };
+
+/** The holder of a client that belongs to no handler. */
+const UNBOUND: LockHolder = { priority: 2 };
 
 /** The tickets held by the enclosing acquire() calls. */
 const around = new ContextVariable<readonly string[]>();
@@ -70,7 +74,7 @@ export class Locks {
   #isShared = false;
 
   /** Use client.locks. */
-  constructor(instance: Instance, holder: LockHolder = { priority: 2 }) {
+  constructor(instance: Instance, holder: LockHolder = UNBOUND) {
     this.#instance = instance;
     this.#holder = holder;
   }
@@ -129,7 +133,10 @@ export class Locks {
     this.#isShared ||= task === undefined && (this.#taking > 0 || [...this.#open.values()].includes(lock));
     const open = this.#isShared ? [] : this.#open.keys();
     const within = [...new Set([...own, ...(workflow?.within() ?? []), ...outer, ...open])];
-    return this.#instance.locks.acquire({ ...checkAcquireOptions(lock, options), within }, this.#holder);
+    const work = this.#holder === UNBOUND ? currentWork() : undefined;
+    // Without the attempt's signal, because the lock of such a client may outlast the handler.
+    const holder = work?.isOver === false ? { ...UNBOUND, ...work.lockUser } : this.#holder;
+    return this.#instance.locks.acquire({ ...checkAcquireOptions(lock, options), within }, holder);
   }
 
   /** Returns a lock with its holders and waiters, or undefined if it is not held. */

@@ -570,6 +570,8 @@ export type RedriveAnswer =
   | { readonly outcome: 'deduplicated'; readonly id: string }
   /** The order key has too many unfinished tasks. */
   | { readonly outcome: 'order_full' }
+  /** The task is in its grace period: it keeps slots, locks or its order key for a handler that may still be running. */
+  | { readonly outcome: 'stopping' }
   | { readonly outcome: 'not_dead'; readonly state: string }
   | { readonly outcome: 'unknown' };
 

@@ -1,5 +1,6 @@
 // Brings a task up to date with its history in PostgreSQL, after Redis has returned to an earlier state.
 
+import { endGraceOf } from '../admission/grace.js';
 import type { Instance } from '../instance.js';
 import type { Conclusion } from '../recovery/store.js';
 import { isFinalState } from '../tasks/rules/states.js';
@@ -57,5 +58,8 @@ async function revive(instance: Instance, id: string): Promise<void> {
   const { tasks } = instance.ports;
   const [saved, body] = await Promise.all([submissionOf(instance, id), tasks.body(id)]);
   const edit = saved?.editNeedsApproval !== undefined && saved.body !== body && { body: saved.body };
+  // The replay came after the grace period, whose end Redis may have lost too.
+  const task = await tasks.find(id);
+  if (task?.agent !== undefined) await endGraceOf(tasks, task, task.agent);
   while ((await tasks.redrive({ id, ...edit })).outcome === 'more');
 }

@@ -40,3 +40,26 @@ it.each(CASES)(
     }
   },
 );
+
+it.each(CASES)(
+  '$place, a dead task with $options is replayed only after its grace period',
+  async ({ place, options }) => {
+    const fleet = await Fleet.open(place);
+    const { client } = fleet;
+    const { tasks } = client.instance.ports;
+    try {
+      await client.limits.set('gpu:*', { concurrency: 1 });
+      const work = capability('work').handle(() => null);
+      await (await fleet.join('ann', work)).stop();
+      const { id } = await client.submit('work', {}, options);
+      const grant = await tasks.claim({ id, holder: client.instance.id, redelivered: false, defaults: '0.3' });
+      if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
+      await tasks.cancel(id, { state: 'dead', reason: 'deadline' });
+      expect(await tasks.redrive({ id })).toEqual({ outcome: 'stopping' });
+      await tasks.extend(id, grant.token, 0);
+      expect(await tasks.redrive({ id })).toMatchObject({ outcome: 'redriven' });
+    } finally {
+      await fleet.close();
+    }
+  },
+);

@@ -40,6 +40,8 @@ class Attempt:
     """The caller, if this is a request and not a task."""
     is_checked = False
     """Whether a check is following the code, so that no step may run."""
+    open_locks = 0
+    """How many blocks under a lock the code is in."""
 
     def __init__(self, session: Session, task: Mapping[str, Any]) -> None:
         self.session = session

@@ -4,8 +4,8 @@ import asyncio
 import hashlib
 import math
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Sequence
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 
@@ -31,6 +31,15 @@ class Lock:
     name: str
     token: int
     """A fencing token, which increases with every grant. Send it with each write that the lock protects."""
+
+
+@contextmanager
+def _counted(steps: Steps) -> Iterator[None]:
+    steps.attempt.open_locks += 1
+    try:
+        yield
+    finally:
+        steps.attempt.open_locks -= 1
 
 
 @asynccontextmanager
@@ -66,7 +75,8 @@ async def workflow_lock(steps: Steps, lock: str, number: int, mode: str, timeout
     outer = held_locks.get()
     held_locks.set((*outer, command["name"]))
     try:
-        yield Lock(lock, granted["token"])
+        with _counted(steps):
+            yield Lock(lock, granted["token"])
     except BaseException as error:
         held_locks.set(outer)
         if not isinstance(error, asyncio.CancelledError):
@@ -86,7 +96,8 @@ async def attempt_lock(steps: Steps, lock: str, mode: str, timeout: float | None
     try:
         token = await acquisition.acquire(math.inf if timeout is None else timeout)
         held_tickets.set((*outer, acquisition.ticket))
-        yield Lock(lock, token)
+        with _counted(steps):
+            yield Lock(lock, token)
     finally:
         held_tickets.set(outer)
         await acquisition.release()

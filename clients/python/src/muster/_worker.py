@@ -253,7 +253,8 @@ async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _E
 
 async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
     """Reporting a timeout frees the task's limits and locks, but a thread continues until its function returns."""
-    if (grace := attempt.task.get("grace_seconds")) is None:
+    keeps_locks = attempt.open_locks > 0 and attempt.has_default("cancelled_keeps_slots")
+    if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if keeps_locks else None)) is None:
         return
     try:
         await attempt.call("extend", {"seconds": grace}, even_if_ended=True)

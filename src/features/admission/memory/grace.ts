@@ -5,7 +5,7 @@ import { locksOf } from '../../tasks/memory/locks.js';
 import { earliest, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { keepTurn, leaveOrder, stoppingEntry } from '../../tasks/memory/order.js';
 import { GRACE_MS, hasGraceIfCancelled } from '../grace.js';
-import { freeKeptSlots, keepSlots } from './slots.js';
+import { freeKeptSlots, keepSlots, keepsSlots } from './slots.js';
 
 /** As TaskLocks.placeOf(), without the locks that a task keeps for its grace period. */
 export function lockPlaceOf(model: TaskModel, id: string): LockPlace {
@@ -24,6 +24,10 @@ export function beginGrace(model: TaskModel, record: TaskRecord): boolean {
   keepTurn(model, record);
   return true;
 }
+
+/** Whether the task keeps anything for a handler that may still be running. */
+export const isInGrace = (model: TaskModel, record: TaskRecord): boolean =>
+  (model.stopping.get(stoppingEntry(record.task)) ?? 0) > model.now || keepsSlots(model, record);
 
 /** The handler has returned. A manager passes on what it had. */
 export function cutGraceShort(model: TaskModel, record: TaskRecord): void {

@@ -154,6 +154,9 @@ export function keepSlots(model: TaskModel, record: TaskRecord): void {
   }
 }
 
+export const keepsSlots = (model: TaskModel, record: TaskRecord): boolean =>
+  keysOf(record).some((key) => (model.limits.get(key)?.stopping?.get(record.task.id) ?? 0) > model.now);
+
 export function freeKeptSlots(model: TaskModel, record: TaskRecord): void {
   for (const key of keysOf(record)) if (model.limits.get(key)?.stopping?.delete(record.task.id)) checkSoon(model, key);
 }

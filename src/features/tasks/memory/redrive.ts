@@ -2,7 +2,7 @@
 // model of redrive.lua, retire.lua, reserve-dead-letters.lua and dead-letters-published.lua.
 
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
-import { finishGrace } from '../../admission/memory/grace.js';
+import { finishGrace, isInGrace } from '../../admission/memory/grace.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL, WAIT_CYCLES } from '../rules/reserved-keys.js';
 import type { Premise, Redrive, RedriveAnswer, RetireAnswer, TaskDeath, UniqueClaim } from '../store-types.js';
@@ -30,6 +30,7 @@ export function redrive(model: TaskModel, request: Redrive): RedriveAnswer {
   if (holder !== undefined && holder !== id) return { outcome: 'deduplicated', id: holder };
   const { orderKey } = record.task;
   if (orderKey !== undefined && !hasRoomInOrder(model, orderKey, 1)) return { outcome: 'order_full' };
+  if (isInGrace(model, record)) return { outcome: 'stopping' };
   // The task becomes ready only after all dependents are revived, because it could otherwise finish first. If the
   // caller dies before the next call, the dependents end again after ABANDONED_MS.
   if (!reviveAll(model, record)) {

@@ -186,7 +186,7 @@ export function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
       return { outcome, state };
     }
     default:
-      return { outcome: outcome as 'more' | 'changed' | 'fell' | 'order_full' | 'unknown' };
+      return { outcome: outcome as 'more' | 'changed' | 'fell' | 'order_full' | 'stopping' | 'unknown' };
   }
 }
 

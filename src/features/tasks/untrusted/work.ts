@@ -6,6 +6,7 @@
 import { ContextVariable } from '../../../base/async/context-variable.js';
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { Await } from '../../../base/waiting.js';
+import type { LockHolder } from '../../locks/keeper.js';
 import type { Untrusted } from './contract.js';
 
 export interface Work {
@@ -19,6 +20,8 @@ export interface Work {
   readonly isBudgeted?: boolean;
   /** Runs a wait of a client other than `context.client`. Unset if the work has no slots to lend. */
   readonly during?: Await;
+  /** Attributes the lock requests of such a client to its task, and runs their waits. */
+  readonly lockUser?: Pick<LockHolder, 'task' | 'waitFor'>;
   /** The level of defaults of its task or request. */
   readonly defaults?: DefaultsLevel | undefined;
   /** It has ended, although an aborted handler may still run. Code that the handler has left behind still carries its mark. */

@@ -19,6 +19,7 @@
 --   {"fell"}: it ended because of a dependency, which must be redriven instead
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"order_full"}: its order key has too many unfinished tasks
+--   {"stopping"}: it is in its grace period
 --   {"not_dead", state}
 --   {"archived", id}
 --   {"unknown"}
@@ -27,7 +28,7 @@ if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
   TASK.failed_dependencies, TASK.finished_at, TASK.approval, TASK.root, TASK.retired_by, TASK.order_key,
-  TASK.body_tail)
+  TASK.body_tail, TASK.limit)
 if not task.state then return { 'unknown' } end
 local deaths = tonumber(task.deaths) or 0
 if death ~= '' and (deaths ~= tonumber(death) or task.state ~= 'dead') then
@@ -65,6 +66,7 @@ if holder and holder ~= id then
   if not ends or tonumber(ends) > now then return { 'deduplicated', holder } end
 end
 if task.order_key and not order().has_room(task.order_key, 1) then return { 'order_full' } end
+if module(load_grace).lasts(id, task) then return { 'stopping' } end
 
 -- Reverts the changes that ending a task made to its record and its run, and exempts it from earlier cancellations.
 local function reopen(ended, in_run, deadline, root)
