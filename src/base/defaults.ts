@@ -16,6 +16,7 @@ const SINCE = {
   exactConversations: '0.3',
   exactQuestions: '0.3',
   exactLiveCommit: '0.3',
+  declaredEnvironments: '0.3',
   nodesOutlastFailure: '0.3',
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',

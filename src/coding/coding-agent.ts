@@ -9,6 +9,7 @@ import { show } from '../base/names.js';
 import { validate } from '../base/validation/validate.js';
 import type { Amounts } from '../features/budgets/contract.js';
 import { addAmounts } from '../features/costs/rules.js';
+import { MAX_OUTCOMES } from '../features/outcomes/contract.js';
 import { branchName, diffstatOf } from '../repositories/branches.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { Checkout, type Position } from './checkout.js';
@@ -16,6 +17,7 @@ import { type CodingInput, type CodingRequest, type CodingResult, codingCapabili
 import { Environment } from './environment.js';
 import { Meter } from './meter.js';
 import { allOptions, type CodingAgentOptions, type ProgramOptions, passedOn } from './options.js';
+import { outcomesAt } from './outcomes.js';
 import { decisionOf } from './permissions.js';
 import {
   afterDecision,
@@ -107,13 +109,22 @@ class Work {
   /** Returns the first prompt. */
   async #prepare(): Promise<string> {
     const { request, head = 'HEAD', branch: wanted } = this.#input;
-    const { base, branch } = await this.#flow.step('prepare', async () => ({
-      branch: branchName(wanted, request, this.#flow.id),
-      base: (await locate(this.#input, head, this.#context)).commit,
-    }));
+    const { base, branch, places } = await this.#flow.step('prepare', async () => {
+      const branch = branchName(wanted, request, this.#flow.id);
+      const { source, commit } = await locate(this.#input, head, this.#context);
+      const places = [source.path, source.url, this.#input.repo, this.#input.repo_url].flatMap((each) => each ?? []);
+      return { branch, base: commit, places };
+    });
     this.#position = { base, finished: base, latest: base };
     this.#branch = branch;
-    return firstPrompt(request, await lessonsOf(this.#context, { capabilities: this.#options.learnFrom }));
+    const options = { capabilities: this.#options.learnFrom, limit: MAX_OUTCOMES };
+    const lessons = await lessonsOf(this.#context, options, async (outcomes) =>
+      // The history of an earlier version has no `places`, and its prompt must stay as it was.
+      places === undefined
+        ? outcomes
+        : this.#flow.step('select the outcomes', () => outcomesAt(places, outcomes, this.#context)),
+    );
+    return firstPrompt(request, lessons);
   }
 
   async #turn(prompt: string, answered: TurnSetup['answered']): Promise<TurnRecord> {

@@ -52,6 +52,6 @@ async function push(from: string, to: string, { branch, commit, signal }: Public
   throw new ReferenceFailure('GIT_FAILED', {
     why: `The branch ${quoted(branch)} could not be pushed to ${quoted(to)}: ${result.stderr.trim().slice(0, 300)}.`,
     effect: 'The new commit was not published.',
-    next: 'Check its hooks and permissions, and replay the task. Finished turns are not repeated.',
+    next: 'Check its hooks and permissions, rename a branch `muster` if it has one, and replay the task. Finished turns are not repeated.',
   });
 }

@@ -3,6 +3,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
+import type { Defaults } from '../base/defaults.js';
 import { quoted, ReferenceFailure } from '../repositories/errors.js';
 import { pruneBeside } from '../repositories/prune.js';
 import { openRepository, resolveCommit, type SourceRepository } from '../repositories/repository.js';
@@ -28,6 +29,7 @@ export interface ReferenceContext {
       /** `redis` is undefined in memory. */
       readonly ports?: { readonly redis?: unknown };
     };
+    readonly marks?: { readonly defaults: Pick<Defaults, 'declaredEnvironments'> };
   };
   /** The results of the task's dependencies, by their key in the run. */
   dependencies(): Promise<Record<string, unknown>>;

@@ -30,15 +30,7 @@ import { checkSchema } from './site-health.js';
 import { assembleSite, hasDocs, newRelease } from './site-release.js';
 import { lastConfirmed, type Release, SiteStore } from './site-store.js';
 import { assertOwnTarget, siteNamesOf, siteOfRemote } from './site-targets.js';
-import {
-  DEPLOY_COMMAND,
-  type Destination,
-  externalField,
-  publish,
-  publishExternally,
-  replaceable,
-  servedRelease,
-} from './sites.js';
+import { DEPLOY_COMMAND, type Destination, externalField, publish, publishExternally, replaceable } from './sites.js';
 
 export const deploySiteInput = z.object({
   repo: repoField,
@@ -176,11 +168,17 @@ export async function deploySite(
   const site =
     input.name ??
     siteOfRemote(store, source.path, { deployment, environment }) ??
-    defaultSiteName(source.path, environment, context);
+    defaultSiteName(store, source.path, project);
   const destination = { store, site, expected: earlier ? (earlier.get(site) ?? null) : input.expectedCommit };
   // Fails before the build. Publishing checks again.
   assertOwnTarget(store, { deployment, environment, site });
   replaceable(destination, { id: context.id, commit });
+  const claim = { record: store.pathOf(site), project: project.configuration.project };
+  claims.add(claim);
+  const home = await store.newHome().catch((error) => {
+    claims.delete(claim);
+    throw error;
+  });
   const job: Job = {
     ...destination,
     input,
@@ -188,23 +186,31 @@ export async function deploySite(
     source,
     commit,
     project,
-    home: await store.newHome(),
+    home,
     build: input.build ? project.build : undefined,
     directory: input.directory ?? project.directory,
   };
   const deploying = deployment === undefined ? serveFiles(job, results) : runDeployment(job, deployment);
-  const deployed = await deploying.finally(() => store.discard(job.home));
+  const deployed = await deploying.finally(() => {
+    claims.delete(claim);
+    return store.discard(home);
+  });
   context.log.info('deployed', { commit, url: deployed.url, files: deployed.fileCount, replaced: deployed.replaced });
   await context.progress(1, deployed.external ? 'deployed' : `serving at ${deployed.url}`);
   const notes = [...deployed.notes, ...objections(results)];
   return { repo: source.path, commit, site, release: context.id, ...deployed, notes };
 }
 
+/** The sites of the running deployments. A first release is stored only after its build. */
+const claims = new Set<{ readonly record: string; readonly project: string }>();
+
 /** The name that already serves the repository, or else the plain one unless another repository has taken it. */
-function defaultSiteName(repo: string, environment: string | undefined, context: ReferenceContext): string {
-  const names = siteNamesOf(repo, environment);
-  const own = names.find((name) => servedRelease(name, context)?.repo === repo);
-  return own ?? names.findLast((name) => servedRelease(name, context) === undefined) ?? names[0]!;
+function defaultSiteName(store: SiteStore, repo: string, { configuration }: Project): string {
+  const names = siteNamesOf(repo, configuration.environment);
+  const isFree = (name: string) =>
+    store.get(name) === undefined &&
+    ![...claims].some(({ record, project }) => record === store.pathOf(name) && project !== configuration.project);
+  return names.find((name) => store.get(name)?.releases.at(-1)?.repo === repo) ?? names.findLast(isFree) ?? names[0]!;
 }
 
 /** Throws what `deploySite` would, if the files of the commit already show that there is nothing to deploy. */

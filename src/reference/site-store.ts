@@ -6,6 +6,7 @@ import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { propertyOf } from '../base/errors/record.js';
+import { ReferenceFailure } from '../repositories/errors.js';
 import { oldEntries, SITES } from '../repositories/prune.js';
 import type { ReferenceContext } from './context.js';
 import type { Deployment } from './project/deployment.js';
@@ -19,7 +20,7 @@ export interface Release {
   readonly commit: string;
   /** A directory from `newHome()`, which is deleted with the release. */
   readonly home: string;
-  /** Its `deploy` command has begun, but its health check has not passed. Only a site's last release can be so. */
+  /** A command to deploy or withdraw it has begun, and no release has been confirmed since. It may or may not be live. */
   readonly unconfirmed?: boolean | undefined;
 }
 
@@ -38,6 +39,11 @@ export interface ExternalRelease extends Release {
   /** The built checkout, in which later health checks and rollbacks run. */
   readonly shell: Shell;
   readonly deployment: Deployment;
+  /**
+   * Whether the project's `rollback` would undo exactly this release. Such a command may go back one step, so the
+   * release must have replaced a confirmed one, or none, and no other command may have run since.
+   */
+  readonly isUndoable?: boolean | undefined;
 }
 
 /** A stored site has at least one release, and the last one is live unless it is unconfirmed. */
@@ -57,7 +63,7 @@ export const lastConfirmed = <R extends Pick<Release, 'unconfirmed'>>(releases: 
 
 export type StoreContext = Pick<ReferenceContext, 'client'>;
 
-const MAX_RELEASES = 3;
+const MAX_COMMITS = 3;
 /** For an installation in memory that sets no WORKSPACE_DIR. Its sites end with the process, like its tasks. */
 export const TRANSIENT_SITES = join(tmpdir(), `${SITES}-${randomUUID()}`);
 
@@ -80,16 +86,25 @@ export class SiteStore {
     return readSite(this.pathOf(name));
   }
 
-  all(): Site[] {
-    const names = unlessMissing(() => readdirSync(this.directory)) ?? [];
-    return names.flatMap((name) => (name.endsWith('.json') && readSite(join(this.directory, name))) || []);
+  /** Throws `SITE_UNREADABLE` for a damaged record, unless `onUnreadable` is given. */
+  all(onUnreadable?: (error: unknown) => void): Site[] {
+    const names = (unlessMissing(() => readdirSync(this.directory)) ?? []).filter((name) => name.endsWith('.json'));
+    return names.flatMap((name) => {
+      try {
+        return readSite(join(this.directory, name)) ?? [];
+      } catch (error) {
+        if (onUnreadable === undefined) throw error;
+        onUnreadable(error);
+        return [];
+      }
+    });
   }
 
   /** Keeps the latest releases, and deletes the files of the others. A site without releases is removed. */
   async save(site: Site): Promise<void> {
     const path = this.pathOf(site.name);
     const before = readSite(path)?.releases ?? [];
-    const releases = site.releases.slice(-MAX_RELEASES);
+    const releases = retained(site.releases);
     if (releases.length === 0) await rm(path, { force: true });
     else {
       const made = `${path}.${randomUUID()}`;
@@ -115,7 +130,26 @@ export class SiteStore {
   }
 }
 
-const readSite = (path: string): Site | undefined => unlessMissing(() => JSON.parse(readFileSync(path, 'utf8')));
+/** The releases of the last three commits, the one that a rollback returns to, and all that may be live. */
+function retained(releases: readonly Release[]): Release[] {
+  const confirmed = releases.filter(({ unconfirmed }) => !unconfirmed);
+  const distinct = confirmed.filter(({ commit }, at) => commit !== confirmed[at + 1]?.commit).slice(-MAX_COMMITS);
+  return releases.filter((each) => each.unconfirmed || distinct.includes(each) || each === confirmed.at(-2));
+}
+
+function readSite(path: string): Site | undefined {
+  const text = unlessMissing(() => readFileSync(path, 'utf8'));
+  try {
+    return text === undefined ? undefined : JSON.parse(text);
+  } catch (cause) {
+    const explanation = {
+      why: `The record of a site, ${path}, is not valid JSON.`,
+      effect: 'No deployment starts, since it could replace that site.',
+      next: "Restore the file, or delete it and deploy that site's live commit again.",
+    };
+    throw new ReferenceFailure('SITE_UNREADABLE', explanation, cause);
+  }
+}
 
 function unlessMissing<T>(read: () => T): T | undefined {
   try {

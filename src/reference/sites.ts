@@ -112,11 +112,12 @@ export function publishExternally(
       if (site?.kind !== 'served') await externalSite(store, name, site?.releases ?? []).deploy(release, signal);
       else {
         // The agent keeps serving the site unless the command succeeds.
-        await new ExternalSite([], async () => undefined).deploy(release, signal);
+        const first = new ExternalSite([], async () => undefined);
+        await first.deploy(release, signal);
         await stopServing(store, name);
-        await store.save({ kind: 'external', name, releases: [release] });
+        await store.save({ kind: 'external', name, releases: first.releases });
       }
-      return site !== undefined;
+      return lastConfirmed<Release>(site?.releases) !== undefined;
     });
   // Two environments that claim one target concurrently have different site names.
   return deployment.hasOneTarget ? serialized(store, `\0${deployment.project}`, deploy) : deploy();
@@ -146,7 +147,7 @@ async function stopServing(store: SiteStore, name: string): Promise<void> {
 /** Serves the stored sites again after a restart. `warn` is called for each site that does not start. */
 export async function resumeDeployments(context: StoreContext, warn: (line: string) => void): Promise<void> {
   const store = new SiteStore(context);
-  for (const { name } of store.all())
+  for (const { name } of store.all((error) => warn(`${error}`)))
     await serialized(store, name, async () => {
       const site = store.get(name);
       if (site?.kind === 'served') await hostOf(store, site);
@@ -179,7 +180,7 @@ const releaseSchema = z.object({
   unconfirmed: z
     .boolean()
     .optional()
-    .describe('Its deployment failed or was interrupted, so it may or may not be live'),
+    .describe('Its deployment or rollback failed or was interrupted, so it may or may not be live'),
 });
 
 export const checkSiteInput = z.object({
@@ -189,6 +190,7 @@ export const checkSiteInput = z.object({
     .optional()
     .describe('Whether an unknown site gives a result without releases, not an error'),
   repo: z.string().optional().describe('With `allowMissing`: the site of another repository counts as unknown'),
+  releasesOnly: z.boolean().optional().describe('Whether to skip the health check. `isHealthy` is then false'),
 });
 export const checkSiteOutput = z.object({
   site: z.string(),
@@ -197,61 +199,53 @@ export const checkSiteOutput = z.object({
   problems: z.array(problemSchema).describe('At most 50'),
   pid: z.int().nullable().describe('The server process; null if it has exited'),
   log: z.string().describe('The tail of the server log'),
-  releases: z.array(releaseSchema).describe('At most 3; the last one is served'),
+  releases: z
+    .array(releaseSchema)
+    .describe('Those of the last 3 commits; the last one is served unless it is unconfirmed'),
   external: externalField,
 });
 export type SiteState = z.infer<typeof checkSiteOutput>;
 
 /** Requests a site's pages and reports its health. Throws `NO_SUCH_SITE`. */
 export async function checkSite(
-  { site: name, allowMissing, repo }: z.infer<typeof checkSiteInput>,
+  { site: name, allowMissing, repo, releasesOnly }: z.infer<typeof checkSiteInput>,
   context: ReferenceContext,
 ): Promise<SiteState> {
   const store = new SiteStore(context);
   return serialized(store, name, async () => {
     const latest = store.get(name)?.releases.at(-1);
-    if (allowMissing && (latest === undefined || latest.repo !== (repo ?? latest.repo)))
-      return { site: name, url: '', isHealthy: false, problems: [], pid: null, log: '', releases: [] };
+    const unchecked = { site: name, url: '', isHealthy: false, problems: [], pid: null, log: '', releases: [] };
+    if (allowMissing && (latest === undefined || latest.repo !== (repo ?? latest.repo))) return unchecked;
     const site = found(store, name);
-    return site.kind === 'external'
-      ? externalState(name, externalSite(store, name, site.releases), context.signal)
-      : servedState(site, await hostOf(store, site), context.signal);
+    const stored = { ...unchecked, ...storedState(site) };
+    if (releasesOnly) return stored;
+    const checked = await (site.kind === 'external'
+      ? externalHealth(externalSite(store, name, site.releases), context.signal)
+      : servedHealth(site, await hostOf(store, site), context.signal));
+    return { ...stored, ...checked, isHealthy: checked.problems.length === 0 };
   });
 }
 
-async function servedState({ name, releases }: ServedSite, host: SiteHost, signal: AbortSignal): Promise<SiteState> {
-  const served = releases.at(-1)!;
-  const problems = await siteProblems(host.url, served.original, served.files, signal);
-  return {
-    site: name,
-    url: host.url,
-    isHealthy: problems.length === 0,
-    problems,
-    pid: host.pid ?? null,
-    log: host.log,
-    releases: releases.map(({ id, repo, commit, directory, original }) => ({ id, repo, commit, directory, original })),
-  };
+function storedState(site: Site): Pick<SiteState, 'url' | 'releases' | 'external'> {
+  if (site.kind === 'served')
+    return { url: site.url, releases: site.releases.map((release) => releaseSchema.parse(release)) };
+  const releases = site.releases.map(({ shell: { checkout }, ...release }) =>
+    releaseSchema.parse({ ...release, directory: checkout, original: checkout }),
+  );
+  return { url: site.releases.at(-1)!.deployment.url, releases, external: true };
 }
 
-async function externalState(name: string, site: ExternalSite, signal: AbortSignal): Promise<SiteState> {
-  const latest = site.releases.at(-1)!;
+async function servedHealth({ releases }: ServedSite, host: SiteHost, signal: AbortSignal) {
+  const { original, files } = releases.at(-1)!;
+  const problems = await siteProblems(host.url, original, files, signal);
+  return { url: host.url, problems, pid: host.pid ?? null, log: host.log };
+}
+
+async function externalHealth(site: ExternalSite, signal: AbortSignal): Promise<Pick<SiteState, 'problems' | 'log'>> {
   const what = await site.problem(signal);
   return {
-    site: name,
-    url: latest.deployment.url,
-    isHealthy: what === undefined,
     problems: what === undefined ? [] : [{ kind: 'unreachable', path: '/', what: what.replace(/\.$/, '') }],
-    pid: null,
     log: what ?? '',
-    releases: site.releases.map(({ id, repo, commit, shell, unconfirmed }) => ({
-      id,
-      repo,
-      commit,
-      ...(unconfirmed && { unconfirmed }),
-      directory: shell.checkout,
-      original: shell.checkout,
-    })),
-    external: true,
   };
 }
 
@@ -358,7 +352,13 @@ export async function damagedFiles(
 function found(store: SiteStore, name: string): Site {
   const site = store.get(name);
   if (site !== undefined) return site;
-  throw noSuchSite(name);
+  const ofRepository = store.all().filter(({ releases }) => releases.at(-1)!.repo === name);
+  if (ofRepository.length === 0) throw noSuchSite(name);
+  throw new ReferenceFailure('NO_SUCH_SITE', {
+    why: `No site is named ${quoted(name)}. That repository is deployed under another name.`,
+    effect: 'Nothing was done.',
+    next: `Set \`site\` to ${ofRepository.map((each) => JSON.stringify(each.name)).join(' or ')}.`,
+  });
 }
 
 function noSuchSite(name: string): ReferenceFailure {

@@ -31,6 +31,7 @@ const failures = {
   RELEASE_BROKEN: { status: 502, retryable: false },
   MODEL_FAILED: { status: 502, retryable: true },
   NO_SUCH_SITE: { status: 404, retryable: false },
+  SITE_UNREADABLE: { status: 500, retryable: false },
   ENVIRONMENT_TAKEN: { status: 409, retryable: false },
   LIVE_COMMIT_CHANGED: { status: 409, retryable: false },
   COMMANDS_CHANGED: { status: 409, retryable: false },

@@ -36,6 +36,12 @@ const TIMEOUT_MS = 600_000;
 const MAX_IDS_PER_FETCH = 1000;
 /** The branches that agents create in a mirror. */
 const LOCAL = 'refs/heads/muster/';
+/** Where a mirror has the remote's branch `muster`, beside which no branch `muster/x` could exist. */
+export const MUSTER_BRANCH = 'refs/muster';
+
+/** Git finds both by their short names, but prefers a local `muster/x`. */
+const nameInMirror = (name: string): string =>
+  name === 'refs/heads/muster' ? MUSTER_BRANCH : name.replace(LOCAL, 'refs/remotes/muster/');
 
 /**
  * Fetches the branches and tags of a repository, and returns its mirror, whose HEAD is the remote's default branch.
@@ -64,12 +70,11 @@ export async function mirrorOf(given: string, { workspace, signal, client }: Mir
 
   const lines = [
     ...[...stored].filter(([name]) => name.startsWith(LOCAL)),
-    // Git finds `muster/x` under refs/remotes/ too, but prefers the local branch.
-    ...[...remote].map(([name, id]) => [name.replace(LOCAL, 'refs/remotes/muster/'), id] as const),
+    ...[...remote].map(([name, id]) => [nameInMirror(name), id] as const),
   ].flatMap(([name, id]) => (name === 'HEAD' ? [] : [`${id} ${name}\n`]));
   await replaceFile(join(path, 'packed-refs'), lines.join(''));
   const branch = /^ref: (refs\/heads\/\S+)\tHEAD$/m.exec(listing)?.[1] ?? '';
-  await replaceFile(join(path, 'HEAD'), remote.has(branch) ? `ref: ${branch}\n` : `${head}\n`);
+  await replaceFile(join(path, 'HEAD'), remote.has(branch) ? `ref: ${nameInMirror(branch)}\n` : `${head}\n`);
   return { ...mirror, refs: shortNames(remote) };
 }
 

@@ -144,7 +144,14 @@ export async function checkout(options: CheckoutOptions): Promise<void> {
   await writeFile(join(directory, CHECKOUT_MARK), '');
   // Stored in the checkout's config, so that it also applies to later commands and to tests that run there.
   await git(directory, ['config', 'core.symlinks', String(options.symlinks ?? false)], signal);
-  await git(directory, ['fetch', '--quiet', '--no-tags', '--depth=1', '--', source.path, ...commits], signal);
+  const fetch = ['fetch', '--quiet', '--no-tags', '--depth=1', '--', source.path, ...commits];
+  const fetched = await runGit(directory, fetch, signal);
+  if (fetched.exitCode !== 0)
+    throw gitFailed(
+      fetch,
+      fetched,
+      `run \`git fsck\` in ${source.path}. If that is a damaged mirror, delete it, which loses its unpushed branches`,
+    );
   await git(directory, ['checkout', '--quiet', '--detach', commits[0]], signal);
 }
 
@@ -272,12 +279,16 @@ function unknownCommit(source: SourceRepository, ref: string): ReferenceFailure 
   });
 }
 
-function gitFailed(args: readonly string[], result: CommandResult): ReferenceFailure {
+function gitFailed(
+  args: readonly string[],
+  result: CommandResult,
+  remedy = 'run the git command manually in the repository',
+): ReferenceFailure {
   const reason = result.timedOut ? 'timed out after 120 s' : firstLine(result.stderr);
   return new ReferenceFailure('GIT_FAILED', {
     why: `git ${args[args[0] === '-c' ? 2 : 0]} failed: ${reason}.`,
     effect: 'The task was not finished.',
-    next: 'Retry the task. If it fails again, run the git command manually in the repository.',
+    next: `Retry the task. If it fails again, ${remedy}.`,
   });
 }
 

@@ -61,6 +61,8 @@ const isExchange = (sent: unknown): sent is Fields & { readonly source: Fields }
 /** Makes the translated body of such a request an event, whose failure is a response too. */
 export function asRequestEvent(sent: Fields, body: Fields): Fields {
   if (!isExchange(sent)) return body;
+  if (typeof sent.id === 'string' && !/^[!-~]+$/.test(sent.id))
+    throw InvalidInput('The message', 'id: the id of a request must be printable ASCII without spaces');
   const { target: target_agent, ...rest } = body;
   return { event_type: 'agent_request', event_id: sent.id, source_agent: sent.source.agent, target_agent, ...rest };
 }

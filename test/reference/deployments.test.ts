@@ -127,3 +127,41 @@ it('returns a failed health command to the coder, after the rollback, and asks a
   expect(await client.result(task)).toMatchObject({ status: 'deployed', rounds: 2 });
   expect(await page()).toBe('good again');
 });
+
+it('asks a person again after a rollback has failed halfway, and names the command that would then restore', async () => {
+  const { client } = await aTeam([{ write: ['new.txt', ''] }]);
+  const { commands } = await aTarget();
+  const repo = await aRepository({ ...configured({ ...commands, rollback: 'exit 4' }), 'page.txt': 'good' });
+  const deploy = async (head: string) => client.outcome(await client.submit('deploy-site', { repo, head }));
+  await deploy('main');
+  const undone = await aBranch(repo, 'undone', { 'undone.txt': '', 'page.txt': 'bad' });
+  await git(repo, ['checkout', '--quiet', 'main'], never);
+  const task = await client.submit(requestToDeploymentContract, { repo, request: 'Add a file' });
+  const first = await aQuestion(client);
+  expect(first.text).toContain('Rollback: exit 4');
+  expect((await deploy('undone')).error?.message).toContain('The rollback failed');
+  await client.approve(first.task);
+  const second = await aQuestion(client, 'may be live');
+  expect(second.text).toMatch(new RegExp(`^Deploy although.*${undone.slice(0, 12)}.*Rollback: the earlier`, 's'));
+  await client.submit(prDeploymentContract, { repo, title: 'Plain' });
+  expect((await aQuestion(client, 'Plain')).text).toMatch(/^Deploy although[^\n]*may be live/);
+  await client.approve(second.task);
+  expect(Object.keys(await filesOf(await client.result(task)))).not.toContain('undone.txt');
+});
+
+it('tells a coder only the outcomes of its repository', async () => {
+  const { client, seen } = await aTeam([{ shell: 'echo x > "page-$$.html"' }]);
+  const [one, other] = [await aRepository({ 'index.html': '' }), await aRepository({ 'index.html': '' })];
+  const refused = await client.submit(prDeploymentContract, { repo: one });
+  await client.refuse((await aQuestion(client)).task, { reason: 'Not in December.' });
+  await client.result(refused);
+  for (const repo of [one, other]) await client.result(await client.submit('implement', { repo, request: 'Add' }));
+  expect(seen('prompt').map((prompt) => prompt.includes('Not in December.'))).toEqual([true, false]);
+});
+
+it('refuses an environment that a project with a deploy command does not list, at level 0.3', async () => {
+  const { client } = await aTeam([], '0.3');
+  const { repo, log } = await aProject();
+  const { error } = await client.outcome(await client.submit('deploy-site', { repo, head: 'main', environment: 'qa' }));
+  expect([error?.code, await log()]).toEqual(['PROJECT_INVALID', []]);
+});

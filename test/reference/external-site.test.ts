@@ -1,10 +1,11 @@
 /** Sites that a project's own commands deploy, check and roll back. */
 import { once } from 'node:events';
-import { readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { readFile, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { deploySite, deploySiteInput, deploySiteOutput } from '../../src/reference/infrastructure.js';
+import { SiteStore } from '../../src/reference/site-store.js';
 import { checkSite, repairSite, type repairs, stopDeployments } from '../../src/reference/sites.js';
 import { git } from '../../src/repositories/repository.js';
 import { Chance } from '../../src/testing/simulation/seeded-random.js';
@@ -89,21 +90,35 @@ it.each([
   expect(await log()).toEqual([]);
 });
 
-it('never builds on, or rolls back to, a release that was not confirmed', async () => {
-  const { repo, page, directory } = await aProject((at) => ({
-    deploy: `test ! -e ${at}/down; cp page.txt ${at}/page`,
-  }));
-  const good = await deploy({ repo });
-  await writeFile(join(directory, 'down'), '');
-  for (const n of [2, 3, 4]) {
-    const commit = await aCommit(repo, { 'page.txt': `good ${n}` });
-    await expect(deploy({ repo, expectedCommit: good.commit })).rejects.toEqual(failure('DEPLOY_FAILED'));
-    expect((await check(repo)).releases).toMatchObject([{ commit: good.commit }, { commit, unconfirmed: true }]);
-  }
-  await rm(join(directory, 'down'));
+it('confirms no rollback that leaves the new host of a project broken', async () => {
+  const { repo } = await aProject();
+  const { commit } = await deploy({ repo });
+  await aCommit(repo, { ...configured((await aTarget()).commands), 'page.txt': 'bad' });
+  await expect(deploy({ repo })).rejects.toThrow('The rollback ran, but the site is still not healthy');
+  expect((await check(repo)).releases).toMatchObject([{ commit }, { unconfirmed: true }]);
+});
+
+it('reads and restores a release whose variable has been renamed', async () => {
+  const { repo, page } = await aProject();
+  const deployWith = (name: string) =>
+    withEnvironment({ [name]: 'token' }, async () => {
+      await deploy({ repo }, await operatorFile({ [repo]: { env: [name] } }));
+    });
+  await deployWith('OLD_TOKEN');
+  expect((await checkSite({ site: repo, releasesOnly: true }, await aContext())).releases).toHaveLength(1);
   await aCommit(repo, { 'page.txt': 'bad' });
-  await expect(deploy({ repo })).rejects.toThrow(`commit ${good.commit}, is live again`);
+  await expect(deployWith('NEW_TOKEN')).rejects.toThrow('is live again');
   expect(await page()).toBe('good 1');
+});
+
+it('gives concurrent first deployments of two repositories their own sites, and names a damaged record', async () => {
+  const projects = [await aProject(), await aProject()];
+  const deployed = await Promise.all(projects.map(({ repo }) => deploy({ repo, environment: 'production' })));
+  expect(new Set(deployed.map(({ site }) => site)).size).toBe(2);
+  await expect(check(projects[0]!.repo)).rejects.toThrow(`Set \`site\` to "${deployed[0]!.site}"`);
+  const record = new SiteStore(await aContext()).pathOf('production');
+  await writeFile(record, '{');
+  await expect(deploy({ repo: projects[0]!.repo })).rejects.toThrow(record);
 });
 
 it('keeps a site to one environment, and refuses a build that was not approved', async () => {

@@ -70,17 +70,17 @@ it('keeps its address when a new commit replaces the old one, and stops on reque
   const second = await deploy({ repo, head: 'main' });
   expect(second).toMatchObject({ url: first.url, replaced: true, served: 'public' });
   expect((await ask(first.url, '/')).body).toBe('two');
-  // The three latest releases are kept.
+  // Deploying one commit again evicts only its own releases.
   await deploy({ repo, head: 'main' });
+  const last = await deploy({ repo, head: 'main' });
   await stat(first.directory);
-  await deploy({ repo, head: 'main' });
-  await expect(stat(first.directory)).rejects.toThrow('ENOENT');
+  await expect(stat(second.directory)).rejects.toThrow('ENOENT');
   const named = await deploy({ repo, head: 'main~1', name: 'beside' });
   expect(named.url).not.toBe(first.url);
   await stopDeployments();
   await stopDeployments();
   await expect(ask(first.url, '/')).rejects.toThrow('ECONNREFUSED');
-  await expect(stat(second.directory)).rejects.toThrow('ENOENT');
+  await expect(stat(last.directory)).rejects.toThrow('ENOENT');
 });
 
 it('keeps serving the current release when the new commit cannot be deployed', async () => {

@@ -119,6 +119,14 @@ describe('a mirror', () => {
     ]);
   });
 
+  it("has room for local muster/ branches beside a remote's branch named muster", async () => {
+    const { repo, url, context } = await served();
+    await run(repo, 'branch', 'muster');
+    const { path } = await mirrorOf(url, context);
+    await run(path, 'branch', 'muster/mine');
+    expect(await run(path, 'rev-parse', 'muster')).toBe(await run(repo, 'rev-parse', 'muster'));
+  });
+
   it.each(['refs/pull/7/head', 'refs/merge-requests/7/head'])('fetches %s, which is on no branch', async (ref) => {
     const { repo, url, context } = await served();
     await run(repo, 'branch', '-m', 'trunk');

@@ -1,13 +1,18 @@
 // The recent outcomes of a capability, as the bundled agents put them into their prompts.
 import { errorRecord } from '../../base/errors/record.js';
-import type { OutcomeOptions } from '../../features/outcomes/contract.js';
+import type { OutcomeOptions, RecentOutcome } from '../../features/outcomes/contract.js';
 import { describeOutcomes } from '../../features/outcomes/describe.js';
 import type { Context } from './context.js';
 
 /** They only improve a prompt, so a failure to read them is logged, and does not fail the task. */
-export async function lessonsOf({ recentOutcomes, signal, log }: Context, options?: OutcomeOptions): Promise<string> {
+export async function lessonsOf(
+  { recentOutcomes, signal, log }: Context,
+  options?: OutcomeOptions,
+  select?: (outcomes: readonly RecentOutcome[]) => Promise<readonly RecentOutcome[]>,
+): Promise<string> {
   try {
-    return describeOutcomes(await recentOutcomes(options));
+    const outcomes = await recentOutcomes(options);
+    return describeOutcomes(select === undefined || outcomes.length === 0 ? outcomes : await select(outcomes));
   } catch (error) {
     const { code, message } = errorRecord(error);
     if (signal.aborted || code === 'SUSPENDED') throw error;

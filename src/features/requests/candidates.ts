@@ -42,8 +42,12 @@ export async function candidatesFor(
   });
   const { balance } = requests;
   const { order, skipped } = route(loaded, balance.routing(strategy, target, action, loaded, ports.random));
-  if (order.length === 0)
-    throw NoAgentAvailable(`'${target}'`, explainSkipped(skipped) + suggestion(registry, target, action));
+  if (order.length === 0) {
+    const wanted = target === 'any' ? action : target;
+    const isUnknown = wanted !== action && registry.byCapability(wanted).length === 0;
+    const why = `${isUnknown ? 'no running agent has that id, and ' : ''}${explainSkipped(skipped)}`;
+    throw NoAgentAvailable(`'${wanted}'`, why + suggestion(registry, target, action));
+  }
   const preferred = [...order].sort((a, b) => Number(isPresumed(a)) - Number(isPresumed(b)));
   if (strategy === 'round-robin') balance.remember(target, action, preferred[0]!.agent_id);
   const isFirst = (agent: AgentRecord): boolean => tried.has(agent.agent_id) && !isPresumed(agent);

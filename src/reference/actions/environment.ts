@@ -5,7 +5,9 @@ import { capability } from '../../agent/capability.js';
 import { quoted, ReferenceFailure } from '../../repositories/errors.js';
 import { commitFields } from '../context.js';
 import { deploySite, deploySiteInput, deploySiteOutput, liveAtFirstAttempt } from '../infrastructure.js';
-import { environmentField as projectEnvironment } from '../project/settings.js';
+import { exists } from '../paths.js';
+import { environmentField as projectEnvironment, repositoryIdentity } from '../project/settings.js';
+import { lineageOf } from '../project/tree.js';
 import { fetchWanted, repoUrlField } from '../remote-commit.js';
 import { checkSite, type SiteState, servedRelease } from '../sites.js';
 import { siteLock } from '../workflows/pr-deployment.js';
@@ -52,7 +54,8 @@ export const deployService = capability('deploy_service', {
     // A release has the id of its task, so all attempts must deploy the same commit.
     const head = await context.once('commit', () => current);
     const served = servedRelease(environment, context);
-    if (served !== undefined && served.repo !== source.path && replace !== true) throw taken(environment, source.url);
+    const isFree = served === undefined || replace || (await isSameRepository(served.repo, source.path, context));
+    if (!isFree) throw taken(environment, source.url);
     const wanted = deploySiteInput.parse({ repo: source.path, head, name: environment, environment, install: true });
     const deployed = await deploySite(wanted, context, earlier);
     const state = await stateOf(environment, context);
@@ -88,6 +91,13 @@ function healthOf(environment: string, state: SiteState | undefined): z.infer<ty
     { kind: 'not_deployed', description: notDeployed(environment) },
   ];
   return { healthy: found.length === 0, issues: found.map((issue) => ({ environment, release, ...issue })) };
+}
+
+/** Each spelling of a URL has its own mirror. */
+async function isSameRepository(served: string, wanted: string, { signal }: Context): Promise<boolean> {
+  if (served === wanted) return true;
+  const identityOf = async (path: string) => repositoryIdentity(await lineageOf(path, signal));
+  return (await exists(served)) && (await identityOf(served)) === (await identityOf(wanted));
 }
 
 function taken(environment: string, url: string): ReferenceFailure {

@@ -6,6 +6,7 @@ import { capability, type Offer } from '../../agent/capability.js';
 import { validate } from '../../base/validation/validate.js';
 import { quoted } from '../../repositories/errors.js';
 import { allDiagnoses } from '../diagnosis.js';
+import { lastConfirmed } from '../site-store.js';
 import { repairSite, repairs, type SiteState, siteNames } from '../sites.js';
 import { environmentField, healthCheck, notDeployed, stateOf } from './environment.js';
 
@@ -92,7 +93,8 @@ const REPLACED = 'Another release is served now. Call health_check again.';
 const NO_EARLIER_RELEASE = 'There is no earlier release to roll back to. Deploy a corrected version.';
 
 /** Rolling back the only release would take down the whole site. */
-const wouldStop = ({ releases }: SiteState, repair: string): boolean => repair === 'roll_back' && releases.length < 2;
+const wouldStop = ({ releases }: SiteState, repair: string): boolean =>
+  repair === 'roll_back' && lastConfirmed(releases.slice(0, -1)) === undefined;
 
 /** The state of an environment whose `release` needs a repair, or the reason why none is needed. */
 async function brokenState(

@@ -67,6 +67,12 @@ export async function projectOf(
   if (environment !== undefined && names.length > 0 && !names.includes(environment))
     throw invalidProject(`The environment ${quoted(environment)}`, `the project has only ${names.join(', ')}`);
   const settings: Settings = { ...repository, ...operator };
+  const mustBeListed = settings.deploy !== undefined && client.marks?.defaults.declaredEnvironments;
+  if (environment !== undefined && names.length === 0 && mustBeListed)
+    throw invalidProject(
+      `The environment ${quoted(environment)}`,
+      "the project's `deploy` command may belong to another one. List it under `environments`, as `{}` if that command serves it",
+    );
   const defaults = await defaultsOf(tree);
   const step = (name: 'test' | 'build') => {
     const configured = settings[name];

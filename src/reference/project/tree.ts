@@ -1,5 +1,6 @@
 // Reads commits and the origins of a repository from git, never from a working directory, which may hold any change.
 import { isAbsolute } from 'node:path';
+import { MUSTER_BRANCH } from '../../repositories/remote.js';
 import { git, resolveCommit, runGit, type SourceRepository } from '../../repositories/repository.js';
 import { exists } from '../paths.js';
 
@@ -68,7 +69,11 @@ export async function baseBranchOf(
   signal: AbortSignal,
 ): Promise<BaseBranch | undefined> {
   if (wanted !== undefined) await resolveCommit(source, wanted, signal);
-  const branches = (name: string) => [`refs/heads/${name}`, `refs/remotes/${name}`];
+  const branches = (name: string) => [
+    `refs/heads/${name}`,
+    `refs/remotes/${name}`,
+    ...(name === 'muster' ? [MUSTER_BRANCH] : []),
+  ];
   // Only in a bare repository is HEAD the default branch. Elsewhere it is whatever was checked out.
   const head = isBare ? (await runGit(paths.at(-1)!, ['symbolic-ref', '--quiet', 'HEAD'], signal)).stdout.trim() : '';
   const refs = [

@@ -30,16 +30,23 @@ export interface LiveCommit {
   readonly isStored: boolean;
   /** The repository from which a stored release was deployed. */
   readonly repo?: string;
-  /** The commit of a later deployment that failed or was interrupted, and may be live instead. */
-  readonly doubtful: string | undefined;
+  /** Whether the project's own commands deployed a stored release, so that they can deploy it again. */
+  readonly isRestorable?: boolean;
+  /** The commits whose deployment or rollback failed or was interrupted. Each may be live instead. */
+  readonly doubtful: readonly string[];
 }
 
 const namesOf = ({ site, environment, repo }: Target): string[] =>
   site === undefined ? siteNamesOf(repo, environment) : [site];
 
 /** Undefined if the infrastructure agent has no release of the target. */
-async function storedSite(flow: Flow, step: string, target: Target): Promise<SiteState | undefined> {
-  const wanted = { allowMissing: true, ...(target.site === undefined && { repo: target.repo }) };
+async function storedSite(
+  flow: Flow,
+  step: string,
+  target: Target,
+  releasesOnly = false,
+): Promise<SiteState | undefined> {
+  const wanted = { allowMissing: true, releasesOnly, ...(target.site === undefined && { repo: target.repo }) };
   const asked = namesOf(target).map((site) => [checkSiteContract, { site, ...wanted }] as const);
   return (await flow.all(step, asked)).find(
     ({ releases }) => releases.length > 0 && (target.site !== undefined || releases.at(-1)!.repo === target.repo),
@@ -52,10 +59,11 @@ export const isLiveHealthy = async (flow: Flow, step: string, target: Target): P
 /** `earlier`: what this workflow found before. Tasks expire, so they are not searched again. */
 export async function liveCommit(flow: Flow, step: string, target: Target, earlier?: LiveCommit): Promise<LiveCommit> {
   const { site, repo } = target;
-  const releases = (await storedSite(flow, step, target))?.releases;
+  const { releases = [], external = false } = (await storedSite(flow, step, target, true)) ?? {};
   const stored = lastConfirmed(releases);
-  const doubtful = releases?.find(({ unconfirmed }) => unconfirmed)?.commit;
-  if (stored !== undefined) return { commit: stored.commit, isStored: true, repo: stored.repo, doubtful };
+  const doubtful = [...new Set(releases.flatMap(({ commit, unconfirmed }) => (unconfirmed ? [commit] : [])))];
+  if (stored !== undefined)
+    return { commit: stored.commit, isStored: true, repo: stored.repo, isRestorable: external, doubtful };
   if (earlier?.isStored === false) return { commit: earlier.commit, isStored: false, doubtful };
   if (!flow.patched('search the tasks')) return { commit: null, isStored: false, doubtful };
   const commit = await flow.step(`${step}, in past tasks`, async () => {
@@ -147,7 +155,10 @@ export async function lackedChanges(
 ): Promise<string | null> {
   const source = await openRepository(repo, signal);
   const fork = await forkOf(source, head, live, signal);
-  if (fork === null) return `It replaces the live commit ${live.slice(0, 12)}, which has no common history with it.`;
+  if (fork === null) {
+    const why = (await hasCommit(source, live, signal)) ? 'has no common history with it' : 'is not in the repository';
+    return `It replaces the live commit ${live.slice(0, 12)}, which ${why}, so it may take back any live change.`;
+  }
   const filesOf = async (from: string, to: string) =>
     (await changedFiles(source.path, from, to, signal)).map(({ file }) => file);
   const differing = new Set(await filesOf(head, live));

@@ -72,7 +72,7 @@ export const prDeploymentInput = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Whether only a person may approve a commit that lacks live changes; default: yes. With true, also if the live commit is in doubt, or the review does not cover all that changes',
+      'Whether only a person may approve if live changes are taken back, the live commit is in doubt, or the review does not cover all that changes; default: yes. With true, also if no live commit is known',
     ),
   expectedCommit: deploySiteInput.shape.expectedCommit.describe(
     'Deploy only if this commit is live, or with null, none',
@@ -106,7 +106,7 @@ export const prDeploymentOutput = z.object({
     .string()
     .nullable()
     .default(null)
-    .describe('For not_approved: the commit that went live meanwhile, if that stopped the deployment'),
+    .describe('For not_approved: the commit that went live meanwhile, or may have, if that stopped the deployment'),
 });
 
 export const prDeploymentContract = capability('pr-deployment', {
@@ -173,7 +173,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
     ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
     ...new Set([...(review.unchecked ?? []), ...commands.changes]),
     ...(shown?.loss && input.checkLive !== false ? [shown.loss] : []),
-    ...(input.checkLive ? warnings : []),
+    ...(input.checkLive === false ? [] : warnings),
   ];
   const risk = unchecked.length === 0 ? review.risk : 1;
   await flow.update('note the results', (state) => ({
@@ -216,7 +216,9 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   if (commands.obstacle !== null) throw new ReferenceFailure(commands.obstacle.code, commands.obstacle.explanation);
   if (shown !== undefined && isUnexpected(shown)) return superseded(shown);
   const expiresMs = input.expires_minutes * 60_000;
-  const about = input.title && `${input.title}\n\nSite: ${name}\nReview: ${review.summary}\nTests: ${tests.reason}`;
+  const about =
+    input.title &&
+    `${input.title}\n\n${hasPlan ? '' : `Site: ${name}\n`}Review: ${review.summary}\nTests: ${tests.reason}`;
   const notices = [...(shown?.loss ? [shown.loss] : []), ...warnings].filter((text) => !unchecked.includes(text));
   const results = input.title ? [] : [`Review: ${review.summary}`, `Tests: ${tests.reason}`];
   const plan = hasPlan
@@ -237,7 +239,12 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
       const isApproved = hasPlan
         ? await isCovered(flow, change, shown, live)
         : live.loss === null || live.loss === shown?.loss;
-      if (!isApproved || isUnexpected(live)) return { overtakenBy: live };
+      if (!isApproved || isUnexpected(live)) return { stopped: superseded(live) };
+      const doubt = hasPlan ? newDoubt(shown, live, head) : undefined;
+      if (doubt !== undefined) {
+        const reason = `Not deployed, since the site changed during the approval. ${mayBeLive(doubt)} Start again.`;
+        return { stopped: { ...ended('not_approved', reason), supersededBy: doubt } };
+      }
     }
     const deployed = await flow.task(
       'deploy',
@@ -265,9 +272,9 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
       : await flow
           .task('roll back', repairSiteContract, rollBack(deployed))
           .then((result) => effectOf(result, deployed), notRolledBack);
-    return { ...deployed, problems, rolledBack, overtakenBy: undefined };
+    return { ...deployed, problems, rolledBack, stopped: undefined };
   });
-  if (outcome.overtakenBy !== undefined) return { ...superseded(outcome.overtakenBy), comment };
+  if (outcome.stopped !== undefined) return { ...outcome.stopped, comment };
   const { site, release, url, problems, rolledBack, notes, external } = outcome;
   if (problems.length > 0) throw broken(url || site, release, problems, rolledBack);
   const omissions = external ? '' : notes.map((note) => ` ${note}`).join('');
@@ -294,6 +301,13 @@ async function isCovered(flow: Flow, change: Change, shown: Live, { commit }: Li
   // Consecutive commits that are approved concurrently take nothing back.
   return flow.step('compare the live commits', () => isOnTheWay(change, shown.commit, commit, flow.context.signal));
 }
+
+/** A commit that may be live, and of which the approver was not told. Without a live commit, any may be replaced. */
+const newDoubt = (shown: Live, { doubtful }: Live, head: string): string | undefined =>
+  shown.commit === null ? undefined : doubtful.find((commit) => commit !== head && !shown.doubtful.includes(commit));
+
+const mayBeLive = (commit: string): string =>
+  `A deployment or rollback of commit ${commit.slice(0, 12)} failed or was interrupted, so that commit may be live.`;
 
 interface Commands {
   /** How the change alters them. */
@@ -357,6 +371,9 @@ function planOf(
 ): string[] {
   const isUnknown = live.commit === null && texts != null;
   const version = ref === undefined || ref === head ? pr_number && `pull request ${pr_number}` : quoted(ref);
+  const redeployment = live.isRestorable
+    ? 'the earlier release is deployed again, with the command that deployed it'
+    : 'none, since no earlier release is stored';
   const lines = [
     `Repository: ${repo_url ?? repo}${version ? `, ${version}` : ''}`,
     `Environment: ${environment === undefined ? 'none' : quoted(environment)}${site === undefined ? '' : `, site ${quoted(site)}`}`,
@@ -366,7 +383,7 @@ function planOf(
       : [
           `Command: ${texts.deploy}`,
           `Health check: ${texts.health}`,
-          `Rollback: ${texts.rollback ?? (live.isStored ? 'the earlier release is deployed again' : 'none, since no earlier release is stored')}`,
+          `Rollback: ${(live.doubtful.length === 0 && texts.rollback) || redeployment}`,
         ]),
     difference?.files && `Files that differ from the live commit: ${difference.files}`,
     hasOneTarget &&
@@ -376,15 +393,17 @@ function planOf(
     isUnknown && 'Muster has no record of a release here, so this replaces whatever is live.',
     live.commit === null &&
       branches &&
-      `It lacks the changes of other requests, on ${branches}. If one of them was deployed, refuse, and merge it into the base branch first.`,
+      `It lacks the branches of other requests, which may be waiting, refused or deployed elsewhere: ${branches}. If one of them is live here, refuse, and merge it into the base branch first.`,
   ];
   return lines.flatMap((line) => line || []);
 }
 
+const MAX_DOUBTS = 3;
+
 const warningsOf = ({ doubtful }: Live, difference: Difference | null): string[] =>
   [
-    doubtful &&
-      `The deployment of commit ${doubtful.slice(0, 12)} failed or was interrupted, so that commit may be live.`,
+    ...doubtful.slice(-MAX_DOUBTS).map(mayBeLive),
+    doubtful.length > MAX_DOUBTS && `So may ${doubtful.length - MAX_DOUBTS} earlier commits.`,
     difference?.unreviewed &&
       `It also deploys changes that are not live and that the review did not cover: ${difference.unreviewed}.`,
   ].flatMap((line) => line || []);
