@@ -75,7 +75,10 @@ export interface CodingAgentOptions
   readonly maxTurns?: number;
   /** A longer turn is interrupted, and continued in another. Default: 30 min. */
   readonly turnTimeoutMs?: number;
-  /** The capabilities whose recent failures and refusals the first prompt includes, except for other repositories. Default: this one. */
+  /**
+   * The capabilities whose recent failures and refusals the first prompt includes, except for other repositories.
+   * Default: this one.
+   */
   readonly learnFrom?: readonly string[];
   /** By name. */
   readonly mcpServers?: Readonly<Record<string, McpServer>>;
