@@ -2,7 +2,7 @@
 // replay repeats, and gives tool calls the ids that they have in the stream.
 import { crc32 } from 'node:zlib';
 import type { Attempt, RunWatcher } from '../agent/attempt/attempt.js';
-import { afterMicrotasks } from '../agent/durable/deliveries.js';
+import { afterMicrotasks } from '../base/async/after-microtasks.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { StepRun } from '../features/output/segments.js';
 import { streamIdOf } from '../features/workflows/tool-calls.js';

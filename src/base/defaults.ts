@@ -29,6 +29,7 @@ const SINCE = {
   capsCompensationModels: '0.3',
   streamsBudgetQuestions: '0.3',
   cancelledKeepsSlots: '0.3',
+  keepsSupersededTasks: '0.3',
   hidesToolErrors: '0.3',
   regeneratesWithSteps: '0.3',
   runsPageToolsOnce: '0.3',

@@ -22,7 +22,14 @@ const ONCE = { retry: { max_attempts: 1 } };
 /** One task on the way from an order down to its card payment: how it calls the next, and what it does on a failure. */
 interface Link {
   readonly calls: 'flow' | 'subtask' | 'client' | 'keyed' | 'outer' | 'outer-keyed';
-  readonly does: 'throws' | 'falls back' | 'falls back and waits' | 'races' | 'does not wait' | 'asks first';
+  readonly does:
+    | 'throws'
+    | 'falls back'
+    | 'falls back and waits'
+    | 'races'
+    | 'races a task'
+    | 'does not wait'
+    | 'asks first';
   /** After its fallback, it fails because of the outage of another service. */
   readonly dies?: 'in its code' | 'of a task' | undefined;
 }
@@ -58,8 +65,9 @@ async function openShop() {
     if (does === 'asks first') await context.approval('pay', { question: 'Pay?' });
     if (does === 'does not wait') return void (await context.client.submit(capabilityOf(next), next, ONCE));
     const paying = call(capabilityOf(next), next).then(() => true);
-    const late = () => (calls === 'flow' ? context.sleep('late', 300) : sleep(world.clock, 300));
-    const isPaid = await (does === 'races' ? Promise.race([paying, late()]) : paying).catch((error) => {
+    const timer = () => (calls === 'flow' ? context.sleep('late', 300) : sleep(world.clock, 300));
+    const late = () => (does === 'races' ? timer() : context.subtask('late', 'timer', {}).then(() => false));
+    const isPaid = await (does.startsWith('races') ? Promise.race([paying, late()]) : paying).catch((error) => {
       if (does === 'throws' || does === 'asks first' || error.code === 'SUSPENDED') throw error;
     });
     if (isPaid) return;
@@ -86,6 +94,7 @@ async function openShop() {
       }),
       capability('debit').handle((input) => debit(input as { usd: number })),
       capability('mail').handle(mail),
+      capability('timer').handle(() => sleep(world.clock, 100)),
       workflow('flow', (input, flow) =>
         follow(input, flow.context, (name, next) => flow.task('pay', name, next, ONCE)),
       ),
@@ -108,7 +117,7 @@ async function openShop() {
     /** Places an order during an outage. Resolves to the id of its dead card payment. */
     async fail(links: readonly Link[], options = {}): Promise<string> {
       isDown = true;
-      cardMs = links.some(({ does }) => does === 'races') ? 1500 : 0;
+      cardMs = links.some(({ does }) => does.startsWith('races')) ? 1500 : 0;
       const order = { links, usd: 10 };
       const task = await world.client.submit(capabilityOf(order), order, { ...ONCE, ...options });
       await world.advance(2000);
@@ -137,6 +146,7 @@ const DOES = fc.constantFrom<Link['does']>(
     'falls back',
     'falls back and waits',
     'races',
+    'races a task',
     'does not wait',
   ] as const),
 );
@@ -180,50 +190,155 @@ it.each([
   );
 });
 
-it.each<[string, (context: Context, amounts: number[]) => Promise<unknown>]>([
-  [
-    'subtasks',
-    (context, amounts) =>
-      context.subtasks(
-        'pay',
-        'card',
-        amounts.map((usd) => ({ usd })),
-        ONCE,
-      ),
-  ],
-  [
-    'Promise.all',
-    (context, amounts) => Promise.all(amounts.map((usd) => context.subtask(`pay ${usd}`, 'card', { usd }, ONCE))),
-  ],
-  [
-    'its client',
-    ({ client }, amounts) =>
-      Promise.all(
-        amounts.map(async (usd) =>
-          client.result(await client.submit('card', { usd }, { ...ONCE, idempotencyKey: `pay ${usd}` })),
-        ),
-      ),
-  ],
-])('completes a handler that died while it awaited several tasks through %s', (_, pay) =>
-  withShop(async ({ world, replay, paid, setBankDown }) => {
-    const order = capability('order').handle((_, context) =>
-      pay(context, [1, 2, 3]).catch(async (cause) => {
-        if (cause.code === 'SUSPENDED') throw cause;
-        await context.once('notify', () => sleep(world.clock, 500));
-        throw new Error('not paid', { cause });
-      }),
-    );
-    const worker = await agent('orders', order).start(world.client);
-    const task = await world.client.submit('order', {}, { retry: { max_attempts: 2 } });
-    await world.advance(60_000);
-    setBankDown(false);
-    await replay();
-    expect([(await world.client.task(task))?.status, paid.sort()]).toEqual([
-      'completed',
-      ['card 1', 'card 2', 'card 3'],
-    ]);
+type Pay = (usd: number, ms: number) => Promise<unknown>;
+const keyed =
+  ({ client }: Context): Pay =>
+  async (usd, ms) =>
+    client.result(await client.submit('slow-card', { usd, ms }, { ...ONCE, idempotencyKey: `pay ${usd}` }));
+const subtask =
+  (context: Context): Pay =>
+  (usd, ms) =>
+    context.subtask(`pay ${usd}`, 'slow-card', { usd, ms }, ONCE);
+const CALLS = {
+  subtask,
+  keyed,
+  once:
+    (context: Context): Pay =>
+    async (usd, ms) => {
+      const submit = async () => (await context.client.submit('slow-card', { usd, ms }, ONCE)).id;
+      return context.client.result(await context.once(`submit ${usd}`, submit));
+    },
+  flow: subtask,
+};
+interface Tools {
+  readonly context: Context;
+  readonly pay: Pay;
+  readonly debit: (usd: number) => Promise<unknown>;
+}
+/** Like catch(), but lets a suspension through. */
+const onFailure = (handle: (error: Error) => unknown) => (error: Error & { code?: string }) =>
+  error.code === 'SUSPENDED' ? Promise.reject(error) : handle(error);
+
+/** An order that has died in an outage. Its debits are recorded. */
+async function withOrder(
+  calls: keyof typeof CALLS,
+  code: (tools: Tools) => Promise<unknown>,
+  use: (shop: Awaited<ReturnType<typeof openShop>>, order: string) => Promise<void>,
+): Promise<void> {
+  await withShop(async (shop) => {
+    const { world, paid } = shop;
+    let isDown = true;
+    const card = capability('slow-card').handle(async (input) => {
+      const { usd, ms } = input as { usd: number; ms: number };
+      if (isDown && ms > 0) await sleep(world.clock, ms);
+      if (isDown) throw new Error('the bank is down');
+      paid.push(`card ${usd}`);
+    });
+    const run = (context: Context) => {
+      const debit = (usd: number) => context.once(`debit ${usd}`, () => void paid.push(`debit ${usd}`));
+      return code({ context, pay: CALLS[calls](context), debit });
+    };
+    const order =
+      calls === 'flow'
+        ? workflow('order', (_, flow) => run(flow.context))
+        : capability('order').handle((_, context) => run(context));
+    const worker = await agent('orders', [order, card], { concurrency: 10, defaults: '0.3' }).start(world.client);
+    const { id } = await world.client.submit('order', {}, ONCE);
+    await world.advance(10_000);
+    isDown = false;
+    await use(shop, id);
     await world.until(worker.stop());
-  }),
+  });
+}
+
+describe.each(['subtask', 'keyed', 'once', 'flow'] as const)('an order that pays through %s', (calls) => {
+  it.each<[string, (tools: Tools) => Promise<unknown>, string[], number]>([
+    ['Promise.all', ({ pay }) => Promise.all([pay(1, 0), pay(2, 0), pay(3, 900)]), ['card 1', 'card 2', 'card 3'], 1],
+    [
+      'a fallback for the later of two failures',
+      ({ pay, debit }) => {
+        const both = [pay(1, 0), pay(2, 500).catch(onFailure(() => debit(2)))];
+        return Promise.allSettled(both).then(() => both[0]);
+      },
+      ['card 1', 'debit 2'],
+      1,
+    ],
+    [
+      'a fallback for the earlier of two failures',
+      ({ pay, debit }) => Promise.all([pay(1, 500), pay(2, 0).catch(onFailure(() => debit(2)))]),
+      ['card 1', 'debit 2'],
+      1,
+    ],
+    ...[1000, 5000].map((ms): [string, (tools: Tools) => Promise<unknown>, string[], number] => [
+      `a race whose loser dies after ${ms} ms`,
+      async ({ pay, debit }) => {
+        await Promise.race([pay(1, ms), debit(1)]);
+        await pay(2, 3000);
+      },
+      ['card 2', 'debit 1'],
+      1,
+    ]),
+    [
+      'a second stage beside a slow task',
+      ({ pay, debit }) => Promise.all([pay(1, 5000), debit(3).then(() => pay(2, 0))]),
+      ['card 1', 'card 2', 'debit 3'],
+      2,
+    ],
+  ])('is paid once after %s', (name, code, payments, rounds) =>
+    withOrder(calls, code, async ({ world, replay, paid }, order) => {
+      // Only its second attempt shows that a handler keeps the tasks that it submitted without a key.
+      for (let round = 0; round < (calls === 'once' ? 4 : rounds); round++) await replay();
+      // The fallback has made both failures final.
+      const isFinal = calls === 'flow' && name.includes('later of two');
+      const { status } = (await world.client.task(order))!;
+      const { hint } = await explain(storeReader(world.client.instance), order);
+      if (isFinal) expect([hint, paid]).toEqual([`muster workflow restore ${order} STEP`, ['debit 2']]);
+      else expect([status, paid.sort()]).toEqual(['completed', payments]);
+    }),
+  );
+});
+
+it('completes a handler that reported the failure of a group of subtasks', () =>
+  withOrder(
+    'subtask',
+    ({ context }) =>
+      context
+        .subtasks(
+          'pay',
+          'slow-card',
+          [1, 2].map((usd) => ({ usd, ms: 0 })),
+          ONCE,
+        )
+        .catch(
+          onFailure(async (cause) => {
+            await context.once('notify', () => undefined);
+            throw new Error('not paid', { cause });
+          }),
+        ),
+    async ({ replay, paid }) => {
+      await replay();
+      expect(paid.sort()).toEqual(['card 1', 'card 2']);
+    },
+  ));
+
+it.each(['subtask', 'keyed', 'once'] as const)(
+  'names a command that completes a handler with its own error: %s',
+  (calls) =>
+    withOrder(
+      calls,
+      ({ pay }) => Promise.all([pay(1, 0), pay(2, 900)]).catch(onFailure(() => Promise.reject(new Error('not paid')))),
+      async ({ world, letters, replay, paid }, order) => {
+        const { instance } = world.client;
+        await replay();
+        const { hint } = await explain(storeReader(instance), order);
+        expect([hint, paid]).toEqual([`muster dlq replay ${order} --with-superseded --force WHY --dry-run`, []]);
+        const { failures } = await new Failures().read(instance.ports, instance.ports.overviews, 0);
+        expect(failures).toMatchObject([{ awaitsSuperseded: true, instead: `muster task why ${order}` }]);
+        const filter = { fingerprint: failures[0]!.fingerprint };
+        await replay(await world.until(letters.withSuperseded({ filter, force: 'not paid' })));
+        expect([(await world.client.task(order))?.status, paid.sort()]).toEqual(['completed', ['card 1', 'card 2']]);
+      },
+    ),
 );
 
 it.each<[string, object[], string[]]>([

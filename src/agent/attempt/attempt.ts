@@ -50,6 +50,7 @@ import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
 import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
+import type { WaitOrder } from './wait-order.js';
 import { AttemptWaits, type WaitDeps } from './waits.js';
 
 /** The maximum timeout of a task. */
@@ -208,8 +209,12 @@ export class Attempt implements Context, Host {
   }
 
   get #waits(): AttemptWaits {
-    this.#resources.waits ??= new AttemptWaits(this.#deps, this.#offered, this.#lifetime);
+    this.#resources.waits ??= new AttemptWaits(this.#deps, this.#offered, this.#lifetime, this.order);
     return this.#resources.waits;
+  }
+
+  get order(): WaitOrder {
+    return this.#resources.order;
   }
 
   get recordedWaits(): RecordedWaits {
@@ -372,12 +377,15 @@ export class Attempt implements Context, Host {
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
     const guard = this.workGuard;
-    if (guard === undefined) return once(key);
     const guarded = async (idempotencyKey: string): Promise<T> => {
-      await guard.beforeWork();
+      await guard?.beforeWork();
       return run(key, idempotencyKey);
     };
-    return guard.around(() => this.effects.once(key, guarded, this.files));
+    const work = this.order.begin(this.#deps.clock.monotonic());
+    const effect = guard === undefined ? once(key) : guard.around(() => this.effects.once(key, guarded, this.files));
+    const receive = (): void => this.order.receive(work);
+    effect.then(receive, receive);
+    return effect;
   };
 
   /** Lets the budget stop the handler before each step or effect. */
@@ -433,7 +441,7 @@ export class Attempt implements Context, Host {
   }
 
   #step<T>(use: (open: OpenSteps) => Promise<T>): Promise<T> {
-    return markHandled(this.steps.with(use));
+    return markHandled(this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use)));
   }
 
   // These copy their arguments first, since the handler may mutate them while the history is being opened.

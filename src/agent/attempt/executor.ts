@@ -190,12 +190,13 @@ export class Executor {
     if (values.isLarge(output)) await values.throughOutages(() => values.checkSize(what, output), this.attempt.signal);
     if (resources.chunks !== undefined && !this.#lifetime.isAborted) await resources.chunks.completed();
     if (resources.steps !== undefined) await resources.steps.completed();
-    if (resources.waits !== undefined) await this.#closeWaits([]);
+    if (resources.waits !== undefined) await this.#closeWaits();
     return { kind: 'returned', output };
   }
 
   async #threw(thrown: unknown): Promise<AttemptEnd> {
     const resources = this.#resources;
+    resources.order.close();
     // In a workflow, effects are steps, for which the engine waits.
     const recorded = this.isWorkflow ? undefined : resources.effects?.close();
     const deferral = (this.isWorkflow ? isOutage : isCausedByStore)(thrown) ? this.#deps.backup?.deferral() : undefined;
@@ -209,7 +210,7 @@ export class Executor {
     return failureOf(failure, this.#deps.clock.now());
   }
 
-  async #closeWaits(blamed: readonly string[]): Promise<void> {
+  async #closeWaits(blamed?: readonly string[]): Promise<void> {
     if (this.#lifetime.isAborted) return;
     await this.attempt.recordedWaits
       .close(blamed)

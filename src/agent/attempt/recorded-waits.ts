@@ -1,5 +1,7 @@
 // Records the waits of an attempt through any client, and which of them it has failed because of. A replay of dead
 // letters decides by these records whether the awaited work is still wanted.
+
+import { afterMicrotasks } from '../../base/async/after-microtasks.js';
 import { markHandled } from '../../base/async/mark-handled.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground } from '../../base/async/service.js';
@@ -9,10 +11,10 @@ import type { Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../features/emitter.js';
 import type { Outcomes } from '../../features/tasks/outcomes.js';
 import { isIdOfKey } from '../../features/tasks/prepare.js';
-import { isBeside, type Wait } from '../../features/tasks/replay/blame.js';
 import {
   forgetWait,
   isFailure,
+  mayHaveLeft,
   recordWait,
   recordWaitEnd,
   type WaitEnd,
@@ -21,6 +23,7 @@ import type { TaskStore } from '../../features/tasks/store.js';
 import type { Grant } from '../../features/tasks/store-types.js';
 import { currentWork } from '../../features/tasks/untrusted/work.js';
 import type { Lifetime } from './lifetime.js';
+import type { WaitOrder, Work } from './wait-order.js';
 
 export interface RecordedWaitsDeps {
   readonly tasks: TaskStore;
@@ -30,8 +33,7 @@ export interface RecordedWaitsDeps {
 }
 
 interface Begun {
-  readonly beganAt: number;
-  ended: number;
+  readonly work: Work;
   /** Undefined once the handler has stopped waiting, so that another wait is recorded again. */
   stored: Promise<void> | undefined;
 }
@@ -47,12 +49,14 @@ export class RecordedWaits {
   readonly #lifetime: Lifetime;
   /** By id. A task is removed when it completes. */
   readonly #waits = new Map<string, Begun>();
-  #ends = 0;
+  readonly #order: WaitOrder;
+  #turn = Promise.resolve();
 
-  constructor(deps: RecordedWaitsDeps, grant: Grant, lifetime: Lifetime) {
+  constructor(deps: RecordedWaitsDeps, grant: Grant, lifetime: Lifetime, order: WaitOrder) {
     this.#deps = deps;
     this.#grant = grant;
     this.#lifetime = lifetime;
+    this.#order = order;
   }
 
   /** `id`: a task, run or vote. A result does not wait for the record, since only a failure can be replayed. */
@@ -66,7 +70,11 @@ export class RecordedWaits {
       if (!isFailure(status) || this.#lifetime.isAborted) return outcome;
       await wait.stored;
       this.#deps.outcomes.invalidate(id);
-      return await read();
+      const current = await read();
+      // One failure at a time, so that a Promise.all() has thrown before the next counts as received.
+      this.#turn = this.#turn.then(() => new Promise<void>(afterMicrotasks));
+      await this.#turn;
+      return current;
     } catch (error) {
       const hasGivenUp = signal?.aborted === true || propertyOf(error, 'code') === 'WAIT_TIMEOUT';
       if (hasGivenUp && !this.#lifetime.isAborted) {
@@ -76,33 +84,30 @@ export class RecordedWaits {
       }
       throw error;
     } finally {
-      this.#ends += 1;
-      wait.ended = this.#ends;
+      this.#order.receive(wait.work);
     }
   }
 
-  /** Call before the attempt is settled. `blamed`: the tasks that the handler's error names. */
-  async close(blamed: readonly string[] = []): Promise<void> {
-    const waits = new Map([...this.#waits].map(([id, wait]) => [id, { ...wait }]));
+  /** Call before the attempt is settled. `blamed`: the tasks that the handler's error names, if it has thrown. */
+  async close(blamed?: readonly string[]): Promise<void> {
+    const waits = new Map(this.#waits);
     await Promise.all([...waits.values()].map(({ stored }) => stored));
-    const causes = blamed.filter((id) => waits.has(id));
-    const beside = causes.length > 0 && waits.size > causes.length ? await this.#beside(waits, causes) : [];
-    await Promise.all([...new Set([...blamed, ...beside])].map((id) => this.#end(id, 'fatal')));
-  }
-
-  async #beside(waits: ReadonlyMap<string, Begun>, causes: readonly string[]): Promise<string[]> {
-    const found = await this.#store(() => this.#deps.tasks.findTreeTasks([...waits.keys()]));
-    const capabilities = new Map(found.map(({ id, capability }) => [id, capability]));
-    const waitOf = (id: string): Wait => ({ ...waits.get(id)!, capability: capabilities.get(id) });
-    const fatal = causes.map(waitOf);
-    return [...capabilities.keys()].filter((id) => fatal.some((cause) => isBeside(waitOf(id), cause)));
+    if (blamed === undefined) return;
+    const isExplained = blamed.some((id) => waits.has(id));
+    for (const id of blamed) waits.delete(id);
+    const endBeside = async ([id, { work }]: [string, Begun]): Promise<void> => {
+      const isLeft = !isExplained || this.#order.mayHaveLeft(work, false);
+      if (!(await this.#store(() => mayHaveLeft(this.#deps.tasks, this.#grant, id, isLeft))))
+        await this.#end(id, 'fatal');
+    };
+    await Promise.all([...blamed.map((id) => this.#end(id, 'fatal')), ...[...waits].map(endBeside)]);
   }
 
   #begin(id: string): Begun {
     const { tasks, clock } = this.#deps;
-    const wait = this.#waits.get(id) ?? { beganAt: clock.monotonic(), ended: Infinity, stored: undefined };
+    const work = this.#order.begin(clock.monotonic());
+    const wait = this.#waits.get(id) ?? { work, stored: undefined };
     this.#waits.set(id, wait);
-    wait.ended = Infinity;
     const record = { isKeyed: isIdOfKey(id), attempt: this.#grant.attempt };
     const adopts = wait.stored === undefined && isStartedWithoutParent(id);
     wait.stored ??= markHandled(this.#store(() => recordWait(tasks, this.#grant, id, record, adopts)));

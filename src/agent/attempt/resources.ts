@@ -9,6 +9,7 @@ import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Effects } from './effects.js';
 import type { AttemptLogs } from './logs.js';
+import { WaitOrder } from './wait-order.js';
 import type { AttemptWaits } from './waits.js';
 
 export class Resources {
@@ -22,6 +23,7 @@ export class Resources {
   log: AttemptLogs | undefined;
   /** Set if the task was marked as untrusted during this attempt. */
   marking: Promise<void> | undefined;
+  readonly order = new WaitOrder();
   steps: TaskSteps | undefined;
   waits: AttemptWaits | undefined;
 

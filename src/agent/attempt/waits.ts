@@ -19,6 +19,7 @@ import type { OfferedTask } from './offered-task.js';
 import { refuseWaitBehind } from './order-guard.js';
 import { RecordedWaits } from './recorded-waits.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
+import type { WaitOrder } from './wait-order.js';
 
 /** The bounds of the growing interval at which a lock's waiter checks whether its slots are needed. */
 const MIN_CHECK_MS = 100;
@@ -46,11 +47,11 @@ export class AttemptWaits {
   #lender: SlotLender | undefined;
   #clientWaits = 0;
 
-  constructor(deps: WaitDeps, offered: OfferedTask, lifetime: Lifetime) {
+  constructor(deps: WaitDeps, offered: OfferedTask, lifetime: Lifetime, order: WaitOrder) {
     this.#deps = deps;
     this.#offered = offered;
     this.#lifetime = lifetime;
-    this.recorded = new RecordedWaits(deps, offered.task.grant, lifetime);
+    this.recorded = new RecordedWaits(deps, offered.task.grant, lifetime, order);
   }
 
   get lend(): Await {

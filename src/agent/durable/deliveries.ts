@@ -1,6 +1,7 @@
 // Delivers the ends of steps to the code in the order of the history, one at a time. Between two deliveries the code
 // runs until it has to wait. The first run and every replay therefore see the same interleaving, and a race has the
 // same winner.
+import { afterMicrotasks } from '../../base/async/after-microtasks.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../features/workflows/history.js';
 
@@ -17,9 +18,6 @@ interface Asked {
   readonly resolve: (entry: StepEntry) => void;
   readonly reject: (error: unknown) => void;
 }
-
-/** Calls `next` once all promises that can continue have done so: Node runs such a tick after the last microtask. */
-export const afterMicrotasks = (next: () => void): void => queueMicrotask(() => process.nextTick(next));
 
 export interface DeliveryListener {
   /** Completions with a later place are held back. */

@@ -14,6 +14,7 @@ import {
 } from '../../features/workflows/history.js';
 import { versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
+import type { Work } from '../attempt/wait-order.js';
 import { Activity } from './activity.js';
 import { CodeChanges, type CodeChangesDeps } from './code-changes.js';
 import { CodeRunner } from './code-runner.js';
@@ -96,7 +97,10 @@ export class Execution implements Engine {
   readonly #time: LogicalTime;
   readonly #code: CodeRunner;
   readonly #waits: WaitRunner;
-  readonly #asked = new Map<string, { readonly step: Step; readonly ended: Promise<StepEntry> }>();
+  readonly #asked = new Map<
+    string,
+    { readonly step: Step; readonly ended: Promise<StepEntry>; readonly work?: Work | undefined }
+  >();
   /**
    * The errors that step code threw in this attempt. The workflow gets the original, which may hold more than was
    * stored.
@@ -502,6 +506,7 @@ export class Execution implements Engine {
       view: this.#view,
       failures: this.#failures,
       isWorkflow: this.#workflow !== undefined,
+      order: this.#host.order,
       asked: this.#asked,
       lastDelivered: this.#lastDelivered,
       unusable: () => this.#unusable(error),
@@ -545,11 +550,13 @@ export class Execution implements Engine {
       step.kind !== 'approval' || isSameRequest((recorded ?? wait)?.asked, this.#registrar.askedBy(step));
     if (!isCurrent && recorded !== undefined) this.#changes?.onAskedAgain(recorded);
     if (this.#changes !== undefined && this.#isOver) return this.#halt();
-    if (step.kind !== 'step' || step.passesErrorOn !== true) this.#finalizeFailures(within);
+    const mayReact = step.kind !== 'step' || step.passesErrorOn !== true;
+    if (mayReact) this.#finalizeFailures(within);
+    const work = mayReact ? this.#host.order?.begin(this.#host.client.instance.ports.clock.monotonic()) : undefined;
     if (progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#interrupt);
     const delivered = this.#deliveries.ask(step.name);
     const ended = within === undefined ? delivered : this.#nested.add(step, within, delivered);
-    this.#asked.set(step.name, { step, ended });
+    this.#asked.set(step.name, { step, ended, work });
     if (recorded === undefined || !isCurrent) this.probation.onReached(step.name);
     if (recorded !== undefined && isCurrent) this.#deliveries.offer(recorded);
     else if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update')
@@ -734,6 +741,7 @@ export class Execution implements Engine {
 
   #onDelivered(step: Numbered<StepEntry>): void {
     this.#lastDelivered = step;
+    this.#host.order?.receive(this.#asked.get(step.name)?.work);
     this.#host.files?.reach(step);
     this.#replay?.onDelivered(step);
     this.probation.onReached(step.name);

@@ -10,6 +10,7 @@ import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
 import type { Log } from '../attempt/context.js';
 import type { Effects } from '../attempt/effects.js';
 import type { RecordedCalls } from '../attempt/recorded-calls.js';
+import type { WaitOrder } from '../attempt/wait-order.js';
 import type { Workspace } from '../workspace/workspace.js';
 
 export type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
@@ -69,6 +70,8 @@ export interface Host {
   readonly effects: Effects;
   /** Unset if the code runs in an HTTP agent. */
   readonly files?: Workspace;
+  /** Unset if the code runs in an HTTP agent. */
+  readonly order?: WaitOrder;
   readonly calls: RecordedCalls;
   /** Lends the slot of the attempt during a wait. */
   readonly lend: Await;

@@ -1,5 +1,7 @@
 // The sections that a workflow runs under locks. A section begins and ends with a step in the history, so a replay
 // takes no lock for a section that has ended. lock-tickets.ts holds the locks of the others.
+
+import { afterMicrotasks } from '../../base/async/after-microtasks.js';
 import { ContextVariable } from '../../base/async/context-variable.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { checkAcquireOptions, type LockOptions } from '../../features/locks/client.js';
@@ -7,7 +9,6 @@ import type { HeldLock, WorkflowLocks } from '../../features/locks/keeper.js';
 import { checkTime, lostLock } from '../../features/locks/rules.js';
 import { unlockStepOf } from '../../features/workflows/history.js';
 import { shortKey } from './context-steps.js';
-import { afterMicrotasks } from './deliveries.js';
 import type { Acquired, Holding, LockTickets } from './lock-tickets.js';
 import type { CodeStep, Engine, LockStep, Step } from './step.js';
 

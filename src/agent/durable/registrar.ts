@@ -231,12 +231,14 @@ export class Registrar {
 
   /** Whether a step that runs again waits for the task that failed before: an operator may have replayed that task. */
   async #continuesWith(failed: string, isFixed: boolean): Promise<boolean> {
-    const { host, view } = this.#deps;
+    const { host, history, view } = this.#deps;
     const { taskCommands } = host.client.instance;
+    const isSuperseded = host.client.marks.defaults.keepsSupersededTasks && history.progress.abandoned.includes(failed);
     // Of a replay of the failed task and a new task for its step, only one may happen.
-    const continues = isFixed
-      ? isReplayable(await view.call(() => host.client.instance.ports.tasks.find(failed)))
-      : (await view.call(() => taskCommands.retire(failed, host.id))) === 'replayed';
+    const continues =
+      isFixed || isSuperseded
+        ? isReplayable(await view.call(() => host.client.instance.ports.tasks.find(failed)))
+        : (await view.call(() => taskCommands.retire(failed, host.id))) === 'replayed';
     if (!continues) return false;
     await view.reserve(failed);
     return true;

@@ -1,6 +1,6 @@
 // Decides which failed steps run again after the code has thrown.
 import type { StepKind } from '../../features/workflows/contract.js';
-import type { Numbered, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import type { Numbered, Progress, StepEntry } from '../../features/workflows/history.js';
 
 /** Whether the end of such a step commonly makes the code give up on other work. */
 export const canOutrun = (kind: StepKind): boolean => kind === 'sleep' || kind === 'event' || kind === 'approval';
@@ -43,8 +43,8 @@ export function repeatsOfWorkflow(
 }
 
 /** Whether another wait ended while this one was open, and all of the steps `later` began only after that. */
-export function isOutrun(progress: Progress, wait: Numbered<StepEntry | WaitEntry>, later: readonly string[]): boolean {
-  const [from, until] = wait.kind === 'wait' ? [wait.at, Infinity] : [beganAt(wait), wait.number];
+function isOutrun(progress: Progress, wait: Numbered<StepEntry>, later: readonly string[]): boolean {
+  const [from, until] = [beganAt(wait), wait.number];
   const next = Math.min(...later.map((name) => beganAt(progress.steps.get(name)!)));
   return (
     later.length > 0 &&

@@ -1,9 +1,10 @@
 // Begins and resumes the waits of one attempt, and hands them to the sequencer.
+
+import { afterMicrotasks } from '../../base/async/after-microtasks.js';
 import { beginsWait } from '../../features/breakers/capability.js';
 import type { Numbered, WaitEntry } from '../../features/workflows/history.js';
 import type { Activity } from './activity.js';
 import type { OpenWait } from './completions.js';
-import { afterMicrotasks } from './deliveries.js';
 import type { Host } from './host.js';
 import type { LogicalTime } from './logical-time.js';
 import type { Registrar } from './registrar.js';

@@ -18,7 +18,7 @@ import {
 } from './find.js';
 import { groupsOf, type LetterStats, statsOf } from './groups.js';
 import { type PlannedLetter, plannedJson } from './plan.js';
-import { Replay, type ReplayOptions, type ReplayReport } from './replay.js';
+import { Replay, type ReplayOptions, type ReplayReport, withAwaited } from './replay.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { LetterGroup } from './rules/groups.js';
 import { type ScanResult, scanQueue } from './scan-queue.js';
@@ -103,6 +103,12 @@ export class DeadLetters {
   async plan(options: ReplayOptions): Promise<PlannedLetter[]> {
     this.#coming = await waitForLetters(this.#deps, options.filter, { signal: options.signal });
     return Replay.plan(this.#deps, options);
+  }
+
+  /** The same replay, together with the superseded tasks that the selected ones wait for. It needs `force`. */
+  async withSuperseded(options: ReplayOptions): Promise<ReplayOptions> {
+    await waitForLetters(this.#deps, { tenant: options.filter.tenant }, { signal: options.signal });
+    return { ...options, limit: undefined, filter: await withAwaited(this.#deps, options) };
   }
 
   async replay(options: ReplayOptions): Promise<ReplayReport & { readonly coming: number }> {

@@ -24,7 +24,7 @@ import { replayOne } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
 import { planSuperseded } from './rules/plan.js';
 import { keyOf } from './store.js';
-import { type Judged, withCancelled, withSuperseded } from './superseded.js';
+import { callerOf, type Judged, withCancelled, withSuperseded } from './superseded.js';
 
 export interface ReplayOptions {
   readonly filter: LetterFilter;
@@ -138,7 +138,8 @@ export class Replay {
       throw InvalidInput('--force', 'it is empty; give a reason for replaying payloads that do not match their schema');
     const began = this.#deps.clock.monotonic();
     const matching = await selectForReplay(this.#deps, this.#options);
-    const chosen = matching.filter(({ superseded }) => superseded === undefined);
+    const wanted = matching.filter(({ superseded }) => superseded === undefined);
+    const chosen = force === undefined ? wanted : callersLast(wanted);
     this.#skipped = matching.length - chosen.length;
     this.#refused.push(...(await retiredAmong(this.#deps, this.#options.filter, chosen)));
     this.#of = chosen.length + this.#refused.length;
@@ -339,6 +340,24 @@ function* descendantsFirst(batch: readonly PlannedLetter[], tasks: TasksAbove): 
   // Any client can write a dead letter, so ancestors may form a cycle.
   yield first.length > 0 ? first : later;
   if (first.length > 0 && later.length > 0) yield* descendantsFirst(later, tasks);
+}
+
+/** Forced tasks may have died after their caller, and may fill several batches. */
+function callersLast(letters: readonly DeadLetter[]): DeadLetter[] {
+  const above = new Set(letters.flatMap(({ position }) => position?.ancestors ?? []));
+  const rank = ({ task = '' }: DeadLetter): number => Number(above.has(task));
+  return letters.toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** A filter that names the selected dead letters, and the superseded ones that their tasks would wait for again. */
+export async function withAwaited(stores: AncestryStores, options: ReplayOptions): Promise<LetterFilter> {
+  const { tenant } = options.filter;
+  const callers = (await selectForReplay(stores, options)).filter(({ superseded }) => superseded === undefined);
+  const tasks = new Set(callers.flatMap(({ task }) => task ?? []));
+  const ids = callers.map(({ id }) => id);
+  for await (const page of pagesOf(stores, { tenant }))
+    for (const letter of await withSuperseded(stores, page)) if (tasks.has(callerOf(letter) ?? '')) ids.push(letter.id);
+  return { ids, ...(tenant !== undefined && { tenant }) };
 }
 
 export const namesTasks = ({ filter, isPreselected }: ReplayOptions): boolean =>

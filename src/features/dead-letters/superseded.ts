@@ -1,11 +1,15 @@
 // Finds the superseded ones among indexed dead letters, without reading their queues.
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
+import type { Task } from '../tasks/contract.js';
 import { Ancestry, type AncestryStores } from '../tasks/replay/ancestry.js';
+import { adoptedBy } from '../tasks/replay/client-waits.js';
 import { findSuperseded, findSupersededTask } from '../tasks/replay/superseded.js';
 import type { DeadLetter, Superseded } from './contract.js';
 
 const BATCH_SIZE = 100;
+/** How many of the newest dead letters are searched for the tasks of one caller. */
+const MAX_SEARCHED = 5000;
 
 export type Positioned = Pick<DeadLetter, 'task' | 'root' | 'position'>;
 export type Judged<Letter> = Letter & { readonly superseded?: Superseded };
@@ -37,6 +41,26 @@ export async function withSuperseded<Letter extends Positioned>(
     if (errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
   }
   return [...judged, ...letters.slice(judged.length)];
+}
+
+/** The dead task that waits for this one again when it is replayed, although a replay skips this one. */
+export const callerOf = ({ superseded }: Judged<object>): string | undefined =>
+  superseded?.cause === 'failed' ? superseded.by : undefined;
+
+/** Whether this dead task is the callerOf() a dead letter. */
+export async function awaitsSuperseded(stores: AncestryStores, { id, submitted_at }: Task): Promise<boolean> {
+  const runOf = (task: string): string => splitTaskId(task).run;
+  const readers = await Promise.all([...new Set([id, runOf(id)])].map((run) => stores.tasks.readers(run)));
+  const adopted = new Set(adoptedBy(id, readers.flat()).map(runOf));
+  const isBelow = ({ task = '', position }: DeadLetter): boolean =>
+    position?.ancestors.includes(id) || adopted.has(runOf(position?.ancestors[0] ?? task));
+  let searched = 0;
+  for await (const page of stores.letters.all({ since: Date.parse(submitted_at) })) {
+    if ((await withSuperseded(stores, page.filter(isBelow))).some((letter) => callerOf(letter) === id)) return true;
+    searched += page.length;
+    if (searched >= MAX_SEARCHED) break;
+  }
+  return false;
 }
 
 /** Also marks the dead letters of cancelled trees and runs. A replay that names such a task needs no force. */

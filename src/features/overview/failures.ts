@@ -2,7 +2,8 @@
 // calls.
 import type { DeadLetter } from '../dead-letters/contract.js';
 import type { DeadLetterStore } from '../dead-letters/store.js';
-import { type Positioned, withSuperseded } from '../dead-letters/superseded.js';
+import { callerOf, type Positioned, withSuperseded } from '../dead-letters/superseded.js';
+import { restoreCommand } from '../tasks/replay/advice.js';
 import type { AncestryStores } from '../tasks/replay/ancestry.js';
 import type { FailureGroup } from './rules.js';
 import type { LetterAt, OverviewStore } from './store.js';
@@ -19,11 +20,12 @@ interface Seen {
 }
 
 type Known = Positioned &
-  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at'> & {
+  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at' | 'death'> & {
     readonly code: string;
     readonly message: string;
     readonly isTask: boolean;
     isWanted?: boolean;
+    caller?: string | undefined;
   };
 
 export class Failures {
@@ -53,9 +55,13 @@ export class Failures {
     if (isRescan) this.#judgedAtMs = nowMs;
     // A step looks superseded for an instant before its workflow fails too, so only `true` is kept until a rescan.
     const unsure = valid.filter(({ isWanted }) => isRescan || !isWanted);
-    for (const [i, { superseded }] of (await withSuperseded(stores, unsure)).entries())
-      unsure[i]!.isWanted = superseded === undefined;
-    return { failures: group(valid.filter(({ isWanted }) => isWanted)), failuresAreMore: listed.length > MAX_LETTERS };
+    for (const [i, judged] of (await withSuperseded(stores, unsure)).entries()) {
+      unsure[i]!.isWanted = judged.superseded === undefined;
+      unsure[i]!.caller = callerOf(judged);
+    }
+    const callers = new Set(valid.flatMap(({ caller }) => caller ?? []));
+    const wanted = valid.filter(({ isWanted }) => isWanted);
+    return { failures: group(wanted, callers), failuresAreMore: listed.length > MAX_LETTERS };
   }
 
   async #load(letters: DeadLetterStore, missing: readonly LetterAt[]): Promise<Map<string, Known | undefined>> {
@@ -63,8 +69,8 @@ export class Failures {
     // New index entries are usually among the newest dead letters, so the range is short.
     const range = { since: missing.at(-1)!.diedAt, until: missing[0]!.diedAt };
     for await (const page of letters.all(range)) {
-      for (const { id, task, root, position, fingerprint, capability, died_at, error } of page) {
-        const known = { fingerprint, capability, died_at, code: error.code, message: error.message };
+      for (const { id, task, root, position, fingerprint, capability, died_at, death, error } of page) {
+        const known = { fingerprint, capability, died_at, death, code: error.code, message: error.message };
         found.set(nameOf({ id, diedAt: Date.parse(died_at) }), {
           ...known,
           task,
@@ -80,8 +86,8 @@ export class Failures {
 
 const nameOf = ({ id, diedAt }: LetterAt): string => `${id}@${diedAt}`;
 
-/** `letters` must be sorted newest first. */
-function group(letters: readonly Known[]): FailureGroup[] {
+/** `letters` must be sorted newest first. `callers`: the tasks that wait for superseded ones. */
+function group(letters: readonly Known[], callers: ReadonlySet<string>): FailureGroup[] {
   const groups = new Map<string, Known[]>();
   for (const letter of letters) {
     const known = groups.get(letter.fingerprint);
@@ -92,6 +98,20 @@ function group(letters: readonly Known[]): FailureGroup[] {
     const { code, message, isTask, died_at: lastAt } = all[0]!;
     const capabilities = [...new Set(all.map(({ capability }) => capability))].sort();
     const firstAt = all.at(-1)!.died_at;
-    return { fingerprint, count: all.length, code, message, capabilities, isOfTasks: isTask, firstAt, lastAt };
+    const waiting = all.filter(({ task }) => callers.has(task ?? ''));
+    const stuck = all.every(({ death }) => death > 1) && waiting.length === all.length;
+    const instead = stuck ? `muster task why ${all[0]!.task}` : restoreCommand(all[0]!.task ?? '', code);
+    return {
+      fingerprint,
+      count: all.length,
+      code,
+      message,
+      capabilities,
+      isOfTasks: isTask,
+      firstAt,
+      lastAt,
+      ...(waiting.length > 0 && { awaitsSuperseded: true }),
+      ...(instead !== undefined && { instead }),
+    };
   });
 }

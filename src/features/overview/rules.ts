@@ -14,6 +14,7 @@ import { type AgentRecord, busySlots } from '../registry/contract.js';
 import type { Pause } from '../registry/store.js';
 import type { PendingAction } from '../sessions/pending.js';
 import { labelsText } from '../tasks/labels.js';
+import { supersededAdvice } from '../tasks/replay/advice.js';
 import { errorLine } from '../tasks/rules/error-line.js';
 import { isRunByManagers } from '../tasks/rules/of-managers.js';
 import { count, list, shorten } from '../tasks/rules/why-snapshot.js';
@@ -49,6 +50,9 @@ export interface FailureGroup {
   readonly isOfTasks: boolean;
   readonly firstAt: string;
   readonly lastAt: string;
+  readonly awaitsSuperseded?: boolean;
+  /** The command to suggest if a replay would fail again. */
+  readonly instead?: string;
 }
 
 /** An open vote, and the people who have not voted yet. */
@@ -283,18 +287,19 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
     completed.length > 0
       ? `Other tasks of ${list(completed)} have completed since.`
       : `No task of ${names} has completed since.`;
+  const advice = group.awaitsSuperseded ? ` ${supersededAdvice(`--fingerprint ${fingerprint}`)}.` : '';
   return {
     kind: 'failures',
     title: `${died}: ${group.code}`,
     detail: errorLine(group.message),
-    ...(group.isOfTasks ? { note } : {}),
+    ...(group.isOfTasks ? { note: note + advice } : {}),
     since: group.firstAt,
     last_at: lastAt,
     count: group.count,
     ...(failuresAreMore ? { count_is_more: true as const } : {}),
     ...(capabilities.length === 1 ? { capability: capabilities[0] } : {}),
     fingerprint,
-    command: `muster dlq replay --fingerprint ${fingerprint}${group.count > 1 ? ' --canary 1' : ''}`,
+    command: group.instead ?? `muster dlq replay --fingerprint ${fingerprint}${group.count > 1 ? ' --canary 1' : ''}`,
   };
 }
 

@@ -47,7 +47,7 @@ export const TaskDead = defineError(
   'TASK_DEAD',
   { status: 424, retryable: false },
   (id: string, reason: string, message: string, name: string) =>
-    `Task '${name}' is dead (${reason}): ${message}. Run 'muster task why ${id}' for details. Fix the cause, then run 'muster dlq replay ${id}'.`,
+    `Task '${name}' is dead (${reason}): ${message}. Run 'muster task why ${id}' for details and the next step.`,
 );
 export const TaskCancelled = defineError(
   'TASK_CANCELLED',

@@ -5,10 +5,11 @@ import type { StoredWorkflow, WorkflowStore } from './store.js';
 
 /**
  * received: a step has the task's result. pending: a step waits for the task, or will when the code runs again.
- * given up: its steps have ended without a result, have other tasks now, or were abandoned by a failed attempt.
+ * given up: its steps have ended without a result, or have other tasks now.
+ * abandoned: like pending, but a failed attempt may have done without it.
  * outdated: it may have been given the result of a step that is undone.
  */
-export type Awaited = 'received' | 'pending' | 'given up' | 'outdated';
+export type Awaited = 'received' | 'pending' | 'given up' | 'abandoned' | 'outdated';
 
 export interface HistorySummary {
   /** By id: every task that a step has ever waited for. */
@@ -46,7 +47,7 @@ export async function summarizeHistory(store: WorkflowStore, history: StoredWork
     const end = steps.get(name);
     if (end?.error === undefined && tasks.get(task) !== 'received') tasks.set(task, end ? 'received' : 'pending');
   }
-  for (const task of abandoned) if (tasks.get(task) === 'pending') tasks.set(task, 'given up');
+  for (const task of abandoned) if (tasks.get(task) === 'pending') tasks.set(task, 'abandoned');
   for (const task of outdated) if (tasks.get(task) === 'pending') tasks.set(task, 'outdated');
   return { tasks, followUndoable, hasApprovals };
 }

@@ -1,6 +1,7 @@
 // `muster dlq replay|discard|export|import|rebuild`. On Ctrl-C, replay and import stop cleanly and print a report.
 
 import { closeSync, writeSync } from 'node:fs';
+import { InvalidInput } from '../../../base/errors/errors.js';
 import {
   DeadLetters,
   type Imported,
@@ -45,11 +46,13 @@ export async function dlqReplay(output: Output, words: Args, options: Options): 
     ...(agent === undefined ? {} : { agent: readName(agent, '--to-agent') }),
   };
   const force = text(options, 'force');
+  if (options.withSuperseded === true && force === undefined)
+    throw InvalidInput('--with-superseded', 'it may repeat work that a task has done in another way; add --force WHY');
   const interruption = listenForInterrupt();
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
     const filter = requireFilter(filterOf(idsOf(words), options, instance.ports.clock.now()), options, 'The replay');
-    const replay: ReplayOptions = {
+    const asked: ReplayOptions = {
       filter,
       limit,
       rate,
@@ -65,6 +68,7 @@ export async function dlqReplay(output: Output, words: Args, options: Options): 
             : progressBar(done + refused, of, `${step}: ${done} redriven, ${refused} refused`),
         ),
     };
+    const replay = options.withSuperseded === true ? await deadLetters.withSuperseded(asked) : asked;
     if (options.dryRun === true) {
       const plan = await deadLetters.plan(replay);
       warnIfIncomplete(output, deadLetters);
@@ -135,6 +139,8 @@ function replayText(report: ReplayReport): string[] {
       ? []
       : [`${paint.red('stopped')} (${stopped})${why === undefined ? '' : `: ${why}`}. Next: run it again for the rest`];
   const summary = `${count(redriven, 'dead letter')} redriven, ${refused.length} refused, ${left} left, in ${formatDuration(duration_ms)}`;
+  if (superseded && redriven > 0)
+    skipped.push("If a task fails again for lack of them, 'muster task why ID' shows how to replay both");
   return [...shown, ...rest, ...skipped, ...waiting, ...canaries, ...interrupted, summary];
 }
 

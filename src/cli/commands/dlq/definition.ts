@@ -51,6 +51,7 @@ export function registerDeadLetters(program: Command): void {
       .option('--canary-timeout <duration>', 'how long to wait for the canaries (default: 60s)')
       .option('--to-capability <name>', 'send the tasks to this capability instead')
       .option('--to-agent <id>', 'let only this agent run them')
+      .option('--with-superseded', 'also replay the superseded tasks that the selected ones wait for; needs --force')
       .option(
         '--force <reason>',
         'also replay payloads that do not match the schema, tasks whose run is lost, and superseded tasks named by id; the reason is for the journal',

@@ -8,7 +8,7 @@ import type { TaskStore } from '../store.js';
 import type { Grant, Premise } from '../store-types.js';
 
 export interface ClientWait {
-  /** The handler chose an idempotency key, so its next attempt gets the same task or run. */
+  /** The next attempt gets the same task or run: the handler chose an idempotency key, or two attempts got the same. */
   readonly isKeyed: boolean;
   /** The first attempt that has waited. */
   readonly attempt: number;
@@ -21,6 +21,8 @@ type Waiter = Pick<Grant, 'id' | 'token'>;
 
 const keyOf = (target: string): string => `${CALL}failure:${target}`;
 const endKeyOf = (target: string): string => `${CALL}wait-end:${target}`;
+const againKeyOf = (target: string): string => `${CALL}wait-again:${target}`;
+const leftKeyOf = (target: string): string => `${CALL}wait-left:${target}`;
 
 /** Whether a task or run with this status has ended without its result. */
 export const isFailure = (status: unknown): boolean =>
@@ -34,9 +36,13 @@ export async function recordWait(
   wait: ClientWait,
   adopts = false,
 ): Promise<void> {
-  const { outcome } = await tasks.once(id, token, keyOf(target), JSON.stringify(wait));
-  if (outcome === 'stale') return;
-  if (outcome === 'kept') await tasks.forget(id, [endKeyOf(target)]);
+  const before = await tasks.once(id, token, keyOf(target), JSON.stringify(wait));
+  if (before.outcome === 'stale') return;
+  if (before.outcome === 'kept') {
+    await tasks.forget(id, [endKeyOf(target)]);
+    const first = JSON.parse(before.result) as ClientWait;
+    if (!first.isKeyed && first.attempt !== wait.attempt) await tasks.once(id, token, againKeyOf(target), 'true');
+  }
   // Both tasks are retained while a failure has a dead letter, which may outlast the retention period.
   const isStored = (await tasks.missing([target])).length === 0 || (await tasks.findRun(target)) !== undefined;
   const reader = FAILURE_READER + (adopts ? `${target} ${id}` : target);
@@ -51,13 +57,27 @@ export async function recordWaitEnd(
   end: WaitEnd,
 ): Promise<void> {
   if ((await tasks.once(id, token, keyOf(target))).outcome !== 'kept') return;
-  await tasks.forget(id, [endKeyOf(target)]);
+  await tasks.forget(id, [endKeyOf(target), ...(end === 'fatal' ? [leftKeyOf(target)] : [])]);
   await tasks.once(id, token, endKeyOf(target), JSON.stringify(end));
+}
+
+/**
+ * Whether this attempt (`isLeft`) or an earlier one may have continued without the target. Outcomes may arrive in another
+ * order in a later attempt, so that is recorded until the handler fails because of the target.
+ */
+export async function mayHaveLeft(
+  tasks: TaskStore,
+  { id, token }: Waiter,
+  target: string,
+  isLeft: boolean,
+): Promise<boolean> {
+  const { outcome } = await tasks.once(id, token, leftKeyOf(target), isLeft ? 'true' : undefined);
+  return isLeft || outcome === 'kept';
 }
 
 /** Call when the target has completed. A run may have the id of its first task, and is not awaited with that task. */
 export const forgetWait = (tasks: TaskStore, id: string, target: string): Promise<void> =>
-  tasks.forget(id, [keyOf(target), endKeyOf(target)]);
+  tasks.forget(id, [keyOf(target), endKeyOf(target), againKeyOf(target), leftKeyOf(target)]);
 
 /** What an HTTP request says about its caller: its agent, or the task whose handler has submitted the target. */
 export interface HttpWaiter {
@@ -93,6 +113,14 @@ export function adoptersAmong(readers: readonly string[], targets?: readonly str
   return [...new Set(adopters)];
 }
 
+/** The tasks and runs that `waiter` has adopted, given the readers of its own run. */
+export const adoptedBy = (waiter: string, readers: readonly string[]): string[] =>
+  readers.flatMap((reader) =>
+    reader.startsWith(FAILURE_READER) && reader.endsWith(` ${waiter}`)
+      ? reader.slice(FAILURE_READER.length, -waiter.length - 1)
+      : [],
+  );
+
 export interface FoundWait {
   readonly wait?: ClientWait & { readonly end: WaitEnd | undefined };
   /** The stored values from which that follows. */
@@ -101,11 +129,12 @@ export interface FoundWait {
 
 /** The wait of `waiter` for the first of these targets that it has waited for. */
 export async function findWait(tasks: TaskStore, waiter: string, targets: readonly string[]): Promise<FoundWait> {
-  const keys = targets.flatMap((target) => [keyOf(target), endKeyOf(target)]);
+  const keys = targets.flatMap((target) => [keyOf(target), endKeyOf(target), againKeyOf(target)]);
   const seen = await tasks.observe({ id: waiter, keys });
   const values = Object.fromEntries(keys.map((key, i) => [key, (seen.outcome === 'seen' && seen.values[i]) || '']));
   const target = targets.find((each) => values[keyOf(each)] !== '');
   if (target === undefined) return { values };
   const end = values[endKeyOf(target)] ? (JSON.parse(values[endKeyOf(target)]!) as WaitEnd) : undefined;
-  return { wait: { ...(JSON.parse(values[keyOf(target)]!) as ClientWait), end }, values };
+  const { isKeyed, attempt } = JSON.parse(values[keyOf(target)]!) as ClientWait;
+  return { wait: { isKeyed: isKeyed || values[againKeyOf(target)] !== '', attempt, end }, values };
 }

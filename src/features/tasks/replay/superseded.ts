@@ -101,8 +101,7 @@ class Judgment {
     const { wait, values = {} } = mayHaveWaited ? await findWait(this.#ancestry.stores.tasks, by, targets) : {};
     const awaited = ofStep ?? (wait && awaitedByClient(caller, child, wait));
     const cause = causeAt(caller, child, awaited, isDetached);
-    const why = cause === 'continued' && status === 'dead' ? FAILED_OTHERWISE : cause && CAUSES[cause];
-    if (cause !== undefined) return { by, cause, why: `${nameOf(caller)} ${why}` };
+    if (cause !== undefined) return { by, cause, why: `${nameOf(caller)} ${CAUSES[cause]}` };
     if (awaited === 'pending' && !isDetached && (await this.#ancestry.isDiscarded(caller)))
       return { by, cause: 'deleted', why: `the dead letter of ${nameOf(caller)} was discarded` };
     this.isUndecided ||= ofStep === 'pending' && status === 'running' && isFailure(child.status);
@@ -150,11 +149,11 @@ export async function findSupersededTask(ancestry: Ancestry, id: string): Promis
 
 const CAUSES = {
   continued: 'has continued without it',
+  failed: 'did not fail with its error, and may have continued without it',
   resubmits: 'may submit a new task in its place when it runs again',
   cancelled: 'was cancelled, and no longer waits for it',
   deleted: 'is no longer stored, and may have continued without it',
 } as const;
-const FAILED_OTHERWISE = 'failed for another reason, and may have continued without it first';
 
 const nameOf = ({ id, task }: Member): string => (task ? `'${task.capability}' (${id})` : `task '${id}'`);
 
@@ -179,6 +178,7 @@ function causeAt(
   isDetached: boolean,
 ): keyof typeof CAUSES | undefined {
   if (child.isRetired || awaited === 'given up') return 'continued';
+  if (awaited === 'abandoned') return parent.status === 'dead' ? 'failed' : 'continued';
   if (awaited === 'resubmits' || awaited === 'outdated') return 'resubmits';
   // Its compensation has yet to run.
   if (awaited === 'pending' && parent.status === 'dead' && parent.history?.followUndoable.has(child.id))
@@ -191,14 +191,13 @@ function causeAt(
   return parent.status === 'completed' ? 'continued' : undefined;
 }
 
-/** Another attempt of the caller gets the same child only by an idempotency key. */
 function awaitedByClient({ status, task }: Member, child: Child, wait: NonNullable<FoundWait['wait']>) {
   if (status === 'completed') return 'given up';
   if (status === 'cancelled' && wait.end !== 'stopped') return 'pending';
   const isRunning = status === 'running' && (wait.isKeyed || task?.attempt === wait.attempt);
   if (isRunning && wait.end === undefined && !isFailure(child.status)) return 'pending';
   if (!wait.isKeyed) return isRunning ? 'given up' : 'resubmits';
-  return wait.end === 'fatal' ? 'pending' : 'given up';
+  return wait.end === 'fatal' ? 'pending' : 'abandoned';
 }
 
 async function byConversation(ancestry: Ancestry, id: string | undefined, top: Child): Promise<Superseded | undefined> {

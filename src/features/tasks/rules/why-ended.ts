@@ -3,6 +3,7 @@
 import { describeError } from '../../../base/errors/describe.js';
 import { cancelledText } from '../cancellation/rules.js';
 import { TASK_REASONS, type TaskReason } from '../contract.js';
+import { supersededAdvice } from '../replay/advice.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from './attempt-count.js';
 import { quotedFailure, withoutStepIds } from './error-line.js';
 import { retiredText } from './of-workflow.js';
@@ -40,9 +41,10 @@ export function explainEnded(snapshot: StoredTaskSnapshot): Explained {
   const text = known === undefined ? 'no reason was recorded' : REASONS[known](snapshot);
   const retired = task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.retired_by)}`;
   const superseded = snapshot.superseded ? `. It is superseded: ${snapshot.superseded.why}` : '';
+  const awaited = snapshot.awaitsSuperseded ? `. ${supersededAdvice(task.id)}` : '';
   return {
     reason: known ?? state,
-    sentence: `${word} ${durationSince(task.finished_at, nowMs)} ago: ${text}${retired}${superseded}`,
+    sentence: `${word} ${durationSince(task.finished_at, nowMs)} ago: ${text}${retired}${superseded}${awaited}`,
     facts,
   };
 }

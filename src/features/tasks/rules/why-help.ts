@@ -2,6 +2,7 @@
 
 import { BUS_ONLY } from '../../../base/instances.js';
 import { fleetBreaker } from '../../breakers/rules.js';
+import { forcingCommand, restoreCommand } from '../replay/advice.js';
 import type { WhyAction, WhyReason } from '../views/contract.js';
 import { RESUMED } from './of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from './reserved-keys.js';
@@ -35,7 +36,14 @@ function helpOpenApproval({ id, openApproval }: WhySnapshot): Help {
 
 const startManager = (): Help => ({ hint: 'muster manager', action: { do: 'start_manager' } });
 const replay = (letter: string): Help => ({ hint: `muster dlq replay ${letter}`, action: { do: 'replay', letter } });
-const replayTask = ({ task }: StoredTaskSnapshot): Help => replay(task.id);
+function replayTask({ task, awaitsSuperseded }: StoredTaskSnapshot): Help {
+  const restore = restoreCommand(task.id, task.error?.code);
+  if (restore !== undefined) return { hint: restore };
+  // The first failure may have had another cause, which a replay shows without any risk.
+  return awaitsSuperseded && (task.deaths ?? 1) > 1
+    ? { hint: `${forcingCommand(task.id)} --dry-run` }
+    : replay(task.id);
+}
 const undrain = (agent: string): Help => ({
   hint: `muster agent drain ${agent} --undo`,
   action: { do: 'undrain', agent },

@@ -77,6 +77,8 @@ export interface WhySnapshot {
   readonly mark?: CancelMark | undefined;
   /** Set for a dead task whose work is no longer wanted. */
   readonly superseded?: Superseded | undefined;
+  /** Set for a dead task that would wait for a superseded task again. */
+  readonly awaitsSuperseded?: boolean;
   /** The handler's question for the approver. */
   readonly question?: string | undefined;
   /** An approval that the task's state does not show: its own, or else that of a descendant. */

@@ -2,6 +2,7 @@
 
 import { errorRecord } from '../../../base/errors/record.js';
 import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
+import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import type { LockState } from '../../locks/store.js';
 import type { StoreReader } from '../../stores.js';
 import { approvalBelow } from '../approvals/below.js';
@@ -111,7 +112,7 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
     locks,
     threshold: rule?.threshold,
     mark,
-    superseded: await supersededOf(stores, task),
+    ...(await supersededOf(stores, task)),
     openApproval: isExplained ? undefined : await openApprovalOf(stores, task, fleet.nowMs),
     question,
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
@@ -120,12 +121,18 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
 }
 
 /** The task is explained even while PostgreSQL is unavailable. A replay checks for itself. */
-async function supersededOf(stores: StoreReader, task: Task): Promise<WhySnapshot['superseded']> {
-  if (task.status !== 'dead' || task.retired_by !== undefined) return undefined;
-  return findSupersededTask(new Ancestry(stores), task.id).catch((error) => {
-    if (errorRecord(error).code === 'STORE_UNAVAILABLE') return undefined;
+async function supersededOf(
+  stores: StoreReader,
+  task: Task,
+): Promise<Pick<WhySnapshot, 'superseded' | 'awaitsSuperseded'>> {
+  if (task.status !== 'dead' || task.retired_by !== undefined) return {};
+  try {
+    const superseded = await findSupersededTask(new Ancestry(stores), task.id);
+    return superseded ? { superseded } : { awaitsSuperseded: await awaitsSuperseded(stores, task) };
+  } catch (error) {
+    if (errorRecord(error).code === 'STORE_UNAVAILABLE') return {};
     throw error;
-  });
+  }
 }
 
 async function openApprovalOf({ tasks }: StoreReader, task: Task, now: number): Promise<WhySnapshot['openApproval']> {

@@ -1,0 +1,60 @@
+// Decides, from the order of an attempt's work and outcomes, which awaited tasks its code may have done without.
+//
+// Invariant: a task that the error of a failed attempt does not name stays wanted only if the code has begun no work
+// since it first received an outcome while it waited for that task. The order cannot tell a race from Promise.all(), so
+// it errs towards superseding: the code then fails because of that task in its next attempt, and names it.
+
+/** The waits of one Promise.all() begin within this time. Work that follows a timer in plain code begins later. */
+const TOGETHER_MS = 250;
+
+/** A step, a once() or a wait through a client. */
+export interface Work {
+  /** How many outcomes the code had received when it began. */
+  readonly after: number;
+  readonly beganAt: number;
+  isReceived: boolean;
+}
+
+export class WaitOrder {
+  #outcomes = 0;
+  #latest: Work | undefined;
+  #called: Omit<Work, 'isReceived'> | undefined;
+  #isClosed = false;
+
+  begin(nowMs: number): Work {
+    const work = { after: this.#outcomes, beganAt: nowMs, ...this.#called, isReceived: false };
+    if (!this.#isClosed && work.after >= (this.#latest?.after ?? 0)) this.#latest = work;
+    return work;
+  }
+
+  /** For a step that the code calls now, but that begins only once the history is open. */
+  deferred<Open, T>(nowMs: number, begin: (open: Open) => T): (open: Open) => T {
+    const called = { after: this.#outcomes, beganAt: nowMs };
+    return (open) => {
+      this.#called = called;
+      try {
+        return begin(open);
+      } finally {
+        this.#called = undefined;
+      }
+    };
+  }
+
+  /** Call just before the code gets the outcome. */
+  receive(work: Work | undefined): void {
+    if (work === undefined || this.#isClosed) return;
+    work.isReceived = true;
+    this.#outcomes += 1;
+  }
+
+  /** The code has thrown, and reacts to nothing else. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** The effects of a workflow are steps. A handler may also react in plain code, to a failure or to its own timer. */
+  mayHaveLeft(work: Work, isWorkflow: boolean): boolean {
+    const { after, beganAt } = this.#latest ?? work;
+    return after > work.after || (!isWorkflow && (work.isReceived || beganAt - work.beganAt >= TOGETHER_MS));
+  }
+}
