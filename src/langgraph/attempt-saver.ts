@@ -10,6 +10,7 @@ import type { GraphSpec } from './invoke.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { removedNode } from './removed-nodes.js';
 import { MusterSaver } from './saver.js';
+import type { Takeover } from './takeovers.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
 const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
@@ -25,8 +26,7 @@ export class AttemptSaver extends MusterSaver {
   readonly #asks: RecordedAsks;
   #graph: object = {};
   #hasProgressed = false;
-  /** The namespaces that have been loaded since discardAnswers(). */
-  #discarded: Set<string> | undefined;
+  #takeover: Takeover | undefined;
   /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
   #prefix = '';
   /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
@@ -46,8 +46,8 @@ export class AttemptSaver extends MusterSaver {
   }
 
   /** From now on, discards the questions and answers of each namespace that is loaded for the first time. */
-  discardAnswers(): void {
-    this.#discarded = new Set();
+  discardAnswers(takeover: Takeover): void {
+    this.#takeover = takeover;
   }
 
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
@@ -59,9 +59,9 @@ export class AttemptSaver extends MusterSaver {
         `Node '${removed}' has yet to run, but the graph no longer has it. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
         { code: 'GRAPH_CHANGED' },
       );
-    if (this.#discarded?.has(namespaceOf(config)) === false) {
+    if (this.#takeover?.has(namespaceOf(config)) === false) {
       if (found !== undefined) await this.#discardAnswersOf(found);
-      this.#discarded.add(namespaceOf(config));
+      this.#takeover.add(namespaceOf(config));
     }
     if (found !== undefined) found.config = this.#fromStored(found.config);
     if (found?.parentConfig !== undefined) found.parentConfig = this.#fromStored(found.parentConfig);

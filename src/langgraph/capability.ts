@@ -15,6 +15,7 @@ import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { ModelMeter } from './meter.js';
 import { GraphRun } from './run.js';
+import { Takeovers } from './takeovers.js';
 
 export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
   /**
@@ -50,11 +51,14 @@ export function graphCapability<
         `Graph '${name}' has ${stop}, but a task would continue past it without an approval`,
         'Call interrupt() in a node instead',
       );
+  const takeovers = new Takeovers();
   const start = async (run: GraphSpec, input: unknown, context: Context): Promise<unknown> => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     const attempt = context as Attempt;
     // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
-    return attempt.calls.within(`graph ${attempt.token}`, () => new GraphRun(run, attempt).run(input));
+    return attempt.calls.within(`graph ${attempt.token}`, () =>
+      takeovers.during(attempt, (custody) => new GraphRun(run, attempt, custody).run(input)),
+    );
   };
   const offer = capability(name, rest as object).handle((input, context) => {
     const meter = new ModelMeter(context, prices);

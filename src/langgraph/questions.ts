@@ -55,21 +55,29 @@ export class Questions {
     return given;
   }
 
+  /**
+   * Finds the decisions that differ from these questions only in the time, or in words that differ from `earlier`, the
+   * questions of the run before. Resolves to false if a question was decided with another text.
+   */
+  async recognize(questions: readonly Question[], earlier: readonly Question[] = []): Promise<boolean> {
+    const now = (await this.#steps.open()).now();
+    for (const [question, decided] of await this.#changed(questions)) {
+      const other = textOf(earlier.find(({ id }) => id === question.id) ?? question);
+      const same = decided.findLast((step) => {
+        const value = withSeenWords(textOf(question), other, questionOf(step.asked) ?? '');
+        return isAskedLater({ ...question, value }, step, now);
+      });
+      if (same !== undefined) this.#decided.set(ownNameOf(question), { name: same.name, asked: same.asked! });
+    }
+    return (await this.#changed(questions)).length === 0;
+  }
+
   /** Reports the questions that were decided with another text, which ask() will ask again. Rejects with GRAPH_CHANGED. */
-  async compare(questions: readonly Question[]): Promise<void> {
+  async reportChanges(questions: readonly Question[]): Promise<void> {
     const execution = await this.#steps.open();
-    const { steps, waits } = execution.progress;
     const { exactQuestions } = this.#context.client.marks.defaults;
-    for (const question of questions) {
-      const own = ownNameOf(question);
-      const decided = [...steps.values()].filter(({ name }) => name.startsWith(positionOf(question)));
-      if (decided.length === 0 || steps.has(own) || waits.has(own)) continue;
-      const last = decided.at(-1)!;
-      if (!exactQuestions && isAskedLater(question, last, execution.now())) {
-        this.#decided.set(own, { name: last.name, asked: last.asked! });
-        continue;
-      }
-      if (decided.length >= MAX_CHANGES) {
+    for (const [question, decided] of await this.#changed(questions)) {
+      if (exactQuestions && decided.length >= MAX_CHANGES) {
         // A replay then asks again.
         await execution.repeat(decided.map(({ name }) => name));
         throw new NonRetryableError(
@@ -93,6 +101,16 @@ export class Questions {
   async reject(question: Question, problem: string): Promise<void> {
     this.#requests.delete(this.#nameOf(question));
     await this.#drop(question, problem);
+  }
+
+  /** The questions without a step of their own, each with the decisions that were made at its position. */
+  async #changed(questions: readonly Question[]): Promise<[Question, StepEntry[]][]> {
+    const { steps, waits } = (await this.#steps.open()).progress;
+    return questions.flatMap((question): [Question, StepEntry[]][] => {
+      const own = this.#nameOf(question);
+      const decided = [...steps.values()].filter(({ name }) => name.startsWith(positionOf(question)));
+      return decided.length === 0 || steps.has(own) || waits.has(own) ? [] : [[question, decided]];
+    });
   }
 
   #nameOf(question: Question): string {
@@ -136,6 +154,18 @@ export class Questions {
     });
     await (await this.#steps.open()).repeat([this.#nameOf(question)]);
   }
+}
+
+/** The words of a string, and what separates them. A time of day is one part. */
+const partsOf = (text: string): string[] => text.split(/(\d{1,2}:\d\d:\d\d(?:\.\d+)?(?:\s[AP]M)?|[^\p{L}\p{N}]+)/u);
+
+/** Two runs of the same code have asked `text` and `other`. Where they differ, the result has the words of `seen`. */
+function withSeenWords(text: string, other: string, seen: string): string {
+  const parts = partsOf(text);
+  const otherParts = partsOf(other);
+  const seenParts = partsOf(seen);
+  if (parts.length !== otherParts.length) return text;
+  return parts.map((part, i) => (part === otherParts[i] ? part : (seenParts[i] ?? part))).join('');
 }
 
 /** Whether the question is exactly the decided one, once the time at which that was asked replaces the present time. */

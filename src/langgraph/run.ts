@@ -3,6 +3,7 @@
 // Invariant: a decision applies only to the question that the person saw. LangGraph matches stored answers by position,
 // and interrupt() reveals its question only if it has no answer. So after every wait, the stored answers are discarded.
 // The nodes then ask again, and `Questions` answers from the task's history those questions that are unchanged.
+// With defaults 0.2, they are discarded only at a takeover.
 
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
@@ -21,6 +22,7 @@ import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
 import { RunningNodes } from './running-nodes.js';
 import { GraphSteps } from './steps.js';
+import type { Custody } from './takeovers.js';
 
 /** Stands for a node in the write which records that a suspended graph has asked concurrent questions. */
 const LATE_BRANCH = 'concurrent-questions';
@@ -32,6 +34,8 @@ export class GraphRun {
   readonly #questions: Questions;
   readonly #log: NodeLog;
   readonly #output: GraphOutput;
+  /** Undefined if questions are compared after every answer. */
+  readonly #custody: Custody | undefined;
   readonly #watcher: QuestionWatcher;
   /** Rejects when concurrent code has asked questions. */
   readonly #refused: Promise<never>;
@@ -44,10 +48,11 @@ export class GraphRun {
    */
   readonly #delivered = new Set<string>();
 
-  constructor(spec: GraphSpec, context: Attempt) {
+  constructor(spec: GraphSpec, context: Attempt, custody: Custody | undefined) {
     const steps = new GraphSteps(context);
     const asks = new RecordedAsks(context, steps);
     this.#spec = spec;
+    this.#custody = custody;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context);
@@ -60,7 +65,7 @@ export class GraphRun {
     let refuse!: (error: Error) => void;
     this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
     this.#watcher = {
-      isStrict: context.client.marks.defaults.exactQuestions,
+      owners: custody?.owners,
       onConcurrent: () => {
         if (context.signal.aborted && !this.#isRefused)
           inBackground(context.client.instance.emitter, 'stop a graph', this.#markDelivered([[LATE_BRANCH, [true]]]));
@@ -78,10 +83,15 @@ export class GraphRun {
       let { state, questions } = await this.#begin(input);
       while (questions.length > 0) {
         await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
-        await this.#questions.compare(questions);
-        const given = await this.#questions.ask(questions);
-        if (given.length === 0) await Promise.race([this.#questions.answered(), this.#refused]);
-        ({ state, questions } = await (given.length > 0 ? this.#resume(given) : this.#askAgain()));
+        if (this.#custody?.takeover !== undefined && !(await this.#questions.recognize(questions))) {
+          // A second run shows which words of the questions vary without a deployment.
+          const earlier = questions;
+          ({ state, questions } = await this.#invoke(null));
+          if (questions.length === 0) break;
+          await this.#questions.recognize(questions, earlier);
+        }
+        await this.#questions.reportChanges(questions);
+        ({ state, questions } = await this.#answer(questions));
       }
       return state;
     } catch (error) {
@@ -96,19 +106,30 @@ export class GraphRun {
 
   async #begin(input: unknown): Promise<Invocation> {
     const stored = await this.#checkpoint();
-    if (stored === undefined) return this.#invoke(input);
-    const open = this.#openQuestions(stored);
+    const open = stored === undefined ? [] : this.#openQuestions(stored);
     if (this.#delivered.has(LATE_BRANCH)) {
       await this.#markDelivered([[LATE_BRANCH, []]]);
       throw concurrentQuestions();
     }
     // This moves the decisions that were made during the suspension into the history.
-    await this.#questions.ask(open);
+    const given = await this.#questions.ask(open);
+    const takeover = this.#custody === undefined ? new Set<string>() : this.#custody.takeover;
+    const isUnchecked = takeover?.has('') === false;
+    if (takeover !== undefined) this.#saver.discardAnswers(takeover);
+    if (stored === undefined) return this.#invoke(input);
+    return isUnchecked ? this.#askAgain() : this.#resume(given);
+  }
+
+  async #answer(questions: readonly Question[]): Promise<Invocation> {
+    const given = await this.#questions.ask(questions);
+    if (given.length > 0) return this.#resume(given);
+    await Promise.race([this.#questions.answered(), this.#refused]);
+    if (this.#custody !== undefined) return this.#resume(await this.#questions.ask(questions));
+    this.#saver.discardAnswers(new Set());
     return this.#askAgain();
   }
 
   #askAgain(): Promise<Invocation> {
-    this.#saver.discardAnswers();
     this.#delivered.clear();
     return this.#invoke(null);
   }
@@ -127,6 +148,7 @@ export class GraphRun {
   }
 
   async #resume(given: readonly Answered[]): Promise<Invocation> {
+    if (given.length === 0) return this.#invoke(null);
     // A zod schema may reject what its JSON Schema allows, and the error does not name the question.
     const checked = given.find(hasSchema);
     const answers = given.filter((answer) => answer === checked || !hasSchema(answer));

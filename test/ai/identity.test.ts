@@ -213,7 +213,7 @@ describe('conversations with one identity', () => {
 
 describe.each(['0.2', '0.3'] as const)('an approval whose question changes, with defaults %s', (defaults) => {
   const cases = ['workflow', 'handler'].flatMap((host) => [0, 1, 2, 3, 9].map((changes) => ({ host, changes })));
-  it.each(cases)('is answered for its own question, or fails after three answers: %j', async ({ host, changes }) => {
+  it.each(cases)('is answered for its own question, or fails after three at 0.3: %j', async ({ host, changes }) => {
     let usd = 0;
     const code = async (steps: Pick<Flow, 'approval'>) => {
       const amount = usd;
@@ -231,8 +231,9 @@ describe.each(['0.2', '0.3'] as const)('an approval whose question changes, with
       usd = Math.min(++answers, changes);
       await world.until(world.client.approve(id));
     }
-    expect(answers).toBe(Math.min(changes + 1, 3));
-    if (changes >= 3) {
+    const limit = defaults === '0.3' ? 3 : Infinity;
+    expect(answers).toBe(Math.min(changes + 1, limit));
+    if (changes >= limit) {
       expect((await outcome(id)).error?.message).toContain('has changed after each of 3 answers');
       await replay(id);
       expect((await settled(id)).status).toBe('suspended');

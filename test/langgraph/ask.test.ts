@@ -86,11 +86,10 @@ it('matches results by input, not by the order of calls', async () => {
     ['a', 'b', 'a'],
     ['b', 'c', 'a', 'a'],
   ];
-  let runs = 0;
   const graph = parallel({
     async node(_, runtime) {
       const log: string[] = [];
-      for (const topic of topics[Math.min(runs++, 1)]!) log.push(await ask(stage.client, draft, topic, runtime));
+      for (const topic of topics.shift()!) log.push(await ask(stage.client, draft, topic, runtime));
       interrupt('Continue?');
       return { log };
     },

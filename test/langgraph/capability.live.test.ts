@@ -176,8 +176,8 @@ function testGraphs(open: () => Promise<Opened>): void {
       pr: 42,
       log: ['prepared', 'published 1.2 "final" 🐎, announced: false'],
     });
-    // Once at first, and after each answer up to each answered question and beyond the last.
-    expect(runs).toEqual(['prepare', ...Array(1 + 2 + 3).fill('publish')]);
+    // Once up to each question, and once to the end.
+    expect(runs).toEqual(['prepare', 'publish', 'publish', 'publish']);
     expect((await client.task(task.id))?.failed_attempts ?? 0).toBe(0);
   });
 

@@ -1,7 +1,9 @@
 // After a deployment, a decision applies only to the question that the person saw.
+import { createHash } from 'node:crypto';
 import { entrypoint, interrupt, Send, START, StateGraph, task } from '@langchain/langgraph';
 import type { RunningAgent } from '../../src/agent/agent.js';
 import { graphCapability } from '../../src/langgraph/index.js';
+import { eventually } from '../support/eventually.js';
 import { parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -74,11 +76,11 @@ describe.each([
   });
 });
 
-describe.each(['0.2', '0.3'])('without a deployment, with defaults %s', (defaults) => {
+describe('without a deployment, with defaults 0.3', () => {
   const cases = [false, true].flatMap((suspends) => [1, 3].map((changes) => ({ suspends, changes })));
   it.each(cases)('a changed question is asked again, at most three times: %j', async ({ suspends, changes }) => {
     await stage.close();
-    stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+    stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
     let usd = 0;
     await stage.start(
       graphCapability('desk', parallel({ pay: () => ({ log: [`${usd} ${interrupt(`Pay ${usd}?`)}`] }) })),
@@ -93,6 +95,86 @@ describe.each(['0.2', '0.3'])('without a deployment, with defaults %s', (default
     expect(await stage.client.outcome(task.id)).toMatchObject(
       changes < 3 ? { output: { log: [`${usd} for ${usd}`] } } : { error: { code: 'GRAPH_CHANGED' } },
     );
+  });
+});
+
+describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
+  let runs: number;
+  let paid: number[];
+  beforeEach(async () => {
+    await stage.close();
+    stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+    runs = 0;
+    paid = [];
+  });
+
+  const id = () => createHash('sha256').update(`${runs}`).digest('hex');
+  const time = () => new Date(Date.now() + runs).toISOString();
+  const PARTS = {
+    nothing: () => 'now',
+    time,
+    id,
+    'time and id': () => `${time()} ${id()}`,
+    draft: () => 'word '.repeat(runs),
+  };
+  type Part = keyof typeof PARTS;
+
+  async function deploy(account: number, part: Part): Promise<void> {
+    await running?.stop();
+    const pay = () => {
+      runs += 1;
+      interrupt(`Pay ${account} (${PARTS[part]()})?`);
+      paid.push(account);
+      return {};
+    };
+    running = await stage.start(graphCapability('desk', parallel({ pay })));
+  }
+
+  /** The question that the task waits for, or undefined when it has ended. */
+  async function openQuestion(task: Task): Promise<string | undefined> {
+    const read = async () => {
+      const { status } = (await stage.client.task(task.id))!;
+      const [waiting] = await stage.client.approvals();
+      return { status, question: waiting?.questions?.[waiting.approvals[0]!] };
+    };
+    const { question } = await eventually(read, ({ status, question }) =>
+      question === undefined ? status === 'completed' || status === 'dead' : status === 'suspended',
+    );
+    return question;
+  }
+
+  // The numbers of answers and of node runs are those of release 0.2.0.
+  it.each<[part: Part, restarts: boolean, answers: number, runs: number]>([
+    ['nothing', false, 1, 2],
+    ['time', false, 1, 2],
+    ['id', false, 1, 2],
+    ['draft', false, 1, 2],
+    ['nothing', true, 1, 3],
+    ['time', true, 1, 3],
+    ['id', true, 1, 4],
+    ['time and id', true, 1, 4],
+    ['draft', true, 2, 4],
+  ])('unchanged code whose question varies in %s, with a restart: %s', async (part, restarts, ...released) => {
+    await deploy(2000000001, part);
+    const task = await stage.client.submit('desk', {});
+    await stage.untilSuspended(task);
+    if (restarts) await deploy(2000000001, part);
+    let answers = 0;
+    for (; answers < 5 && (await openQuestion(task)) !== undefined; answers++) await stage.client.approve(task.id);
+    const { error } = await stage.client.outcome(task.id);
+    if (defaults === '0.2') expect([paid, answers, runs]).toEqual([[2000000001], ...released]);
+    else if (part === 'nothing') expect([paid, answers, runs]).toEqual([[2000000001], 1, 3]);
+    else expect([paid, answers, error?.code]).toEqual([[], 3, 'GRAPH_CHANGED']);
+  });
+
+  it.each(Object.keys(PARTS) as Part[])('an approval pays no other account, beside %s', async (part) => {
+    await deploy(2000000001, part);
+    const task = await stage.client.submit('desk', {});
+    await stage.untilSuspended(task);
+    await deploy(1900000002, part);
+    await stage.client.approve(task.id);
+    expect(await openQuestion(task)).toMatch(/^Pay 1900000002 /);
+    expect(paid).toEqual([]);
   });
 });
 

@@ -29,16 +29,15 @@ describe.each([
   ['an entrypoint', (body: Body) => entrypoint('main', async () => body())],
   ['a task of an entrypoint', (body: Body) => entrypoint('main', () => task('body', body)())],
 ])('in %s', (_, graphOf) => {
-  // After each answer, the node runs up to each of its questions again.
+  // The node runs once up to each of its three questions, and once to the end.
   it.each([
     [2, 0],
-    [3, 0],
+    [2, 1],
     [3, 1],
-    [5, 1],
-    [6, 2],
-    [10, 0],
-    [10, 1],
-    [10, 3],
+    [3, 2],
+    [4, 0],
+    [4, 1],
+    [4, 3],
   ])('asks each question once if run %i fails after %i answers', async (failingRun, answers) => {
     let runs = 0;
     let failures = 0;
@@ -201,6 +200,22 @@ it('withdraws a question that a node no longer asks', async () => {
   await stage.answer(submitted, 'Other?', 'other');
   const key = await stage.asked(submitted, 'Ship v2?');
   expect((await stage.client.approvals())[0]?.approvals).toEqual([key]);
+});
+
+it('finishes although the text of a question differs in each run, and the node fails once', async () => {
+  let runs = 0;
+  const body = () => {
+    if (++runs === 2) throw new Error('busy');
+    return { log: [interrupt(`Run ${runs}?`)] };
+  };
+  await stage.start(graphCapability('graph', parallel({ body }), FAST_RETRY));
+  const submitted = await stage.client.submit('graph', { log: [] });
+  for (const run of [1, 3]) {
+    await stage.asked(submitted, `Run ${run}?`);
+    await stage.untilSuspended(submitted);
+    await stage.answer(submitted, `Run ${run}?`, `answer ${run}`);
+  }
+  expect(await stage.client.result(submitted)).toEqual({ log: ['answer 3'] });
 });
 
 it('runs a node again whose conditional edge failed, instead of ending the graph there', async () => {

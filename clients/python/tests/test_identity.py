@@ -133,7 +133,8 @@ def test_a_key_allows_new_instructions_which_a_check_reports(
 @pytest.mark.parametrize(
     ("level", "options", "after"),
     [
-        *(("0.2", {}, after) for after in (["bob", "ann"], ["cy", "bob"], ["ann", "cy"], ["bob"])),
+        *(("0.2", {}, after) for after in (["bob", "ann"], ["bob"])),
+        *(("0.3", {}, after) for after in (["cy", "bob"], ["ann", "cy"])),
         ("0.3", {"changed_prompt": "reuse"}, ["cy", "dee"]),
     ],
 )
@@ -188,6 +189,28 @@ def test_deps_may_vary_at_level_0_2_except_in_a_retry(muster_world: World, names
         muster_world.result(task)
     assert paid == names
     assert next(replays) > 1
+
+
+def test_runs_may_share_deps_that_a_tool_changes_at_level_0_2(muster_world: World) -> None:
+    agent = Agent("desk", defaults="0.2")
+    calls = itertools.count()
+
+    def look_up(run: pydantic_ai.RunContext[list[int]]) -> int:
+        run.deps.append(next(calls))
+        return run.deps[-1]
+
+    clerk = pydantic_ai.Agent(TestModel(), deps_type=list[int], tools=[look_up], capabilities=[MusterDurability()])
+
+    @agent.workflow
+    async def refund(flow: Flow) -> list[str]:
+        seen: list[int] = []
+        answers = [(await clerk.run("Continue.", deps=seen)).output for _ in range(2)]
+        await flow.sleep("close", 3600)
+        return answers
+
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("refund")) == ['{"look_up":0}', '{"look_up":1}']
+    assert next(calls) == 2
 
 
 @pytest.mark.parametrize(

@@ -122,7 +122,7 @@ export function ofApproval(wait: OpenWait, { answers }: Progress, values: Values
   return { at, end: { output: isApproved, asked, decision } };
 }
 
-/** After this many answers to a question that has then changed, it is not asked again. */
+/** With defaults 0.3: after this many answers to a question that has then changed, it is not asked again. */
 export const MAX_CHANGES = 3;
 
 /** Whether a request for approval is the recorded one. Format 1 does not record what was asked. */

@@ -185,7 +185,8 @@ export class Registrar {
         const answers = [`${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
         const asked = this.askedBy(step);
         const open = history.progress.waits.get(step.name);
-        const dropsAnswer = !isSameRequest(open?.asked, asked) && (await view.observe(answers)).values.some(Boolean);
+        const isCounted = host.client.marks.defaults.exactQuestions && !isSameRequest(open?.asked, asked);
+        const dropsAnswer = isCounted && (await view.observe(answers)).values.some(Boolean);
         const changes = (open?.changes ?? 0) + Number(dropsAnswer);
         // An earlier request under this key must be neither answerable nor answered when the new one begins.
         if (replaces || history.progress.requested.has(step.key))

@@ -106,7 +106,7 @@ class Conversations:
     def label(self, start: Start, what: str) -> str:
         """Identifies a run in the name of a step that may precede its first request."""
         same = (past.identity for past in self._records.own if past.identity["messages"] == start.messages)
-        is_taken = self._records.is_bound_to_deps(start) and any(
+        is_taken = self._records.history.is_retry and any(
             each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same
         )
         if self._is_exact(start) or is_taken:

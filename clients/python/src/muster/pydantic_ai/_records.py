@@ -69,8 +69,6 @@ class Past:
     expects_more: bool = True
     claimed_by: str | None = None
     """The digest of the request that has received it."""
-    claimed_with: str | None = None
-    """The digest of the `deps` of that run, if it has guessed."""
 
     @property
     def key(self) -> str:
@@ -122,12 +120,6 @@ class Records:
 
     def is_ambiguous(self, past: Past) -> bool:
         return twin_step(past.name) in self.history.steps
-
-    def is_bound_to_deps(self, start: Start) -> bool:
-        """Whether other `deps` mean another run. Otherwise they may only vary between replays, as a request id does."""
-        return self.history.is_retry or any(
-            (past.identity["messages"], past.identity.get("deps")) == (start.messages, start.deps) for past in self.own
-        )
 
     def stop(self, error: Exception) -> NoReturn:
         self.steps.attempt.fail(error)

@@ -39,8 +39,6 @@ class _Matcher:
         await self._await_rivals(start, request)
         del self._unresolved[start]
         past = self._recorded(start, request, reuses)
-        if past is not None:
-            self._guard_deps(past, start)
         if past is None:
             self._guard_new(start)
             if similar := [each for each in self._records.unclaimed if each.identity["messages"] == start.messages]:
@@ -70,7 +68,7 @@ class _Matcher:
 
     def _recorded(self, start: Start, request: str, reuses: bool) -> Past | None:
         series = [past for past in reversed(self._records.own) if past.series == start.series]
-        if self._records.is_bound_to_deps(start):
+        if self._records.history.is_retry:
             series = [past for past in series if _has_deps(past, start)]
         similar = [past for past in series if past.identity["messages"] == start.messages]
         rivals = {(known, other.repeats) for other, known in self._unresolved.items()}
@@ -106,18 +104,6 @@ class _Matcher:
             return None
         self._records.history.assume(self._doubt(edited), [self._records.last or edited.last])
         return edited
-
-    def _guard_deps(self, past: Past, start: Start) -> None:
-        """If one run has kept its `deps`, they do not vary between replays, and a run with other `deps` is new."""
-        past.claimed_with = start.deps
-        claimed = [
-            each for each in self._records.own if each.claimed_with and each.identity["messages"] == start.messages
-        ]
-        changed = [each for each in claimed if each.identity.get("deps", each.claimed_with) != each.claimed_with]
-        if changed and any(each.identity.get("deps") == each.claimed_with for each in claimed):
-            self._records.stop(self._doubt(changed[0], "the deps differ"))
-        if past in changed:
-            self._records.history.assume(self._doubt(past, "the deps differ"), [self._records.last or past.last])
 
     def _guard_new(self, start: Start) -> None:
         if not self._had_passed(start):
