@@ -15,13 +15,13 @@ local function lock_place(id, task)
   return task_locks().place_of(id, task.locks)
 end
 
--- Call before end_task ends a running task.
+-- Call before end_task ends a running task. -> whether it keeps locks or its order key
 local function begin(id, task)
   if task.limit then limits().begin_grace(id, task.limit, GRACE_MS) end
-  if not task.order_key and lock_place(id, task) == 'none' then return end
-  task.is_stopping = true
+  if not task.order_key and lock_place(id, task) == 'none' then return false end
   redis.call('ZADD', STOPPING, now + GRACE_MS, entry_of(id, task.order_key))
   if task.order_key then order().keep_turn(id, task.order_key) end
+  return true
 end
 
 -- Whether the task keeps anything for a handler that may still be running.

@@ -26,9 +26,9 @@ if state == 'completed' or state == 'dead' or state == 'cancelled' or not is_eli
 end
 record_decision(PREFIX, decision)
 -- See hasGraceIfCancelled in admission/grace.ts. Only a task of level 0.2 lacks `defaults`.
-if state == 'running' and task.defaults then module(load_grace).begin(id, task) end
+local is_stopping = state == 'running' and task.defaults and module(load_grace).begin(id, task)
 local ready, ended, parents = {}, {}, {}
-end_task(id, ends_as, reason, nil, err, parents, task)
+end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
 local holder = ''
 if state == 'running' then
   holder = task.holder

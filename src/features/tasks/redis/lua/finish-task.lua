@@ -41,8 +41,8 @@ local blocked, open_count = {}, {}
 
 -- Ends a task. If it may have dependents, adds its id to `parents`, which the caller passes to release_dependents.
 -- `output` and `err`: JSON or nil. `task`: the result of read_task, if already read. `field`: the name of `output` in
--- the outcome, if it is not 'output'.
-local function end_task(id, state, reason, output, err, parents, task, field)
+-- the outcome, if it is not 'output'. `is_stopping`: it keeps its locks and order key for its grace period.
+local function end_task(id, state, reason, output, err, parents, task, field, is_stopping)
   local name = tag(id)
   local key = PREFIX .. ':task:' .. name
   task = task or read_task(id)
@@ -75,9 +75,9 @@ local function end_task(id, state, reason, output, err, parents, task, field)
   if task.reserved_agent then redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) end
   if task.timeout or task.deadline_at then redis.call('ZREM', PREFIX .. ':deadlines', id) end
   if task.unique then release_unique(id, task.unique) end
-  if task.order_key and not task.is_stopping then order().leave(id, task.order_key) end
+  if task.order_key and not is_stopping then order().leave(id, task.order_key) end
   if task.limit then limits().leave_limit(id, task.limit, task.state, task.lender) end
-  if (task.locks or task.owns_tickets) and not task.is_stopping then task_locks().leave_all(id, task) end
+  if (task.locks or task.owns_tickets) and not is_stopping then task_locks().leave_all(id, task) end
 
   local head = '"id":"' .. id .. '","status":"' .. state .. '","attempt":' .. (task.attempt or 0)
   -- Valid names contain no characters that need JSON escaping.
