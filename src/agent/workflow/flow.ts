@@ -11,7 +11,7 @@ import type { ApprovalStepOptions, Decision, DecisionOptions, Named, SubtaskOpti
 
 /**
  * Compensates for a step. Receives the step's result and the context of the compensation task. Like a step, it runs again
- * if a crash or a loss of Redis interrupts it; `context.once` provides an idempotency key.
+ * if it is interrupted, as by a crash; `context.once` provides an idempotency key.
  */
 export type Undo<T> = (result: T, context: Context) => unknown;
 

@@ -5,6 +5,7 @@ import type { History } from '../durable/history.js';
 import { runWithRetries } from '../durable/run-code.js';
 import type { CodeStep, Step } from '../durable/step.js';
 import type { FindUndoable, Undoable } from './undo.js';
+import { undoAcrossLosses } from './undo-across-losses.js';
 import { undoContext } from './undo-context.js';
 import { findSteps } from './undo-replay.js';
 import type { WorkflowCode } from './workflow.js';
@@ -23,11 +24,12 @@ export function undoCode(attempt: Attempt, codeOf: (history: History) => Workflo
     );
     await attempt.files.prepare(history.progress, id);
     attempt.files.reach();
-    return new Map([...steps].map(([name, step]) => [name, undoable(attempt, id, step)]));
+    return new Map([...steps].map(([name, step]) => [name, undoable(attempt, history, step)]));
   };
 }
 
-function undoable(attempt: Attempt, workflow: string, step: Step): Undoable {
+function undoable(attempt: Attempt, history: History, step: Step): Undoable {
+  const workflow = history.workflow.id;
   const { act, retry } = step as CodeStep<unknown>;
   return {
     async run(key) {
@@ -39,7 +41,9 @@ function undoable(attempt: Attempt, workflow: string, step: Step): Undoable {
       await handOverIfDue(attempt);
       return runWithRetries(attempt, { ...attempt.offered, ...attempt.message.retry }, () =>
         attempt.once(`undo ${step.name}`, async () => {
-          await step.undo!(step.read(entry) as never, undoContext(attempt, step.name));
+          await undoAcrossLosses(attempt, history, entry.number, (release) =>
+            step.undo!(step.read(entry) as never, undoContext(attempt, step.name, release)),
+          );
           return null;
         }),
       );

@@ -14,8 +14,10 @@ const KEYED: readonly unknown[] = ['once', 'subtask', 'subtasks', 'sleep'] satis
 /** The task is not suspended while it undoes a step, so a wait for a person would keep it in memory. */
 const ANSWERED: readonly unknown[] = ['approval', 'decision', 'askCaller', 'handOff'] satisfies (keyof Context)[];
 
-export function undoContext(attempt: Attempt, step: string): Context {
+/** `beforeStep` is called before each call that is a step of the compensation task. */
+export function undoContext(attempt: Attempt, step: string, beforeStep: () => Promise<void>): Context {
   const scoped = async (key: string): Promise<string> => {
+    await beforeStep();
     // The first step to use keys has them unchanged. An earlier release may have begun to undo it with those.
     const first = await attempt.steps.with(({ steps }) => steps.once('first undo with keys', async () => step));
     return first === step ? key : shortKey(`${digestOf(step)}/${key}`);

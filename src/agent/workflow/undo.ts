@@ -44,7 +44,7 @@ export interface Undoable {
   /** Runs the code of the step again. */
   run(idempotencyKey: string): Promise<Ran<unknown>>;
   /** Takes effect once, even if the compensation task runs again. */
-  undo(entry: StepEntry): Promise<Ran<unknown>>;
+  undo(entry: Numbered<StepEntry>): Promise<Ran<unknown>>;
 }
 
 /** Resolves to those of the named steps that the code of the workflow still has. `task`: the workflow's task. */
@@ -232,7 +232,8 @@ class Compensation {
   async #undo(step: Undoable, entry: Numbered<StepEntry>): Promise<void> {
     if (this.#history.progress.undoneEnds.has(entry.number)) return void this.#undone.push(entry.name);
     const ran = await step.undo(entry);
-    if ('value' in ran && this.#attempt.client.instance.backup !== undefined)
+    const isRecorded = this.#history.progress.undoneEnds.has(entry.number);
+    if ('value' in ran && !isRecorded && this.#attempt.client.instance.backup !== undefined)
       await this.#history.append([{ kind: 'final', steps: [], undid: entry.number }]);
     this.#attempt.signal.throwIfAborted();
     if ('value' in ran) this.#undone.push(entry.name);

@@ -13,9 +13,9 @@ const WATCH_MS = 600_000;
 const TURN_MS = 2000;
 
 export function archiveServices(instance: Instance): Service[] {
-  return (instance.ports.archives ?? []).flatMap((archive) => [
+  return (instance.ports.archives ?? []).flatMap((archive, partition) => [
     archiver(instance, archive),
-    expirer(instance, archive),
+    expirer(instance, archive, partition),
   ]);
 }
 
@@ -48,11 +48,12 @@ function archiver({ ports, config, emitter }: Instance, archive: Archive): Servi
   return repeat('archive', iterate, { clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
 }
 
-function expirer({ ports, emitter }: Instance, archive: Archive): Service {
+function expirer({ ports, emitter }: Instance, archive: Archive, partition: number): Service {
   const { clock } = ports;
   const iterate = async (signal: AbortSignal): Promise<number> => {
     if (!(await ports.recovery!.isComplete({ exceptLetters: true }))) return INTERVAL_MS;
     const [{ tasksMs, streamsMs }, now] = await Promise.all([ports.retention.policy(), ports.schedules.now()]);
+    await ports.recoveries![partition]!.forget(now - tasksMs);
     await archive.expireChunks(now - streamsMs);
     for await (const _ of archive.expire({ before: now - tasksMs, dryRun: false })) if (signal.aborted) break;
     return (await archive.completeTerms()) ? 0 : Math.min(EXPIRY_INTERVAL_MS, tasksMs, streamsMs);

@@ -10,7 +10,7 @@ import { postgresProblems } from './postgres.js';
 import type { ServerProblem } from './server-rules.js';
 import { serverProblems } from './servers.js';
 
-/** How long a loss of Redis data is listed. */
+/** How long a loss of data is listed. */
 const RECENT_MS = 3_600_000;
 
 /** The problems that take connections to other servers to find, so that a frequent caller may cache them. */
@@ -47,6 +47,15 @@ async function lossProblems({ recoveries = [], overviews, schedules }: Stores): 
       cause: `Redis lost data at ${isoTime(lostAt).slice(11, 16)} UTC`,
       effect: `accepted ${states.length > 0 ? 'plain tasks that were not archived' : 'tasks and workflows'} may be missing, or may run again`,
       next: 'check the persistence of Redis, and submit missing work again with its idempotency keys',
+      command: 'muster audit',
+    });
+  const databaseLostAt = states[0]?.databaseLostAt ?? 0;
+  if (databaseLostAt > 0 && now < databaseLostAt + RECENT_MS)
+    problems.push({
+      check: 'database loss',
+      cause: `PostgreSQL returned to an earlier state at ${isoTime(databaseLostAt).slice(11, 16)} UTC`,
+      effect: 'workflows may repeat their latest steps or lack events, and work that was just archived may be missing',
+      next: 'check the workflows that were active then, and use synchronous replication if PostgreSQL can fail over',
       command: 'muster audit',
     });
   return problems;

@@ -29,6 +29,8 @@ export interface RecoveryState {
   readonly intactUntil: number;
   /** The latest loss that was more than a restart. 0: none. */
   readonly surelyLostAt: number;
+  /** When a manager last found that PostgreSQL has lost commits. 0: never. */
+  readonly databaseLostAt: number;
   /** The latest loss. Unset while nothing shows one, as in a new installation. A restart may have lost nothing. */
   readonly loss: { readonly at: number; readonly cause: 'emptied' | 'rewound' | 'restarted' } | undefined;
 }

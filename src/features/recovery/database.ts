@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import { isMissing } from '../../base/postgres/errors.js';
-import type { Version } from '../../base/postgres/tables.js';
+import { type Tables, timeOf, type Version } from '../../base/postgres/tables.js';
 import { type Command, writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemClock, systemNames } from '../../base/time/clock.js';
@@ -13,6 +13,8 @@ import type { Database } from './store.js';
 
 const VERSIONS: readonly Version[] = [
   (schema) => `CREATE TABLE ${schema}.installation (part smallint PRIMARY KEY, id text NOT NULL)`,
+  (schema) => `ALTER TABLE ${schema}.installation ADD COLUMN forgotten_until bigint NOT NULL DEFAULT 0,
+    ADD COLUMN beat bigint NOT NULL DEFAULT 0, ADD COLUMN lost_at bigint NOT NULL DEFAULT 0`,
 ];
 
 const ANNOUNCED_MS = 15_000;
@@ -24,6 +26,7 @@ export class InstallationDatabase implements Database {
   readonly #keys: Keys;
   readonly postgres: Postgres | undefined;
   readonly #partition: number;
+  readonly #tables: Tables | undefined;
   /** By connection: the value of `expected` for which it was verified. */
   readonly #verified = new WeakMap<object, string>();
   #proven: string | undefined;
@@ -35,6 +38,7 @@ export class InstallationDatabase implements Database {
     this.#keys = keys;
     this.postgres = postgres;
     this.#partition = partition;
+    this.#tables = postgres?.tables('installation', VERSIONS);
     if (partition === 0) postgres?.guardWith((query, connection) => this.#verify(query, connection));
   }
 
@@ -93,10 +97,41 @@ export class InstallationDatabase implements Database {
 
   /** Gives the database an id, unless it has one. The id begins with the pass, which thereby knows that it is the first. */
   async identify(pass: string): Promise<string> {
-    const tables = this.postgres!.tables('installation', VERSIONS);
+    const tables = this.#tables!;
     const text = `INSERT INTO ${tables.schema}.installation VALUES ($1, $2) ON CONFLICT DO NOTHING`;
     await tables.query(text, [this.#partition, `${pass} ${systemNames.name(16)}`]);
     return (await this.storedId())!;
+  }
+
+  /** See RecoveryStore.forgottenUntil. */
+  async forgottenUntil(): Promise<number> {
+    const { schema, query } = this.#tables!;
+    const text = `SELECT forgotten_until AS at FROM ${schema}.installation WHERE part = $1`;
+    return Number((await query<{ at: string }>(text, [this.#partition]))[0]?.at ?? 0);
+  }
+
+  async forget(until: number): Promise<void> {
+    const { schema, query } = this.#tables!;
+    const text = `UPDATE ${schema}.installation SET forgotten_until = $2 WHERE part = $1 AND forgotten_until < $2`;
+    await query(text, [this.#partition, Math.ceil(until)]);
+  }
+
+  async beat(): Promise<void> {
+    if (this.expected === undefined) return;
+    const { schema, query } = this.#tables!;
+    const { prefix, recovery } = this.#keys;
+    // Read first, so that the copy is ahead only if PostgreSQL has lost a commit.
+    const copy = await withStoreErrors(() => this.#redis.hget(recovery, 'database_beat'), 'recovery');
+    const [row] = await query<{ beat: string; lost_at: string }>(
+      `UPDATE ${schema}.installation
+      SET beat = greatest(beat, $2) + 1, lost_at = CASE WHEN beat < $2 THEN ${timeOf()} ELSE lost_at END
+      WHERE part = $1 RETURNING beat, lost_at`,
+      [this.#partition, copy ?? 0],
+    );
+    if (row === undefined) return;
+    await writeAll(this.#redis, prefix, [
+      ['HSET', recovery, 'database_beat', row.beat, 'database_lost_at', row.lost_at],
+    ]);
   }
 
   async #readExpected(): Promise<string> {

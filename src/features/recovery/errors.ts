@@ -19,6 +19,12 @@ export const OnReplica = defineError(
   (where: string) =>
     `PostgreSQL at ${where} is a replica, which may lack the latest changes. Nothing was stored. Next: wait for the end of a failover, or set MUSTER_POSTGRES_URL to its primary.`,
 );
+export const HistoryDeleted = defineError(
+  'HISTORY_DELETED',
+  { status: 410, retryable: false },
+  (id: string) =>
+    `Redis has returned to a state that is older than what PostgreSQL remembers. Task '${id}' may have ended and been deleted since, so it was not run. Next: discard its dead letter, or replay it to run the task from the start.`,
+);
 /** Defers a task without using up an attempt. */
 export const DatabaseUnavailable = defineError(
   'DATABASE_UNAVAILABLE',

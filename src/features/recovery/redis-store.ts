@@ -79,6 +79,7 @@ export class RedisRecoveryStore implements RecoveryStore {
       checked: Number(stored.checked),
       intactUntil: Number(stored.intact_until),
       surelyLostAt: Number(stored.surely_lost_at ?? 0),
+      databaseLostAt: Number(stored.database_lost_at ?? 0),
       loss: stored.cause && { at: Number(stored.lost_at), cause: stored.cause },
     };
     return this.known;
@@ -107,6 +108,17 @@ export class RedisRecoveryStore implements RecoveryStore {
       return { ids: await redis.zrangebyscore(keys.runs, from, last), cursor: last, isLast: scored.length < 2 * PAGE };
     }, 'recovery');
   }
+
+  forgottenUntil(): Promise<number> {
+    return this.#database.forgottenUntil();
+  }
+
+  readonly forget = batched(PAGE, async (times: readonly number[]) => {
+    // Advances `intactUntil`, so that a restart that loses nothing does not look like a return to before these times.
+    await this.check();
+    await this.#database.forget(Math.max(...times));
+    return times.map(() => undefined);
+  });
 
   async facts(id: string): Promise<TaskFacts | undefined> {
     const { redis, keys } = this.#connection;

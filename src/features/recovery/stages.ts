@@ -12,10 +12,11 @@ import { scanQueue } from '../dead-letters/scan-queue.js';
 import type { Instance } from '../instance.js';
 import type { TaskMessage } from '../tasks/contract.js';
 import { catchUp } from '../workflows/catch-up.js';
-import { stopForgotten } from '../workflows/forgotten.js';
 import { recover, recoverBudget, submissionOf } from '../workflows/recovery.js';
 import type { RecoveryState, Stage } from './contract.js';
+import { restoreDiscards } from './discards.js';
 import { Recovering } from './errors.js';
+import { holdForgotten } from './forgotten.js';
 import type { RecoveryStore } from './store.js';
 
 export interface StageDeps {
@@ -67,12 +68,12 @@ async function* outdatedTasks(deps: StageDeps): Steps {
   }
 }
 
-/** Recreates the tasks of the workflows that have not ended, and stops those that PostgreSQL no longer has. */
+/** Recreates the tasks of the workflows that have not ended, and holds the work that PostgreSQL has forgotten. */
 async function* lostWorkflows(deps: StageDeps): Steps {
   const { instance, partition, state } = deps;
   const { tasks, workflows, charges } = instance.ports;
-  if (state.loss !== undefined && state.intactUntil > 0)
-    for await (const count of stopForgotten(instance, partition, state.now - state.intactUntil)) yield { count };
+  if (state.loss !== undefined)
+    for await (const count of holdForgotten(instance, partition, state.intactUntil)) yield { count };
   const lost: Lost[] = [];
   for (const ids of chunks(own(deps, await workflows.submissions!.open()), PAGE)) {
     const missing = new Set(await tasks.missing(ids));
@@ -157,9 +158,11 @@ async function* results(deps: StageDeps): Steps {
 }
 
 /** Indexes the dead letters in RabbitMQ. The registry may be lost too, so PostgreSQL names their capabilities. */
-async function* deadLetters({ instance, partition, state, signal }: StageDeps): Steps {
+async function* deadLetters(deps: StageDeps): Steps {
+  const { instance, partition, state, signal } = deps;
   const { ports, config, emitter } = instance;
   if (state.loss === undefined && (await ports.letters.count()) > 0) return;
+  if (state.loss !== undefined) await forEach(deps, [state], () => restoreDiscards(instance, partition, state));
   const capabilities = [
     ...(await ports.archives![partition]!.unindexedCapabilities()),
     ...(await ports.workflows.submissions!.failedTypes()),

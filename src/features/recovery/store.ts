@@ -50,6 +50,10 @@ export interface RecoveryStore {
   runsAfter(
     cursor: string,
   ): Promise<{ readonly ids: readonly string[]; readonly cursor: string; readonly isLast: boolean }>;
+  /** PostgreSQL may no longer know of work that ended until this time. 0: it has deleted nothing. */
+  forgottenUntil(): Promise<number>;
+  /** Call before deleting work that ended until this time. */
+  forget(until: number): Promise<void>;
   /** undefined: Redis does not have the task. */
   facts(id: string): Promise<TaskFacts | undefined>;
   /** Ends a task in any unfinished state. */
@@ -65,6 +69,8 @@ export interface Database {
   problem(): Promise<Error | undefined>;
   /** The same, from a new query. */
   probe(): Promise<Error | undefined>;
+  /** Commits a counter and copies it to Redis. If the copy was ahead, it sets RecoveryState.databaseLostAt. */
+  beat(): Promise<void>;
   /** Tells operators that this process takes no workflows, or that it does again. Repeat it while the problem lasts. */
   announce(problem: string | undefined): Promise<void>;
   /** The latest such problem of any process. */

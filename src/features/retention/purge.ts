@@ -51,7 +51,10 @@ export async function purge(instance: Instance, { dryRun, onProgress, ...given }
 
 async function* steps(instance: Instance, terms: Purge): AsyncGenerator<Reviewed> {
   const { ports } = instance;
-  if (!terms.dryRun) yield* uncounted(recordEnds(instance));
+  if (!terms.dryRun) {
+    for (const store of ports.recoveries ?? []) await store.forget(terms.before);
+    yield* uncounted(recordEnds(instance));
+  }
   yield* ports.tasks.review(terms);
   // Afterwards, so that a tree that is archived in between is not missed.
   for (const archive of ports.archives ?? []) yield* archive.expire(terms);

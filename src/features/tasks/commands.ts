@@ -28,6 +28,8 @@ import type { Watermark } from './watermark.js';
 /** Copies decisions from the task store to the task's history, so that they survive the loss of the task store. */
 export interface HistoryRecorder {
   answers(id: string, answers: readonly { key: string; text: string; isRefusal: boolean }[]): Promise<void>;
+  /** Call before a task is cancelled, so that a workflow that has completed in PostgreSQL stays completed. Never rejects. */
+  restoreCompletion(id: string): Promise<void>;
   /** Never rejects: a task can be cancelled while the history store is unavailable. */
   end(id: string): Promise<void>;
 }
@@ -91,6 +93,7 @@ export class TaskCommands {
   ): Promise<{ cancelled: boolean; state: string }> {
     const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
     const { tasks, backup } = this.#deps;
+    if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
     let answer = await tasks.cancel(id, { state, reason, note });
     if (answer.outcome === 'unknown' && backup !== undefined) {
       if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };

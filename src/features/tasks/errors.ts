@@ -7,6 +7,12 @@ export const CyclicRun = defineError(
   (path: readonly string[]) =>
     `The run has a dependency cycle: ${path.join(' -> ')}. Nothing was stored; remove one of these dependencies.`,
 );
+export const DecisionNotSaved = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (id: string) =>
+    `The decision about task '${id}' has taken effect, but could not be saved in PostgreSQL, so a loss of Redis may undo it. Next: run 'muster doctor'. The decision need not be repeated.`,
+);
 export const UnknownDependency = defineError(
   'UNKNOWN_DEPENDENCY',
   { status: 422, retryable: false },

@@ -119,12 +119,6 @@ export const WorkflowNotRecovered = defineError(
   (id: string, outcome: string) =>
     `Redis has lost task '${id}' of a workflow, and did not accept it again (${outcome}). Try again; if this persists, check with 'muster task show ${id}' whether another task or run has its id.`,
 );
-export const HistoryDeleted = defineError(
-  'HISTORY_DELETED',
-  { status: 410, retryable: false },
-  (id: string) =>
-    `Redis may have returned to an earlier state, and PostgreSQL has no history of workflow '${id}'. It has probably ended and been deleted since, so it was not started again. Next: discard its dead letter, or replay it to run all of its steps.`,
-);
 export const WorkspaceLost = defineError(
   'WORKSPACE_LOST',
   { status: 410, retryable: false },

@@ -183,10 +183,18 @@ export interface FinalEntry {
   readonly heldAt?: string;
   /** The step whose end has this position was undone. Recorded only in PostgreSQL, which outlasts the compensation task. */
   readonly undid?: number;
+  /** An instance has begun the code of an `undo`. null: that code has stopped. Recorded only in PostgreSQL. */
+  readonly undoing?: RunningUndo | null;
   /** The code of these tool calls has stopped without a result after its task had ended. */
   readonly halted?: readonly string[];
   /** Replaces Progress.abandoned. */
   readonly abandoned?: readonly string[];
+}
+
+export interface RunningUndo {
+  readonly instance: string;
+  /** When its attempt began, by the clock of the task store. */
+  readonly since: number;
 }
 
 /** An attempt whose code has thrown, and how often its task had died before. */
@@ -313,6 +321,8 @@ export class Progress {
   undone = 0;
   /** See FinalEntry.undid. */
   readonly undoneEnds = new Set<number>();
+  /** See FinalEntry.undoing. */
+  runningUndo: RunningUndo | undefined;
   /** See FinalEntry.halted. */
   readonly halted = new Set<string>();
   /** The tasks of steps without a result that the code may have done without, since it then failed for another reason. */
@@ -561,11 +571,12 @@ export class Progress {
   }
 
   #note(
-    { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, halted = [], abandoned }: FinalEntry,
+    { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, undoing, halted = [], abandoned }: FinalEntry,
     number: number,
   ): void {
     for (const name of halted) this.halted.add(name);
     if (undid !== undefined) this.undoneEnds.add(undid);
+    if (undid !== undefined || undoing !== undefined) this.runningUndo = undoing ?? undefined;
     for (const name of steps) this.#final.add(name);
     if (holder !== undefined) this.owners.passTo(holder);
     this.isShared ||= holder !== undefined || handsOff === true;

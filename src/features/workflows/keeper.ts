@@ -75,7 +75,9 @@ async function check(instance: Instance, workflow: StoredWorkflow, retention: nu
     // The request for this fork failed before it had submitted the task.
     const isAbandoned = workflow.fork !== undefined && workflow.owner === undefined;
     const left = isAbandoned || (hasTask && !canOutliveTask(instance, id)) ? 0 : expiresAt(workflow, retention) - now;
-    return left > 0 ? keep(left) : ports.workflows.delete(id, startedAt);
+    if (left > 0) return keep(left);
+    if (hasTask && !isAbandoned) await ports.recoveries?.[partitionOf(id)]?.forget(workflow.updatedAt);
+    return ports.workflows.delete(id, startedAt);
   }
   if (workflow.isSaved === true) await completeRecovery(instance, workflow, task);
   if (isFinalState(task.status)) {

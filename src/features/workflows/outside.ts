@@ -4,11 +4,14 @@
 import { reportFailure } from '../../base/async/service.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson, encodeResult } from '../../base/json/encode.js';
+import { partitionOf } from '../../base/partitions.js';
 import type { Instance } from '../instance.js';
+import { pausesWork } from '../recovery/contract.js';
 import type { HistoryRecorder } from '../tasks/commands.js';
 import type { Task, TaskReason } from '../tasks/contract.js';
 import { EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
+import { conclude, conclusionOf, recoveryStoreOf } from './conclusions.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { adopt, writeOwn } from './ownership.js';
@@ -102,22 +105,51 @@ async function copyForFormat1({ ports }: Instance, id: string, name: string): Pr
 
 export function historyRecorder(instance: Instance): HistoryRecorder {
   const { ports } = instance;
+  const briefly = (what: string, work: Promise<void>): Promise<void> =>
+    new Promise((resolve) => {
+      const cancel = ports.clock.after(END_MS, resolve);
+      work
+        .catch((error) => reportFailure(instance.emitter, what, error))
+        .finally(() => {
+          cancel();
+          resolve();
+        });
+    });
   return {
     async answers(id, answers) {
       const entries = answers.map((answer) => JSON.stringify({ kind: 'answer', ...answer } satisfies AnswerEntry));
       await ports.workflows.write(id, { entries });
     },
-    end: (id) =>
-      new Promise((resolve) => {
-        const cancel = ports.clock.after(END_MS, resolve);
-        recordEnd(instance, id)
-          .catch((error) => reportFailure(instance.emitter, 'record the end of a workflow', error))
-          .finally(() => {
-            cancel();
-            resolve();
-          });
-      }),
+    restoreCompletion: (id) => briefly('read the end of a workflow', restoreCompletion(instance, id)),
+    end: (id) => briefly('record the end of a workflow', recordEnd(instance, id)),
   };
+}
+
+/** Completes a task whose completion Redis has lost, and which a recovery has missed. */
+async function restoreCompletion(instance: Instance, id: string): Promise<void> {
+  const { recoveries, database, workflows, tasks } = instance.ports;
+  const store = recoveries?.[partitionOf(id)];
+  if (!store?.isConnected || database!.failure !== undefined) return;
+  const { loss, stage } = await store.check();
+  // The caller waits for a pass that has yet to do this.
+  if (loss === undefined || pausesWork(stage)) return;
+  const history = await workflows.find(id);
+  const conclusion = history?.ended?.as === 'completed' ? await conclusionOf(instance, history) : undefined;
+  const task = conclusion && (await tasks.find(id));
+  if (task === undefined || isFinalState(task.status)) return;
+  if (await adopt(instance, history!, task)) await conclude(instance, history!, conclusion!);
+}
+
+/**
+ * Invariant: a completion that a caller may have seen is final. Callers see a result only from Redis, and only after
+ * PostgreSQL has stored it. Unless Redis has lost data in between, another end there therefore came first, and counts.
+ */
+async function isCompletionFinal(instance: Instance, history: StoredWorkflow, otherEndAt: number): Promise<boolean> {
+  const { id, ended } = history;
+  if (ended?.as !== 'completed' || instance.backup === undefined) return false;
+  const { loss } = await recoveryStoreOf(instance, id).check();
+  if (loss === undefined || loss.at < ended.at || otherEndAt < loss.at) return false;
+  return (await conclusionOf(instance, history)) !== undefined;
 }
 
 /** Records the end of a task in its history, if it has one, and emits `workflow.ended` once for each end. */
@@ -137,6 +169,8 @@ export async function recordEndOf(instance: Instance, history: StoredWorkflow, t
   const status = phase === 'completed' ? phase : 'failed';
   if (history.ended?.as === phase) return;
   const at = task.finished_at === undefined ? ports.clock.now() : Date.parse(task.finished_at);
+  const replacesCompletion = history.ended?.as === 'completed';
+  if (replacesCompletion && (await isCompletionFinal(instance, history, at))) return;
   const error = task.error && { code: task.error.code, message: task.error.message.slice(0, MAX_ERROR_CHARS) };
   const mayBeCovered = phase === 'cancelled' && instance.backup !== undefined;
   const isCovered = mayBeCovered && (await ports.tasks.covered(task.root ?? task.run, [id])).length > 0;
@@ -146,7 +180,9 @@ export async function recordEndOf(instance: Instance, history: StoredWorkflow, t
     ...(phase === 'failed' && { death: task.deaths }),
   };
   const set = { status, ended: { as: phase, at, ...why } } as const;
-  const { outcome } = await ports.workflows.write(id, { token, once: `end ${phase} ${at} ${token}`, set });
+  // An agent that has missed a cancellation may record its return over this end, which is then written again.
+  const once = `end ${phase} ${at} ${token}${replacesCompletion ? ' after return' : ''}`;
+  const { outcome } = await ports.workflows.write(id, { token, once, set });
   // Format 1 has only the status, which implies that the event was emitted.
   const isAnnounced = history.ended === undefined && history.status === status;
   if (outcome !== 'written' || history.isHidden === true || isAnnounced) return;

@@ -3,7 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { capability, NonRetryableError, workflow } from 'muster';
+import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
 import { readProblems } from '../../../src/features/overview/problems.js';
+import { purge } from '../../../src/features/retention/purge.js';
 import { metricsOf } from '../../../src/telemetry/metrics-endpoint.js';
 import { Chance } from '../../../src/testing/index.js';
 import { eventually } from '../../support/eventually.js';
@@ -12,11 +14,11 @@ import { caseCount, testSeeds } from '../../support/seeds.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { type Settings, type World, world } from '../../support/world.js';
 import { archiveAll } from '../archive/work.js';
+import { loadSnapshot, type Snapshot, takeSnapshot } from './snapshots.js';
 
 jest.setTimeout(90_000);
 
 const FATES = ['completed', 'dead', 'cancelled', 'waiting'] as const;
-type Snapshot = readonly (readonly [Buffer, Buffer])[];
 
 describeWithPostgres('the recovery', () => {
   let w: World;
@@ -58,21 +60,8 @@ describeWithPostgres('the recovery', () => {
   const checks = async () =>
     (await readProblems(w.client.instance.ports, w.client.instance.config)).map(({ check }) => check);
 
-  function snapshot(): Promise<Snapshot> {
-    const dump =
-      "local all = redis.call('KEYS', ARGV[1]) for i, key in ipairs(all) do all[i] = { key, redis.call('DUMP', key) } end return all";
-    return w.redis.callBuffer('EVAL', dump, 0, `${w.keyPrefix}:*`) as Promise<Snapshot>;
-  }
-
-  async function replaceRedis(data: Snapshot = [], ageMs = 0): Promise<void> {
-    const drop = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('DEL', key) end";
-    const all = w.redis.multi().eval(drop, 0, `${w.keyPrefix}:*`);
-    for (const [key, dump] of data) all.restore(key, 0, dump);
-    // As after a failover, the data comes from another process.
-    if (data.length > 0) all.hset(`${w.keyPrefix}:waiters:#recovery`, 'process', 'previous');
-    if (ageMs > 0) all.hincrby(`${w.keyPrefix}:waiters:#recovery`, 'beat_at', -ageMs);
-    await all.exec();
-  }
+  const snapshot = () => takeSnapshot(w);
+  const replaceRedis = (data: Snapshot = []) => loadSnapshot(w, data);
 
   it.each(testSeeds(caseCount(3)))('keeps every end, and repeats no effect (seed %i)', async (seed) => {
     const chance = new Chance(seed);
@@ -156,29 +145,166 @@ describeWithPostgres('the recovery', () => {
     await proxy.stop();
   });
 
-  it.each([
-    ['waiting', 'purge'],
-    ['blocked', 'retention period'],
-  ])('does not start a %s workflow again whose history a %s has deleted', async (state) => {
+  it('holds the work that a purge has deleted since the snapshot, and no other', async () => {
+    await open();
+    const ann = await w.join('ann', offers);
+    const waiting = await submit('waiting');
+    await waitsForFate(waiting.id);
+    const gated = { requiresApproval: true };
+    const plain = await w.client.submit('charge', { name: 'plain' }, gated);
+    const queued = await w.client.submit('append', { n: 1 }, gated);
+    await ann.stop();
+    const bob = await w.join('bob', offers[0]!);
+    const alive = await submit('alive');
+    await w.until('task.suspended', { task: alive.id });
+    const data = await snapshot();
+    await bob.stop();
+
+    await w.client.approve(plain);
+    await w.client.approve(queued);
+    await w.client.workflows.send(waiting, 'fate', 'completed');
+    const cat = await w.join('cat', offers);
+    await Promise.all([plain.id, queued.id, `${waiting.id}.undo-1`].map((id) => w.client.result(id)));
+    await waitsForFate(alive.id);
+    await cat.stop();
+    const later = await w.client.submit('charge', { name: 'later' });
+    await purge(w.client.instance, { before: { ageMs: 0 }, dryRun: false });
+    await replaceRedis(await snapshot());
+    await recovered();
+    expect(await w.client.task(later)).not.toHaveProperty('finished_at');
+
+    await replaceRedis(data);
+    await recovered();
+    for (const task of [waiting, plain, queued])
+      expect(await w.client.task(task)).toMatchObject({ status: 'dead', error: { code: 'HISTORY_DELETED' } });
+    await w.join('dan', offers);
+    await w.client.workflows.send(alive, 'fate', 'completed');
+    expect(await w.client.result(alive)).toBe('shipped alive');
+    const shipped = ['book', 'charge', 'ship'];
+    expect(effects).toMatchObject({ waiting: shipped, alive: shipped, plain: ['charge'], log: ['1'] });
+  });
+
+  it('holds a plain task of a snapshot that is older than the retention period', async () => {
+    await open({ MUSTER_RETENTION_MS: 1000 });
+    const task = await w.client.submit('charge', { name: 'plain' }, { requiresApproval: true });
+    const data = await snapshot();
+    const { ports } = w.client.instance;
+    const savedAt = await ports.schedules.now();
+    await eventually(
+      () => ports.recoveries![0]!.forgottenUntil(),
+      (until) => until > savedAt,
+    );
+    await w.stopManagers();
+    await ports.workflows.delete(task.id);
+    await replaceRedis(data);
+    expect(await w.client.task(task)).toMatchObject({ status: 'dead', error: { code: 'HISTORY_DELETED' } });
+  });
+
+  it.each(['a caller', 'the store'])('keeps a completion that a pass has missed, if %s cancels it', async (by) => {
     await open();
     const { instance } = w.client;
-    const ann = await w.join('ann', offers);
-    const { id } = await w.client.submit('order', { name: 'one' }, { requiresApproval: state === 'blocked' });
-    if (state === 'waiting') await waitsForFate(id);
-    const data = await snapshot();
-    if (state === 'blocked') await w.client.approve(id);
+    await w.join('ann', offers);
+    const { id } = await submit('one');
     await waitsForFate(id);
+    const data = await snapshot();
     await w.client.workflows.send(id, 'fate', 'completed');
     await w.client.result(`${id}.undo-1`);
-    await ann.stop();
     await w.stopManagers();
-    await instance.ports.workflows.delete(id);
-    await replaceRedis(data, state === 'blocked' ? 2 * 86_400_000 : 0);
+    await replaceRedis(data);
+    const store = instance.ports.recoveries![0]!;
+    const done = { stage: 'done', cursor: '', checked: 0 } as const;
+    await eventually(async () => store.hold((await store.check()).pass, 'test', 0, done), Boolean);
     await w.manager();
-    await w.join('cat', offers);
-    await w.until('letter.kept');
-    expect(await w.client.task(id)).toMatchObject({ status: 'dead', error: { code: 'HISTORY_DELETED' } });
+    if (by === 'a caller') {
+      expect(await w.client.cancel(id)).toMatchObject({ cancelled: false, state: 'completed' });
+      expect(await w.client.result(id)).toBe('shipped one');
+    } else {
+      const { released } = Object(await instance.ports.tasks.cancel(id, { state: 'cancelled', reason: 'refused' }));
+      await instance.taskCommands.dispatchReleased(released);
+    }
+    await w.client.result(`${id}.undo-1`);
     expect(effects.one).toEqual(['book', 'charge', 'ship']);
+  });
+
+  it('compensates a workflow that was cancelled between storing its result and completing', async () => {
+    await open();
+    await replaceRedis();
+    await recovered();
+    const { instance } = w.client;
+    await w.join('ann', offers);
+    const { id } = await submit('one');
+    await waitsForFate(id);
+    const { workflows } = instance.ports;
+    await workflows.submissions!.saveResult(id, (await workflows.find(id))!.token, '{"output":"shipped"}');
+    const { released } = Object(await instance.ports.tasks.cancel(id, { state: 'cancelled', reason: 'refused' }));
+    const ended = { as: 'completed', at: await instance.ports.schedules.now() } as const;
+    await workflows.write(id, { set: { status: 'completed', ended } });
+    await instance.taskCommands.dispatchReleased(released);
+    await w.client.result(`${id}.undo-1`);
+    expect(effects.one).toEqual(['book', 'charge', 'refund', 'unbook']);
+  });
+
+  it.each(['emptied', 'rewound'])('lets a healthy agent finish its undo if Redis is %s', async (loss) => {
+    await open({ MUSTER_LEASE_MS: 3000 });
+    await w.join('ann', offers, { concurrency: 4 });
+    const { id } = await submit('one');
+    await waitsForFate(id);
+    const data = loss === 'emptied' ? [] : await snapshot();
+    const resume = await new Promise<() => void>((resolve) => {
+      onEffect = (effect) => effect === 'unbook' && new Promise<void>((resume) => resolve(resume));
+      void w.client.workflows.send(id, 'fate', 'dead');
+    });
+    onEffect = () => undefined;
+    await replaceRedis(data);
+    await eventually(
+      () => w.seen('task.started', { task: `${id}.undo-1` }),
+      ({ length }) => length >= 2,
+    );
+    resume();
+    await w.client.result(`${id}.undo-1`);
+    expect(effects.one).toEqual(['book', 'charge', 'refund', 'unbook']);
+  });
+
+  it('keeps a dead letter discarded', async () => {
+    await open();
+    await w.join('ann', offers);
+    const { id } = await submit('one');
+    await w.client.workflows.send(id, 'fate', 'dead');
+    await w.until('letter.kept');
+    const data = await snapshot();
+    const { instance } = w.client;
+    const { discarded } = await (await DeadLetters.of(instance, 'test')).discard({ until: Date.now() }, 'obsolete');
+    expect(discarded).toHaveLength(1);
+    await instance.ports.journal.drain();
+    await replaceRedis(data);
+    await recovered();
+    expect(await instance.ports.letters.find(discarded[0]!)).toBeUndefined();
+  });
+
+  it('lists the loss of commits in PostgreSQL as a problem', async () => {
+    await open();
+    await w.stopManagers();
+    const { postgres, database, recoveries } = w.client.instance.ports;
+    await recoveries![0]!.check();
+    await database!.beat();
+    await database!.beat();
+    expect(await checks()).toEqual([]);
+    await postgres!.query(`UPDATE ${postgres!.schema}.installation SET beat = 0`);
+    await w.manager();
+    await eventually(checks, (found) => found.includes('database loss'));
+  });
+
+  it('says that an approval has taken effect although PostgreSQL is down', async () => {
+    const proxy = await TcpProxy.start(await postgresUrl());
+    await open({ MUSTER_POSTGRES_URL: proxy.url });
+    await w.join('ann', offers);
+    const task = await w.client.submit('append', { n: 1 }, { requiresApproval: true });
+    proxy.refuse(true);
+    proxy.cut();
+    await expect(w.client.approve(task)).rejects.toThrow('has taken effect');
+    proxy.refuse(false);
+    await w.client.result(task.id);
+    await proxy.stop();
   });
 
   it('ends if all work was archived', async () => {
@@ -192,7 +318,7 @@ describeWithPostgres('the recovery', () => {
   });
 
   it('continues a compensation after its last finished step', async () => {
-    await open({ MUSTER_DRAIN_MS: 0 });
+    await open({ MUSTER_DRAIN_MS: 0, MUSTER_LEASE_MS: 3000 });
     const agent = await w.join('ann', offers);
     const { id } = await submit('one');
     await new Promise<void>((resolve) => {

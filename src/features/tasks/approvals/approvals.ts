@@ -1,12 +1,13 @@
 // Approves or refuses what a task waits for, and records the decision in the journal and the history.
 
 import { Forbidden } from '../../../base/errors/http-errors.js';
+import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { splitTaskId } from '../../../base/names.js';
 import { roundOfApproval } from '../../budgets/rules.js';
 import { type Decider, type Decision, recordable } from '../../journal/decisions.js';
 import { applyAnswer } from '../budget/answer.js';
 import type { TaskCommands, TaskCommandsDeps } from '../commands.js';
-import { TaskNotFound } from '../errors.js';
+import { DecisionNotSaved, TaskNotFound } from '../errors.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { ApprovalAnswer } from '../store-types.js';
 import { UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
@@ -107,12 +108,16 @@ export class TaskApprovals {
       this.#commands.release(await applyAnswer(this.#deps, root, { round, text, isRefusal }));
     }
     await this.#deps.journal.flush();
-    if (answers !== undefined)
-      await this.#deps.history.answers(
-        id,
-        answers.map((answer) => ({ ...answer, isRefusal })),
-      );
-    else if (outcome === 'approved') await backup?.approved(id, capability);
+    try {
+      if (answers !== undefined)
+        await this.#deps.history.answers(
+          id,
+          answers.map((answer) => ({ ...answer, isRefusal })),
+        );
+      else if (outcome === 'approved') await backup?.approved(id, capability);
+    } catch (error) {
+      throw backup !== undefined && isStoreOutage(error) ? DecisionNotSaved(id, { cause: error }) : error;
+    }
     return true;
   }
 

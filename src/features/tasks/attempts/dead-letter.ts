@@ -103,6 +103,12 @@ const PER_HEADER = 16;
 /** The id of the dead letter for a task's nth death. */
 export const deadLetterIdOf = (task: string, death: number): string => `${task}:${death}`;
 
+/** undefined: it is the id of a message without a task. */
+export function parseDeadLetterId(id: string): { readonly task: string; readonly death: number } | undefined {
+  const [, task, death] = /^(.+):(\d+)$/.exec(id) ?? [];
+  return task === undefined ? undefined : { task, death: Number(death) };
+}
+
 /** The dead letter of a task, for the dead-letter queue of its capability. */
 export function deadLetterMessage(prefix: string, { task, body, history, death, version }: DeadTask): OutgoingMessage {
   const priority = PRIORITIES.indexOf(task.priority) as 0 | 1 | 2 | 3;

@@ -42,6 +42,8 @@ export async function walkTenant(instance: Instance, tenant: string, visitor: Vi
   // Before the tasks: a manager submits the task of an open turn that has none.
   await visitChats(visit);
   if (purpose === 'erase' && !(await awaitQuiet(visit, survey!))) return survey!.tasks;
+  if (purpose === 'erase')
+    for (const store of ports.recoveries ?? []) await store.forget((await ports.schedules.now()) - QUIET_MS);
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
 
   await visitEvents(visit);
