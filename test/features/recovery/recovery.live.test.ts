@@ -197,6 +197,8 @@ describeWithPostgres('the recovery', () => {
     await w.stopManagers();
     await ports.workflows.delete(task.id);
     await replaceRedis(data);
+    await w.manager();
+    await recovered();
     expect(await w.client.task(task)).toMatchObject({ status: 'dead', error: { code: 'HISTORY_DELETED' } });
   });
 
@@ -214,7 +216,6 @@ describeWithPostgres('the recovery', () => {
     const store = instance.ports.recoveries![0]!;
     const done = { stage: 'done', cursor: '', checked: 0 } as const;
     await eventually(async () => store.hold((await store.check()).pass, 'test', 0, done), Boolean);
-    await w.manager();
     if (by === 'a caller') {
       expect(await w.client.cancel(id)).toMatchObject({ cancelled: false, state: 'completed' });
       expect(await w.client.result(id)).toBe('shipped one');
@@ -222,6 +223,7 @@ describeWithPostgres('the recovery', () => {
       const { released } = Object(await instance.ports.tasks.cancel(id, { state: 'cancelled', reason: 'refused' }));
       await instance.taskCommands.dispatchReleased(released);
     }
+    await w.manager();
     await w.client.result(`${id}.undo-1`);
     expect(effects.one).toEqual(['book', 'charge', 'ship']);
   });
