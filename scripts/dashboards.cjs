@@ -131,10 +131,16 @@ const DASHBOARDS = {
           quantile(0.95, 'muster_task_duration_seconds', 'capability', of),
           true,
         ]),
-        chart('Cost', 'Usage that handlers reported per hour, by capability and unit.', 'none', [
-          '{{capability}}: {{unit}}',
-          `3600 * ${rate('muster_cost_total', 'capability, unit', of)}`,
-        ]),
+        chart(
+          'Cost',
+          'Usage per hour, by capability and unit: as reported, and as estimated for calls that ended without a report.',
+          'none',
+          ['{{capability}}: {{unit}}', `3600 * ${rate('muster_cost_total', 'capability, unit', of)}`],
+          [
+            '{{capability}}: {{unit}}, estimated',
+            `3600 * ${rate('muster_cost_estimated_total', 'capability, unit', of)}`,
+          ],
+        ),
         chart('Requests', 'Requests sent to agents, by action.', 'reqps', [
           '{{action}}',
           rate('agent_requests_total', 'action'),

@@ -240,6 +240,10 @@ class RequestWork implements Work {
     return this.#context.tenant;
   }
 
+  get payer(): string | undefined {
+    return this.#context.payer;
+  }
+
   get defaults(): DefaultsLevel {
     return this.#context.defaults;
   }
@@ -310,6 +314,10 @@ export class RequestContext implements Context {
       if (this.#abortReason !== undefined) this.#abort.abort(this.#abortReason);
     }
     return this.#abort.signal;
+  }
+
+  get payer(): string | undefined {
+    return this.#sponsor.payer;
   }
 
   get served(): ServedRequest {

@@ -746,9 +746,9 @@ export class Client {
     options: RequestOptions,
     traceparent = options.traceparent ?? this.#origin?.traceparent,
   ): SentOptions {
-    const { hops = 0, asked = 0, source, parent, payer = parent } = this.#origin ?? {};
+    const { hops = 0, asked = 0, source, parent } = this.#origin ?? {};
     this.marks.requireTreeBudget();
-    const { mark: untrusted, tenant } = this.marks;
+    const { mark: untrusted, tenant, payer = parent } = this.marks;
     const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
     if (asked > maxHops)
       throw InvalidInput(

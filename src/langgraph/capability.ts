@@ -14,6 +14,7 @@ import { GRAPH_TAG } from '../features/tasks/rules/of-workflow.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
 import { ModelMeter } from './meter.js';
+import { separateCaches } from './node-cache.js';
 import { GraphRun } from './run.js';
 import { Takeovers } from './takeovers.js';
 
@@ -43,7 +44,8 @@ export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
 >(name: string, graph: Graph, options: GraphOptions<In, Out> = {}): Offer {
-  const { version = '1', config = {}, stream = false, prices, ...rest } = options;
+  const { version = '1', config: given, stream = false, prices, ...rest } = options;
+  const config = { ...given };
   validate(nameSchema, version, `The version of graph '${name}'`);
   for (const stop of ['interruptBefore', 'interruptAfter'] as const)
     if (isSet(graph[stop]) || isSet(config[stop]))
@@ -52,6 +54,7 @@ export function graphCapability<
         'Call interrupt() in a node instead',
       );
   const takeovers = new Takeovers();
+  for (const each of [graph, config]) separateCaches(each);
   const start = async (run: GraphSpec, input: unknown, context: Context): Promise<unknown> => {
     if (context.kind !== 'task') return answerRequest(run, input, context);
     const attempt = context as Attempt;

@@ -1,7 +1,8 @@
 // Charges LangChain's embedding models, which report nothing to callbacks. Python's are in _embeddings.py.
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import type { Price } from '../ai/prices.js';
-import { currentMeter } from './meter.js';
+import { currentWork } from '../features/tasks/untrusted/work.js';
+import { meterOfWork } from './meter.js';
 import { describeEmbedding } from './model-calls.js';
 
 /** An embedding model of LangChain. */
@@ -36,8 +37,8 @@ export class MeteredEmbeddings implements Embedder {
     return this.#charged([text], () => this.#model.embedQuery(text));
   }
 
-  #charged<T>(texts: readonly string[], embed: () => Promise<T>): Promise<T> {
-    const meter = currentMeter();
+  async #charged<T>(texts: readonly string[], embed: () => Promise<T>): Promise<T> {
+    const meter = meterOfWork(currentWork());
     if (meter === undefined || texts.length === 0) return embed();
     const node = AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata?.langgraph_node;
     return meter.around({ ...describeEmbedding(this.#model, texts), prices: this.#prices }, node, embed);

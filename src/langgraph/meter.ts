@@ -16,9 +16,10 @@ import type { ReportedUsage } from '../ai/remote-contract.js';
 import { propertyOf } from '../base/errors/record.js';
 import { causesOf } from '../base/errors/retry-advice.js';
 import { warnOnce } from '../base/errors/warn-once.js';
-import { currentWork } from '../features/tasks/untrusted/work.js';
+import { chargesAllModels, payingContext } from '../features/tasks/untrusted/payer.js';
+import { currentWork, type Work } from '../features/tasks/untrusted/work.js';
 import { describeCall, type Fields, usageOf } from './model-calls.js';
-import { asOneCall, type CallMeter, hookModels, watchCall } from './model-hooks.js';
+import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
 
 interface Call extends Omit<Bill, 'cost'> {
   readonly account: Account;
@@ -30,6 +31,16 @@ interface Call extends Omit<Bill, 'cost'> {
   readonly cap?: number | undefined;
   receivedBytes: number;
   hasReasoned?: boolean;
+  hasResponse?: boolean;
+  /** The usage of the calls that its model has made to other models, which are charged themselves. */
+  readonly inner: ReportedUsage[];
+  readonly tellOuter: ((usage: ReportedUsage) => void) | undefined;
+}
+
+interface Beginning {
+  readonly step: string | undefined;
+  readonly parent?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 type Start = [id: string, parent?: string, extra?: Fields, tags?: string[], metadata?: Fields];
@@ -40,22 +51,24 @@ const hasClass = (error: unknown, pattern: RegExp): boolean =>
 
 const meters = new WeakMap<Context, ModelMeter>();
 
-/** The meter of the handler whose code is calling. A handler that has returned pays for nothing that it left running. */
-export function currentMeter(): ModelMeter | undefined {
-  const work = currentWork();
-  const context = work?.context as Context | undefined;
-  if (context === undefined || (work!.hasReturned && !context.signal.aborted)) return undefined;
-  return meters.get(context) ?? new ModelMeter(context);
+/** The meter of the handler that pays for the calls of this work. Throws NOT_SUPPORTED; see payingContext(). */
+export function meterOfWork(work: Work | undefined): ModelMeter | undefined {
+  const context = payingContext(work) as Context | undefined;
+  return context && (meters.get(context) ?? new ModelMeter(context));
 }
 
-export const modelsHooked = hookModels(currentMeter);
+export const modelsHooked = hookModels(() => {
+  const work = currentWork();
+  return work && { chargesModels: chargesAllModels(work), findMeter: () => meterOfWork(work) };
+});
 
-export class ModelMeter extends BaseCallbackHandler implements CallMeter {
-  override name = 'MusterModelMeter';
+export class ModelMeter extends BaseCallbackHandler {
+  override name = METER_NAME;
   // A spent budget must stop the call.
   override awaitHandlers = true;
   override raiseError = true;
   readonly #context: Context;
+  readonly #work = currentWork();
   readonly #prices: Description['prices'];
   readonly #calls = new Map<string, Call>();
   #hasCheckedBudget = false;
@@ -68,10 +81,6 @@ export class ModelMeter extends BaseCallbackHandler implements CallMeter {
     this.#prices = prices;
   }
 
-  get chargesModels(): boolean {
-    return this.#context.client.marks.defaults.chargesAllModels;
-  }
-
   override handleLLMStart(model: unknown, prompts: string[], ...start: Start): Promise<void> {
     return this.handleChatModelStart(model, [prompts.map((text) => new HumanMessage(text))], ...start);
   }
@@ -81,10 +90,11 @@ export class ModelMeter extends BaseCallbackHandler implements CallMeter {
     [messages = []]: BaseMessage[][],
     ...[id, parent, extra, , metadata = {}]: Start
   ): Promise<void> {
-    if (!this.chargesModels) return this.#warnIfBudgeted();
+    if (!this.#context.client.marks.defaults.chargesAllModels) return this.#warnIfBudgeted();
     const prices = metadata.muster_prices as Description['prices'];
     const described = { ...describeCall(serialized, messages, Object(extra?.invocation_params), metadata), prices };
-    await this.#begin(id, described, metadata.langgraph_node as string | undefined, parent);
+    const step = metadata.langgraph_node as string | undefined;
+    await this.#begin(id, described, { step, parent, signal: Object(extra?.options).signal }).catch(refuseCall);
   }
 
   override handleLLMNewToken(
@@ -129,7 +139,7 @@ export class ModelMeter extends BaseCallbackHandler implements CallMeter {
     await modelsHooked;
     const id = this.#context.client.instance.ports.names.name(12);
     return asOneCall(async () => {
-      await this.#begin(id, described, step);
+      await this.#begin(id, described, { step });
       const result = await send().catch(async (error) => {
         await this.handleLLMError(error, id);
         throw error;
@@ -149,16 +159,35 @@ export class ModelMeter extends BaseCallbackHandler implements CallMeter {
     );
   }
 
-  async #begin(id: string, described: Description, step: string | undefined, parent?: string): Promise<void> {
+  async #begin(id: string, described: Description, { step, parent, signal }: Beginning): Promise<void> {
+    signal?.throwIfAborted();
     const account = await Account.of(this.#context);
     const prices = { ...this.#prices, ...described.prices };
     const meter = meterOf(this.#context.client.instance, account.root, { ...described, prices });
     const model = nameOf(modelOf(described));
-    this.#calls.set(id, await reserved({ account, meter, parent, step, model, receivedBytes: 0 }));
-    watchCall(
-      (error) => this.#beforeRetry(id, error),
-      () => this.#leave(id),
-    );
+    const tellOuter = await outerWatcher()?.beforeInner();
+    const unreserved = { account, meter, parent, step, model, receivedBytes: 0, inner: [], tellOuter };
+    const call = await reserved(unreserved).catch((error) => {
+      // The handler has returned meanwhile, so the rule for code that it has left running applies.
+      const isLate = propertyOf(error, 'code') === 'LEASE_LOST' && this.#work !== undefined;
+      if (!isLate || payingContext(this.#work) !== undefined) throw error;
+    });
+    if (call === undefined) return;
+    if (signal?.aborted) {
+      await call.reservation?.release();
+      throw signal.reason;
+    }
+    this.#calls.set(id, call);
+    watchCall({
+      beforeRetry: (error) => this.#beforeRetry(id, error),
+      onLeft: () => this.#leave(id),
+      onResponse: () => void Object.assign(this.#calls.get(id) ?? {}, { hasResponse: true }),
+      beforeInner: async () => {
+        // The inner call could wait for it forever.
+        await this.#calls.get(id)?.reservation?.release();
+        return (usage) => void call.inner.push(usage);
+      },
+    });
   }
 
   async #leave(id: string): Promise<void> {
@@ -187,15 +216,19 @@ export class ModelMeter extends BaseCallbackHandler implements CallMeter {
     const isSilent = meaningOf(error) === 'timeout' || hasClass(error, /^APIConnectionTimeoutError$/);
     const isAborted = this.#context.signal.aborted || hasClass(error, /AbortError$/);
     const isBilled = isSilent || isAborted || call.receivedBytes > 0 || receivedBefore(error) !== undefined;
-    return isBilled ? interrupted(call, isSilent) : undefined;
+    if (isBilled) return interrupted(call, isSilent);
+    // The client has rejected an answer, and dropped its usage. OpenAI's does so within the request.
+    const isUnparsed = call.hasResponse || hasClass(error, /(FinishReason|Zod|^Syntax)Error$/);
+    return isUnparsed && meaningOf(error) === undefined ? interrupted(call, true) : undefined;
   }
 
   /** Without `usage`, the call has cost nothing. */
   async #end(id: string, usage?: ReportedUsage, cut?: Interruption): Promise<void> {
     const call = this.#calls.get(id);
     this.#calls.delete(id);
+    call?.tellOuter?.(usage ?? { received_bytes: 0 });
     if (call?.reservation === undefined) return;
-    await (usage === undefined ? call.reservation.release() : charge(call, usage, cut));
+    await (usage === undefined || isRelayed(call, usage) ? call.reservation.release() : charge(call, usage, cut));
   }
 }
 
@@ -205,6 +238,10 @@ const interrupted = ({ receivedBytes, hasReasoned = false, cap }: Call, isSilent
   { received_bytes: receivedBytes },
   { cap, isSilent: isSilent || hasReasoned },
 ];
+
+/** Whether the model has only passed on the answer or the failure of another model. */
+const isRelayed = ({ inner, hasResponse }: Call, { input, output }: ReportedUsage): boolean =>
+  !hasResponse && inner.some((each) => input === undefined || (each.input === input && each.output === output));
 
 async function charge(call: Call, usage: ReportedUsage, cut?: Interruption): Promise<void> {
   const { account, meter, model, step, reservation } = call;

@@ -37,6 +37,7 @@ export function describeCall(
   const tools: readonly Fields[] = Array.isArray(parameters.tools) ? parameters.tools : [];
   const parts = [...blocks.filter((block) => !mediumOf(block)), ...tools, parameters.response_format ?? []].flat();
   const text = parts.map((part) => firstText(valueAt(part, 'text')) ?? JSON.stringify(part)).join('\n');
+  const limit = [metadata.ls_max_tokens, ...LIMITS.map((name) => parameters[name])].map(count).find(Boolean);
   return {
     model: {
       provider: PROVIDERS[provider] ?? provider,
@@ -55,7 +56,8 @@ export function describeCall(
       has_stored_context: Boolean(parameters.previous_response_id),
       writes_cache: blocks.some((block) => 'cache_control' in block),
       tier: firstText(parameters.service_tier),
-      max_output_tokens: [metadata.ls_max_tokens, ...LIMITS.map((name) => parameters[name])].map(count).find(Boolean),
+      // The limit applies to each of `n` answers.
+      max_output_tokens: limit && limit * (count(parameters.n) || 1),
     },
   };
 }

@@ -1,5 +1,6 @@
 // Operations on sessions: agents investigate together, and people follow them and decide about actions.
 import { z } from 'zod';
+import { limitKey } from '../base/names.js';
 import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Change } from '../features/journaled.js';
@@ -46,6 +47,7 @@ const startSession = operation({
       context: contract.context.optional(),
       focus,
       require_approval: contract.policy.optional(),
+      tenant: limitKey.optional().meta({ description: 'The tenant that it belongs to.' }),
     }),
   ),
   output: session,

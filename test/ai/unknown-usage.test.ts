@@ -1,5 +1,6 @@
 // However calls end, the ledger has at least what the provider bills, and the bill stays within the budget.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { once as emitted } from 'node:events';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, AIMessageChunk } from '@langchain/core/messages';
 import { ChatGenerationChunk } from '@langchain/core/outputs';
@@ -75,6 +76,14 @@ class ChainModel extends BaseChatModel {
   }
 }
 
+/** A router or guardrail. */
+class DelegatingModel extends ChainModel {
+  override async _generate(...[messages]: Parameters<BaseChatModel['_generate']>) {
+    const message = await new ChainModel({}).invoke(messages);
+    return { generations: [{ text: message.text, message }] };
+  }
+}
+
 /** Sends its requests as the packages of providers do, so that LangChain retries them. */
 class RetryingModel extends ChainModel {
   override _generate(...args: Parameters<BaseChatModel['_generate']>) {
@@ -106,6 +115,7 @@ const WAYS = [
   graphCapability('graph', parallel({ ask: () => askChain() }), once),
   graphCapability('own-callbacks', parallel({ ask: () => askChain({ callbacks: [] }) }), once),
   capability('handler', once).handle(() => askChain()),
+  capability('delegating', once).handle(() => new DelegatingModel({}).invoke('Hi').then(() => null)),
   ...['sdk', 'graph'].map((action) =>
     capability(`request-${action}`, once).handle((_, { client }) => client.request(action, action)),
   ),
@@ -114,7 +124,20 @@ const WAYS = [
 let retries: string[] = [];
 const retrying = () =>
   new RetryingModel({ maxRetries: 10, onFailedAttempt: () => (ending = ENDINGS[retries.shift() ?? 'answered']!) });
+class LengthFinishReasonError extends Error {}
+class ChoosingModel extends ChainModel {
+  override invocationParams(): object {
+    return { ...super.invocationParams(), n: 5 };
+  }
+}
 const OTHERS = [
+  capability('choices', once).handle(() => new ChoosingModel({}).invoke('Hi').then(() => null)),
+  capability('aborted', once).handle(() => askChain({ signal: AbortSignal.abort() })),
+  capability('unparsed', once).handle((kind) => {
+    const error = kind === 'json' ? new SyntaxError('Unexpected end') : new LengthFinishReasonError();
+    ending = { error: () => error, output: LIMIT };
+    return askChain();
+  }),
   capability('borrowing', once).handle(() => new Promise((resolve) => borrow(AsyncLocalStorage.snapshot(), resolve))),
   graphCapability('queued', parallel({ ask: (_, config) => inOtherContext(() => askChain(config)) }), once),
   capability('retried', once).handle(() =>
@@ -175,8 +198,9 @@ const AT_BASE_LEVEL = [
 let client: Client;
 let stop: () => Promise<unknown>;
 let tenants = 0;
-// LangChain prints each error of a callback before it throws it.
-beforeEach(() => void jest.spyOn(console, 'error').mockImplementation(() => undefined));
+// LangChain prints each error that a callback throws.
+beforeEach(() => void jest.spyOn(console, 'error').mockClear());
+afterEach(() => expect(console.error).not.toHaveBeenCalled());
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const agents = [
@@ -259,6 +283,16 @@ it('charges a call with more prompts than the budget can reserve together', asyn
   expect(outcome).toMatchObject({ output: 6 });
 });
 
+it.each(['choices', 'aborted'])('%s: a call that is not sent costs nothing', async (way) => {
+  expect([(await run(way, ['answered'])).total, bill.calls, outcome.status]).toEqual([0, 0, 'dead']);
+});
+
+it.each(['json', 'length'])('charges an answer that the client cannot parse: %s', async (kind) => {
+  const { estimated } = await run('unparsed', Array(7).fill('answered'), kind);
+  expect(estimated).toBeGreaterThanOrEqual(bill.unreported);
+  expect(outcome).toMatchObject({ error: { code: 'BUDGET_SPENT' } });
+});
+
 it('estimates embeddings, and stops them at the budget', async () => {
   const { total, estimated } = await run('embeds', Array(8).fill('answered'));
   expect(outcome).toMatchObject({ error: { code: 'BUDGET_SPENT' } });
@@ -309,6 +343,90 @@ describe('on virtual time', () => {
     ending = ENDINGS.answered!;
   });
   afterEach(() => world.close());
+
+  it('a call is charged or refused wherever capped work leads, and is sent elsewhere', async () => {
+    const { client: shared } = world;
+    const outer = shared.onBehalfOf({ traceparent: '', defaults: '0.3' });
+    const calls = {
+      invoke: askChain,
+      stream: async () => {
+        for await (const chunk of await retrying().stream('Hi')) void chunk;
+      },
+      embed: () => vectors.embedQuery('word'),
+    };
+    let call: () => Promise<unknown>;
+    let ends: unknown[];
+    const ask = () =>
+      call().then(
+        () => void ends.push('sent'),
+        ({ code }) => void ends.push(code),
+      );
+    const later = () => void shared.instance.ports.clock.after(50, AsyncLocalStorage.bind(ask));
+    const places: Record<string, (context: Context) => unknown> = {
+      awaited: ask,
+      unawaited: () => void ask(),
+      'after the return': later,
+      'after a failure': () => Promise.reject(new Error(`It fails ${later()}`)),
+      listener: ({ client: own }) => own.publish('asked', {}),
+      async 'own listener'({ client: own, signal }) {
+        const target = new EventTarget();
+        const heard = emitted(target, 'asked', { signal });
+        const topic = `own-${++tenants}`;
+        await own.subscribe(topic, () => ask().then(() => void target.dispatchEvent(new Event('asked'))));
+        await own.publish(topic, {});
+        await heard;
+      },
+    };
+    const hops: Record<string, (own: Client, path: string[]) => Promise<unknown>> = {
+      task: (own, path) => own.submit('walk', path),
+      run: (own, parameters) => own.run({ tasks: [{ capability: 'walk', parameters }] }),
+      request: (own, path) => own.request('walk', 'walk', path),
+    };
+    const walk = capability('walk', once).handle(async (path, context) => {
+      const [next, ...rest] = path as string[];
+      if (rest.length === 0) return void (await places[next!]!(context));
+      const [name, whose] = next!.split(' ');
+      // A task under a budget may use only its own client.
+      await hops[name!]!(whose === 'outer' && context.kind === 'request' ? outer : context.client, rest);
+    });
+    const worker = await world.until(agent('worker', walk, { defaults: '0.3', concurrency: 8 }).start(shared));
+    await world.until(outer.subscribe('asked', ask));
+
+    const oneOf = (names: string[]) => fc.constantFrom(...names);
+    const caps = ['tenant', 'budget', 'none'];
+    const steps = Object.keys(hops).flatMap((name) => [name, `${name} outer`]);
+    const property = fc.asyncProperty(
+      oneOf(caps),
+      fc.array(oneOf(steps), { maxLength: 3 }),
+      oneOf(Object.keys(places)),
+      oneOf(Object.keys(calls)),
+      async (cap, path, place, kind) => {
+        // An event passes on a tenant, but not the budget of a tree.
+        fc.pre(cap !== 'budget' || place !== 'listener');
+        [call, ends, bill.calls] = [calls[kind as 'invoke'], [], 0];
+        const tenant = `tenant-${++tenants}`;
+        const options = { tenant: { tenant }, budget: { budget: { tokens: BUDGET } } }[cap];
+        const { id } = await world.until(shared.submit('walk', [...path, place], options));
+        await world.advance(500);
+        const isAwaited = place === 'awaited' || place === 'own listener';
+        // A responder does not know whether the task that has sent the request is under a budget.
+        const mayBeCapped = cap !== 'none' || (path.at(-1)?.startsWith('request') === true && place !== 'listener');
+        const mayRefuse = mayBeCapped && !isAwaited;
+        expect(ends).toEqual([mayRefuse && bill.calls === 0 ? 'NOT_SUPPORTED' : 'sent']);
+        if (cap === 'none') return;
+        const { total } = await world.until(shared.costs(cap === 'tenant' ? { tenant } : { root: id }));
+        expect((total.tokens ?? 0) > 0).toBe(bill.calls > 0);
+      },
+    );
+    type Case = [string, string[], string, string];
+    const examples = [
+      ...caps.flatMap((cap) => Object.keys(places).map((place): Case => [cap, [], place, 'invoke'])),
+      ...steps.map((step): Case => ['budget', ['request', step], 'awaited', 'invoke']),
+      ...caps.map((cap): Case => [cap, ['request'], 'after the return', 'stream']),
+    ];
+    await fc.assert(property, { numRuns: examples.length + caseCount(30), examples, endOnFailure: true });
+    await world.until(worker.stop());
+  });
 
   it.each([
     [10_000, undefined],

@@ -1,12 +1,20 @@
 // Threads that programs name: with `perTenant` each tenant has its own, whichever client the saver was given.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
+import { InMemoryCache } from '@langchain/langgraph-checkpoint';
 import { agent, type Client, capability, connect } from '../../src/index.js';
-import { graphCapability, MusterSaver } from '../../src/langgraph/index.js';
+import { contextOf, graphCapability, MusterSaver } from '../../src/langgraph/index.js';
 
 const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => a.concat(b), default: () => [] }) });
 const builder = new StateGraph(State).addNode('listen', () => ({})).addEdge(START, 'listen');
 const say = async (checkpointer: MusterSaver, thread_id: string, word: string) =>
   (await builder.compile({ checkpointer }).invoke({ said: [word] }, { configurable: { thread_id } })).said;
+
+let reads = 0;
+const cached = () =>
+  new StateGraph(State)
+    .addNode('read', (_, runtime) => ({ said: [`${contextOf(runtime)!.tenant} ${++reads}`] }), { cachePolicy: {} })
+    .addEdge(START, 'read')
+    .compile({ cache: new InMemoryCache() });
 
 let client: Client;
 let stop: () => Promise<unknown>;
@@ -23,6 +31,8 @@ beforeAll(async () => {
     }),
     capability('common').handle((word) => say(new MusterSaver(client), 'common', word as string)),
     graphCapability('graph', builder.compile()),
+    graphCapability('cached', cached()),
+    graphCapability('nested', new StateGraph(State).addNode('inner', cached()).addEdge(START, 'inner').compile()),
   ];
   const worker = await agent('worker', offers).start(client);
   stop = () => worker.stop();
@@ -57,4 +67,12 @@ it("does not open the thread of another tenant's task by its id", async () => {
 it('without the option, a program outside a task reads what the task of a tenant wrote', async () => {
   await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
   expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
+});
+
+it.each(['cached', 'nested'])("a node's cache serves only the tenant that has filled it: %s", async (name) => {
+  reads = 0;
+  const results = [];
+  for (const tenant of ['acme', 'bits', 'acme'])
+    results.push(await client.result(await client.submit(name, { said: [] }, { tenant })));
+  expect(results).toEqual(['acme 1', 'bits 2', 'acme 1'].map((word) => ({ said: [word] })));
 });

@@ -3,13 +3,16 @@
 import asyncio
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, TypedDict
 
 import httpx
 import pytest
 from langchain_core.embeddings import Embeddings
 from langchain_core.language_models import FakeListChatModel
+from langgraph.cache.memory import InMemoryCache
 from langgraph.checkpoint.base import empty_checkpoint
+from langgraph.graph import START, StateGraph
+from langgraph.types import CachePolicy
 from pydantic_ai import Agent as Assistant
 from pydantic_ai import Embedder
 from pydantic_ai.direct import model_request
@@ -18,7 +21,7 @@ from pydantic_ai.messages import ModelRequest
 from pydantic_ai.models.test import TestModel as Scripted
 
 from muster import Agent, AsyncClient, Client, Context, MusterError, Retry, TaskFailed
-from muster.langgraph import MeteredEmbeddings, MusterSaver
+from muster.langgraph import MeteredEmbeddings, MusterSaver, graph_capability, task_context
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
 
@@ -239,3 +242,84 @@ def test_code_that_is_left_running_never_gets_the_tenant(client: Client, level: 
     with lazy:
         client.submit("start", tenant="acme", timeout=0.2 if end == "times out" else 60, retry=Retry(max_attempts=1))
         assert client.result(client.submit("report")) == [expected, "bits"]
+
+
+@pytest.mark.parametrize(("level", "expected"), [("0.2", "sent"), ("0.3", "NOT_SUPPORTED")])
+@pytest.mark.parametrize("place", ["late", "listener"])
+def test_a_model_call_that_nobody_would_pay_is_refused(client: Client, level: Any, expected: str, place: str) -> None:
+    loose, ended = Agent("loose", defaults=level), asyncio.Event()
+    chain, ends, left = FakeListChatModel(responses=["Yes"]), list[Any](), list[asyncio.Task[None]]()
+    calls: list[Any] = [
+        chain.ainvoke,
+        lambda text: asyncio.get_running_loop().run_in_executor(pool, chain.invoke, text),
+        plain.run,
+        lambda text: model_request(Scripted(), [ModelRequest.user_text_prompt(text)]),
+        Embedder(ScriptedEmbedder("vectors")).embed_query,
+        MeteredEmbeddings(Vectors()).aembed_query,
+    ]
+
+    async def ask(starter: Any = None) -> None:
+        if starter is not None:
+            await asyncio.wait([starter])
+        for each in calls:
+            try:
+                await each("Help.")
+                ends.append("sent")
+            except MusterError as error:
+                ends.append(error.code)
+        ended.set()
+
+    @loose.on("asked")
+    async def hear(data: Any) -> None:
+        await ask()
+
+    @loose.capability
+    async def leave(context: Context) -> None:
+        if place == "listener":
+            await context.client.publish("asked", {})
+        else:
+            left.append(asyncio.create_task(ask(asyncio.current_task())))
+
+    @loose.capability
+    async def report() -> Any:
+        await ended.wait()
+        return ends
+
+    with loose:
+        client.submit("leave", tenant="acme")
+        assert client.result(client.submit("report"), timeout=20) == [expected] * len(calls)
+
+
+def test_the_task_of_a_request_draws_on_the_budget_of_its_sender(client: Client) -> None:
+    relay = Agent("relay", defaults="0.3")
+
+    @relay.capability
+    async def send(context: Context) -> Any:
+        return await context.client.request("submit", "submit", {})
+
+    @relay.capability
+    async def submit() -> Any:
+        async with AsyncClient() as shared:
+            return await shared.call("call", {"way": "agent"})
+
+    with relay, pytest.raises(TaskFailed, match="budget"):
+        client.result(client.submit("send", budget={"tokens": 1}, retry=Retry(max_attempts=1)), timeout=20)
+
+
+class Statement(TypedDict):
+    text: str
+
+
+def test_the_cache_of_a_node_serves_only_the_tenant_that_has_filled_it(client: Client) -> None:
+    bank, reads = Agent("bank"), list[Any]()
+
+    def read(state: Statement) -> Statement:
+        reads.append(task_context().tenant)
+        return {"text": reads[-1]}
+
+    builder = StateGraph(Statement).add_node("read", read, cache_policy=CachePolicy()).add_edge(START, "read")
+    graph_capability(bank, "statement", builder.compile(cache=InMemoryCache()))
+    with bank:
+        for tenant in ("acme", "bits", "acme"):
+            assert client.result(client.submit("statement", {"text": ""}, tenant=tenant)) == {"text": tenant}
+    assert reads == ["acme", "bits"]

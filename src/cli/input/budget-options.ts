@@ -2,7 +2,7 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { validate } from '../../base/validation/validate.js';
 import { type Amounts, amounts, type OnBudgetSpent, onBudgetSpent } from '../../features/budgets/contract.js';
-import { MODEL_UNITS } from '../../features/costs/units.js';
+import { warnOfOtherUnits } from '../../features/costs/units.js';
 import type { Output } from '../output/output.js';
 
 /** Reads values such as usd=5. `what` names the option or argument in errors. */
@@ -26,11 +26,7 @@ export function readBudgetOptions(options: Readonly<Record<string, unknown>>): {
   return {};
 }
 
-/** Any unit is valid, since handlers can report their own. */
 export function warnOfUnits(output: Output, { budget = [] }: Readonly<Record<string, unknown>>): void {
   const units = ([budget].flat() as string[]).flatMap((typed) => /^([^=]+)=/.exec(typed)?.[1] ?? []);
-  for (const unit of units.filter((each) => !MODEL_UNITS.includes(each)))
-    output.note(
-      `Warning: model calls are charged in usd and tokens, so '${unit}' limits only what handlers report in it.`,
-    );
+  warnOfOtherUnits(units, (text) => output.note(`Warning: ${text}`));
 }

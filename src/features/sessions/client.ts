@@ -6,6 +6,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { asJson } from '../../base/json/encode.js';
+import { limitKey } from '../../base/names.js';
 import type { Participant } from '../../base/participant.js';
 import { isoTime, sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -13,7 +14,7 @@ import { validate } from '../../base/validation/validate.js';
 import type { Instance } from '../instance.js';
 import { type Decider, type Decision, recordable } from '../journal/decisions.js';
 import { decisionAbout } from '../tasks/approvals/decision.js';
-import { requireOwn, storedName } from '../tasks/tenant-names.js';
+import { type Namer, requireOwn, storedName } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { requireTrusted } from '../tasks/untrusted/operator-actions.js';
 import type {
@@ -53,6 +54,8 @@ export interface SessionOptions {
   readonly focus?: string;
   /** The action types that need approval. Default: ['modify']. An agent can add types, but cannot omit 'modify'. */
   readonly requireApproval?: readonly ActionType[];
+  /** The tenant that it belongs to, for a caller without one, such as a web server. Default: the caller's. */
+  readonly tenant?: string;
 }
 
 export interface ReadOptions {
@@ -100,21 +103,36 @@ export class Sessions {
    * different session has the id.
    */
   async start(id: string, options: SessionOptions = {}): Promise<Session> {
-    checkOptions('sessions.start', options, { topic: true, context: true, focus: true, requireApproval: true });
-    const stored = await this.#storedId(id);
+    checkOptions('sessions.start', options, {
+      topic: true,
+      context: true,
+      focus: true,
+      requireApproval: true,
+      tenant: true,
+    });
+    const owner = this.#ownerNamed(options.tenant);
+    const stored = await this.#storedId(id, owner);
     const topic = validate(contract.topic, options.topic ?? id, 'The topic');
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
     const context = checkedContext(options.context ?? {});
     const { ports, emitter } = this.#instance;
     const policy = this.#checkedPolicy(options.requireApproval);
     const ownPolicy = policy === undefined ? [] : [policy];
-    const spec = { name: 'sessions.start', content: [id, topic, context, focus, ...ownPolicy], by: this.#author };
+    const content = [
+      id,
+      topic,
+      context,
+      focus,
+      ...ownPolicy,
+      ...(options.tenant === undefined ? [] : [options.tenant]),
+    ];
+    const spec = { name: 'sessions.start', content, by: this.#author };
     await this.#calls.once(spec, async ({ by }) => {
       const digest = digestOf([by, topic, context, ...ownPolicy]);
-      const { tenant } = this.#marks;
+      const { tenant } = owner;
       const session = { topic, context, digest, focus, policy, tenant, ...marked(this.#marks.mark) };
       const answer = await ports.sessions.start(stored, by, session);
-      if (answer !== 'started') requireOwn('session', id, await ports.sessions.ownerOf(stored), this.#marks);
+      if (answer !== 'started') requireOwn('session', id, await ports.sessions.ownerOf(stored), owner);
       if (answer === 'exists') throw SessionExists(id);
       if (answer === 'started') {
         emitter.emit('session.started', { session: stored, agent: by, topic }, { context });
@@ -166,9 +184,17 @@ export class Sessions {
     });
   }
 
-  #storedId(id: string): Promise<string> {
+  #ownerNamed(given: string | undefined): Namer {
+    if (given === undefined) return this.#marks;
+    const tenant = validate(limitKey, given, 'The tenant');
+    if ((this.#marks.tenant ?? tenant) !== tenant)
+      throw InvalidInput('The tenant', "the work of one tenant cannot start a session of another; omit 'tenant'");
+    return { tenant, defaults: this.#marks.defaults };
+  }
+
+  #storedId(id: string, owner: Namer = this.#marks): Promise<string> {
     validate(contract.sessionId, id, 'The session');
-    return storedName('session', id, this.#marks, (stored) => this.#instance.ports.sessions.ownerOf(stored));
+    return storedName('session', id, owner, (stored) => this.#instance.ports.sessions.ownerOf(stored));
   }
 
   #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {

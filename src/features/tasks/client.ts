@@ -309,6 +309,7 @@ export async function submitTask(
     /** Likewise. */
     readonly tenant?: Origin['tenant'];
     readonly defaults?: Origin['defaults'];
+    readonly payer?: Origin['payer'];
   },
 ): Promise<TaskHandle> {
   const origin = how.parent === undefined ? caller : await originOfParent(ports.tasks, how.parent, caller);

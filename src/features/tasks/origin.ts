@@ -15,7 +15,7 @@ export interface Origin {
   readonly hops?: number;
   /** The length of the chain of nested requests that led to this one. */
   readonly asked?: number;
-  /** In a request: the task for which it was sent, whose budget pays for its model calls. */
+  /** In a request: the task for which it was sent, whose budget pays for its model calls and tasks. */
   readonly payer?: string | undefined;
   /** The HTTP caller that requests name as their `source_agent`. */
   readonly source?: string;
@@ -52,10 +52,11 @@ export interface Origin {
 }
 
 /** What running work passes on through every client, even to tasks that do not join its tree. */
-export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'defaults'>;
+export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'defaults' | 'payer'>;
 
 export const carriedBy = (origin: Origin | undefined, work: Carried): Carried => ({
   untrusted: origin?.untrusted ?? work.untrusted,
   tenant: origin?.tenant ?? work.tenant,
   defaults: origin?.defaults ?? work.defaults,
+  payer: origin?.payer ?? work.payer,
 });

@@ -28,7 +28,7 @@ import {
 import { withInputOffloaded } from './large-input.js';
 import { checkLabels, inherit, withDefaults } from './lineage.js';
 import type { Origin } from './origin.js';
-import { originOfParent } from './parent.js';
+import { mayJoinPayer, originBelowPayer, originOfParent } from './parent.js';
 import { atTenantLimits, newRunId } from './placement.js';
 import {
   asSubmitted,
@@ -95,8 +95,9 @@ export class Submissions {
    * because the task with the returned id holds the same unique key, or held it when this idempotency key was first
    * used. `chosenId` also serves as the idempotency key.
    */
-  async submit(spec: SingleTaskSpec, origin: Origin, key?: string, chosenId?: string): Promise<Submitted> {
+  async submit(spec: SingleTaskSpec, caller: Origin, key?: string, chosenId?: string): Promise<Submitted> {
     this.#checkAccepting();
+    const origin = mayJoinPayer(caller, spec) ? await originBelowPayer(this.#deps.tasks, caller) : caller;
     // Backpressure: while RabbitMQ confirms slowly, callers wait before their tasks are stored.
     await this.#deps.dispatcher.waitForCapacity();
     if (chosenId !== undefined && !isKnown(chosenId, this.#deps.partitions)) throw PartitionUnknown(chosenId);
@@ -319,7 +320,9 @@ export class Submissions {
       );
     }
     const { id, idempotency_key: key, parent } = spec;
-    const origin = parent === undefined ? caller : await originOfParent(this.#deps.tasks, parent, caller);
+    const named = parent === undefined ? caller : await originOfParent(this.#deps.tasks, parent, caller);
+    const joinsPayer = appendTo === undefined && mayJoinPayer(named, spec);
+    const origin = joinsPayer ? await originBelowPayer(this.#deps.tasks, named) : named;
     refuseChosenId(origin.scope, id);
     const filled = spec.tasks.map((task) => confine(withDefaults(task, origin), origin.scope));
     const owner = { tenant: filled[0]?.tenant };

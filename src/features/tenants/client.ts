@@ -8,6 +8,7 @@ import { validate } from '../../base/validation/validate.js';
 import { ApiKeys } from '../access/api-keys.js';
 import { ANY_PROCESS, restoreTenantUsage } from '../budgets/restore-tenant.js';
 import { periodOf } from '../budgets/tenant.js';
+import { warnOfOtherUnits } from '../costs/units.js';
 import type { Instance } from '../instance.js';
 import { isStoreUnavailable } from '../journal/record.js';
 import { type LimitOptions, Limits } from '../limits/client.js';
@@ -47,6 +48,7 @@ export class Tenants {
     const wanted = validate(newTenant, given, 'The tenant');
     const { name, budget, per, on_budget_spent, concurrency, rate, burst } = wanted;
     const limit = checkLimit(name, { concurrency, rate, burst });
+    warnOfOtherUnits(Object.keys(budget));
     const created_at = new Date(clock.now()).toISOString();
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
     await this.#countUsage(fresh);
@@ -82,6 +84,7 @@ export class Tenants {
       await this.#setLimit(name, checkLimit(name, limit));
     }
     if ((terms.budget ?? terms.per ?? terms.on_budget_spent) === undefined) return this.get(name);
+    warnOfOtherUnits(Object.keys(terms.budget ?? {}));
     await this.#countUsage({ name, per: terms.per ?? per });
     await this.#change(name, (record) => ({
       ...record,

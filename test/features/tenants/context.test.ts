@@ -240,3 +240,24 @@ describe('a client that handlers share', () => {
     await world.until(Promise.all([worker.stop(), request]));
   });
 });
+
+it.each([
+  ['0.2', 'INVALID_INPUT'],
+  ['0.3', 'SESSION_NOT_FOUND'],
+] as const)('with defaults %s, a session that is started for a tenant is only its own', async (defaults, code) => {
+  const { sessions } = client.onBehalfOf({ traceparent: '', defaults });
+  const of = (tenant: string) => client.onBehalfOf({ traceparent: '', defaults, tenant }).sessions;
+  const id = `case-${defaults.at(-1)}`;
+  await world.until(sessions.start(id, { tenant: 'acme', context: { secret: 1 } }));
+  expect((await world.until(of('acme').get(id)))?.context).toEqual({ secret: 1 });
+  await expect(world.until(of('bits').join(id))).rejects.toMatchObject({ code });
+  await expect(world.until(of('bits').start('other', { tenant: 'acme' }))).rejects.toThrow("omit 'tenant'");
+});
+
+it("warns of a unit in a tenant's budget that no model reports", async () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  await world.until(client.tenants.create({ name: 'typo', budget: { dollars: 1, usd: 1 } }));
+  await world.until(client.tenants.set('typo', { budget: { euros: 1 } }));
+  expect(warn.mock.calls).toEqual(["'dollars'", "'euros'"].map((unit) => [expect.stringContaining(unit)]));
+  warn.mockRestore();
+});

@@ -192,3 +192,21 @@ class Attempt:
 
     async def _write(self, batch: Mapping[str, Any]) -> None:
         await self.call("output", batch, even_if_ended=True)
+
+
+def paying_attempt(attempt: Attempt | None) -> Attempt | None:
+    """Who pays for a model call in the context of this attempt, or of none. None: the call is not metered.
+
+    Invariant: from level 0.3, a call in work that has a tenant or budget is charged to a running handler, or is refused
+    before it is sent.
+    """
+    if attempt is not None and not attempt.has_returned:
+        return attempt
+    work = attempt or current_work.get()
+    if work is None or not work.has_default("charges_all_models") or not (work.headers or work.is_budgeted):
+        return None
+    raise MusterError(
+        "This model call cannot be charged to its tenant or budget, because it comes from a listener, or from code "
+        "that a handler has left running. Next: await the call in a handler, or submit a task that makes it.",
+        code="NOT_SUPPORTED",
+    )

@@ -63,7 +63,9 @@ class RequestAttempt(Attempt):
 
     @property
     def headers(self) -> Mapping[str, str]:
-        return {**super().headers, **present(**{"muster-payer": self.claimed.get("payer")})}
+        if (payer := self.claimed.get("payer")) is None:
+            return super().headers
+        return {**super().headers, **present(**{"muster-payer": payer, "muster-defaults": self.task["defaults"]})}
 
     @property
     def outgoing_mark(self) -> Mark | None:

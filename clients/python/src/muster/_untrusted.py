@@ -4,7 +4,7 @@ import asyncio
 import base64
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from typing import Any, Literal, Protocol
 
@@ -53,6 +53,9 @@ class Work(Protocol):
 current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
 """Every client consults it, so neither the mark nor the tenant depends on which client a handler uses."""
 
+before_listener: list[Callable[[], object]] = []
+"""Integrations set their context variables here."""
+
 
 def ambient_headers() -> Mapping[str, str]:
     """Code that outlives its handler gets no tenant: it may serve all tenants, as a lazily started poller does."""
@@ -65,7 +68,7 @@ def _refuse_if_late() -> None:
     work = current_work.get()
     if work is None or not work.has_ended:
         return
-    if is_default("refuses_late_calls", work.headers.get("muster-defaults", BASE_LEVEL)):
+    if "muster-tenant" in work.headers and work.has_default("refuses_late_calls"):
         raise MusterError(
             "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has "
             "left running. Next: for that tenant's work, await the call or use context.client. Start code that serves "
@@ -108,6 +111,8 @@ class Delivery:
     def enter(self) -> None:
         """Makes it the work of the current asyncio task, with which it ends."""
         current_work.set(self)
+        for prepare in before_listener:
+            prepare()
         if (task := asyncio.current_task()) is not None:
             task.add_done_callback(lambda _: setattr(self, "has_ended", True))
 

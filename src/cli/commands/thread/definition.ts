@@ -14,6 +14,7 @@ export function registerThreads(program: Command): void {
       .option('-w, --with <name>', 'an agent, or a user as named in the journal; may be repeated', collect)
       .option('--task <id>', 'the related task')
       .option('--ticket <key>', 'the related ticket in another system')
+      .option('--tenant <name>', 'the tenant that the thread belongs to')
       .option('--idempotency-key <key>', 'repeating the command with this key returns the same thread'),
     async () => (await module()).threadOpen,
   );

@@ -17,13 +17,14 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 
 export async function threadOpen(output: Output, [subject]: Args, options: Options): Promise<number> {
   const about = { task: text(options, 'task'), ticket: text(options, 'ticket') };
   const given = checked(openThread, { subject, with: options.with, ...about }, 'The thread');
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
     const thread = await perform(openThread, caller, given);
     output.result(thread, () => thread.id);

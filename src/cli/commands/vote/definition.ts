@@ -15,6 +15,7 @@ export function registerVotes(program: Command): void {
       .option('-q, --quorum <rule>', 'the rule for approval: majority (default), unanimous or threshold')
       .option('--threshold <part>', 'with --quorum threshold: the required fraction of yes votes (default: 0.7)')
       .option('--timeout <duration>', 'how long the vote stays open (default: 5m)')
+      .option('--tenant <name>', 'the tenant that the vote belongs to')
       .option('--idempotency-key <key>', 'repeating the command with this key returns the same vote')
       .option('-w, --wait', 'wait for the vote to close and print its result; exit 1 if it was not approved'),
     async () => (await module()).voteOpen,

@@ -11,6 +11,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
 
 type Args = readonly (string | undefined)[];
 
@@ -28,7 +29,7 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
     },
     'The vote',
   );
-  return withClient(async (client) => {
+  return withStartingClient(output, options, async (client) => {
     const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
     const vote = await perform(openVote, caller, given);
     if (options.wait !== true) {

@@ -86,6 +86,13 @@ export class CallerMark {
     );
   }
 
+  /** The task for which the request was sent whose handler calls. */
+  get payer(): string | undefined {
+    if (this.#isBound) return this.#origin!.payer;
+    const work = currentWork();
+    return this.#origin?.payer ?? (work?.hasReturned ? undefined : work?.payer);
+  }
+
   /** The defaults of the task or request whose handler calls. Elsewhere, those of the connection. */
   get defaults(): Defaults {
     return defaultsAt(this.#callerLevel);
@@ -104,7 +111,7 @@ export class CallerMark {
     const isNamed = (parent ?? tenant) !== undefined;
     const inherited = isNamed ? this.#origin?.tenant : this.tenant;
     if (parent === undefined && !hasBudget) this.requireTreeBudget();
-    return { untrusted: this.mark, tenant: inherited, defaults: this.#callerLevel };
+    return { untrusted: this.mark, tenant: inherited, defaults: this.#callerLevel, payer: this.payer };
   }
 
   /** The records of a list that are not another tenant's. */
@@ -151,13 +158,14 @@ export class CallerMark {
     { isShared = false, tenantOf = (record: R) => record.tenant } = {},
   ): (record: R) => void | Promise<void> {
     const bound = { tenant: this.#origin?.tenant };
+    const level = this.#origin?.defaults ?? this.#level;
     const work = currentWork();
     const registrar = this.#isBound && work?.tenant !== bound.tenant ? undefined : work;
     return (record) => {
       const owner = registrar?.isOver === false ? registrar : undefined;
       const isOfOther = isForeign(record, owner ?? bound);
       if (isOfOther && !isShared) return;
-      return new Delivery(isOfOther ? undefined : owner, tenantOf(record)).run(() =>
+      return new Delivery(isOfOther ? undefined : owner, tenantOf(record), level).run(() =>
         record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
       );
     };
@@ -183,15 +191,15 @@ export class CallerMark {
 class Delivery implements Work {
   readonly isOver = true;
   readonly tenant: string | undefined;
-  readonly defaults: DefaultsLevel | undefined;
+  readonly defaults: DefaultsLevel;
   readonly #owner: Work | undefined;
   #own: Untrusted | undefined;
   #hasEnded = false;
 
-  constructor(owner: Work | undefined, tenant: string | undefined) {
+  constructor(owner: Work | undefined, tenant: string | undefined, level: DefaultsLevel) {
     this.#owner = owner;
     this.tenant = tenant ?? owner?.tenant;
-    this.defaults = owner?.defaults;
+    this.defaults = owner?.defaults ?? level;
   }
 
   run(listener: () => void | Promise<void>): void | Promise<void> {
@@ -213,6 +221,19 @@ class Delivery implements Work {
 
   get untrusted(): Untrusted | undefined {
     return this.#owner?.untrusted ?? this.#own;
+  }
+
+  get context(): object | undefined {
+    const owner = this.#owner;
+    return owner?.tenant === this.tenant && !owner?.hasReturned ? owner?.context : undefined;
+  }
+
+  get isBudgeted(): boolean {
+    return this.#owner?.isBudgeted === true;
+  }
+
+  get payer(): string | undefined {
+    return this.#owner?.payer;
   }
 
   get tasks(): readonly string[] {

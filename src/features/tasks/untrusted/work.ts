@@ -18,6 +18,8 @@ export interface Work {
   readonly tenant?: string | undefined;
   /** The root of its task has a budget. */
   readonly isBudgeted?: boolean;
+  /** In a request: the task for which it was sent. */
+  readonly payer?: string | undefined;
   /** Runs a wait of a client other than `context.client`. Unset if the work has no slots to lend. */
   readonly during?: Await;
   /** Attributes the lock requests of such a client to its task, and runs their waits. */
@@ -28,8 +30,8 @@ export interface Work {
   readonly isOver: boolean;
   /** Its handler has returned or thrown, so only code that the handler has left behind can be running. */
   readonly hasReturned?: boolean;
-  /** The `Context` of its handler. Unset for other work. */
-  readonly context?: object;
+  /** The `Context` of its handler. A listener has that of the running handler which has registered it. */
+  readonly context?: object | undefined;
   /** The tasks that it has submitted without a parent. */
   started?: Set<string>;
   /** Called before it gets untrusted data. The read rejects if this does. */

@@ -26,6 +26,7 @@ from .._transport import log
 from .._waits import optional_seconds
 from ..errors import InvalidInput
 from ._hooks import install
+from ._node_cache import separate_caches
 from ._run import GraphRun, Spec
 from ._values import Values
 
@@ -73,6 +74,7 @@ def graph_capability(
         if is_default("refuses_own_checkpointer", level_of_agent(agent._defaults)):
             raise not_supported(what, advice)
         log.warning("%s. Next: %s.", what, advice)
+    separate_caches(compiled)
     values = Values([input, output, *_roots_of(compiled)])
     timeout = optional_seconds(approval_timeout)
     spec = Spec(

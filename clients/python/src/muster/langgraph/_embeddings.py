@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from langchain_core.embeddings import Embeddings
 
-from .._attempt import Attempt, current_attempt
+from .._attempt import Attempt, current_attempt, paying_attempt
 from .._model_calls import Model, ModelCall, Prices, Prompt, Usage, node_name
 from .._step_code import running_step
 from ._link import LinkedAttempt, result_of, start
@@ -52,7 +52,7 @@ class MeteredEmbeddings(Embeddings):
         )
 
     def _charged(self, texts: list[str], embed: Callable[[], T]) -> T:
-        if (attempt := current_attempt.get()) is None or attempt.has_returned:
+        if (attempt := paying_attempt(current_attempt.get())) is None:
             return embed()
         call = self._call(attempt, texts)
         result_of(start(call.begin()), attempt)
@@ -65,7 +65,7 @@ class MeteredEmbeddings(Embeddings):
         return vectors
 
     async def _charged_async(self, texts: list[str], embed: Callable[[], Awaitable[T]]) -> T:
-        if (attempt := current_attempt.get()) is None or attempt.has_returned:
+        if (attempt := paying_attempt(current_attempt.get())) is None:
             return await embed()
         call = self._call(attempt, texts)
         await asyncio.wrap_future(start(call.begin()))

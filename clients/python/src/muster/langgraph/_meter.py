@@ -18,11 +18,12 @@ from langchain_core.outputs import LLMResult
 from langchain_core.tracers.context import register_configure_hook
 from langgraph.constants import TAG_NOSTREAM
 
-from .._attempt import Attempt, before_handler, current_attempt
+from .._attempt import Attempt, before_handler, current_attempt, paying_attempt
 from .._current import current
 from .._model_calls import ModelCall
 from .._pools import metering
 from .._step_code import running_step
+from .._untrusted import Delivery, before_listener, current_work
 from ._link import LinkedAttempt, result_of, start, widen_executor
 from ._metering import model_of, prompt_of, usage_in, usage_of
 from ._output import ModelText
@@ -58,8 +59,7 @@ class Meter(BaseCallbackHandler):
     def on_chat_model_start(
         self, serialized: Any, messages: list[list[BaseMessage]], *, run_id: UUID, **given: Any
     ) -> None:
-        # Code that a handler has left running is no longer part of its task.
-        if self._attempt.has_returned:
+        if paying_attempt(self._attempt) is None:
             return
         if (graph := self._graph) is None:
             self._attempt.loop.call_soon_threadsafe(widen_executor)
@@ -144,11 +144,29 @@ class Meter(BaseCallbackHandler):
             self._graph.runs.end(id)
 
 
+class _ListenerGuard(BaseCallbackHandler):
+    """A listener has no attempt, and so no Meter."""
+
+    raise_error = run_inline = True
+    ignore_chain = ignore_agent = ignore_retriever = ignore_retry = ignore_custom_event = True
+
+    def on_llm_start(self, *args: Any, **given: Any) -> None:
+        paying_attempt(current_attempt.get())
+
+    def on_chat_model_start(self, *args: Any, **given: Any) -> None:
+        paying_attempt(current_attempt.get())
+
+
+_guard: ContextVar[_ListenerGuard | None] = ContextVar("muster.listener_guard", default=None)
 current_meter: ContextVar[Meter | None] = ContextVar("muster.meter", default=None)
 
 register_configure_hook(current_meter, inheritable=True, handle_class=Meter)
-metering.append(current_meter)
+register_configure_hook(_guard, inheritable=False)
+metering.extend([current_meter, _guard])
+before_listener.append(lambda: _guard.set(_ListenerGuard()))
 before_handler.append(lambda attempt: current_meter.set(Meter(attempt)))
-# A handler is importing this module.
+# A handler or listener is importing this module.
 if (_importer := current_attempt.get()) is not None:
     current_meter.set(Meter(_importer))
+elif isinstance(current_work.get(), Delivery):
+    _guard.set(_ListenerGuard())

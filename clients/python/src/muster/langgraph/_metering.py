@@ -29,6 +29,8 @@ def prompt_of(messages: Sequence[BaseMessage], metadata: Mapping[str, Any], para
     texts += [_json(part) for part in (tools, parameters.get("response_format")) if part]
     kinds = [tool.get("type", "function") for tool in tools if isinstance(tool, Mapping)]
     limits = [metadata.get("ls_max_tokens"), *(parameters.get(name) for name in _LIMITS)]
+    # The limit applies to each answer.
+    answers = n if type(n := parameters.get("n")) is int and n > 0 else 1
     return Prompt(
         text="\n".join(texts),
         messages=len(messages),
@@ -37,7 +39,7 @@ def prompt_of(messages: Sequence[BaseMessage], metadata: Mapping[str, Any], para
         provider_tools=[kind for kind in kinds if kind not in ("function", "custom")],
         has_stored_context=bool(parameters.get("previous_response_id")),
         tier=parameters.get("service_tier"),
-        max_output_tokens=next((limit for limit in limits if type(limit) is int and limit > 0), None),
+        max_output_tokens=next((limit * answers for limit in limits if type(limit) is int and limit > 0), None),
     )
 
 

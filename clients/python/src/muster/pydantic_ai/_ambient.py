@@ -18,7 +18,7 @@ from pydantic_ai.embeddings import EmbeddingResult, infer_embedding_model
 from pydantic_ai.models import Model
 
 from .. import _model_calls
-from .._attempt import Attempt, current_attempt
+from .._attempt import Attempt, current_attempt, paying_attempt
 from .._model_calls import ModelCall, Prices, Prompt, Usage
 from .._step_code import running_step
 from ._durability import MusterDurability
@@ -39,8 +39,8 @@ class _Metering(AbstractCapability[Any]):
 
 def _metering() -> _Metering | None:
     """At level 0.2, a handler reports these calls itself."""
-    attempt, enclosing = current_attempt.get(), _enclosing.get()
-    if attempt is None or attempt.has_returned or attempt.is_checked or not attempt.has_default("charges_all_models"):
+    attempt, enclosing = paying_attempt(current_attempt.get()), _enclosing.get()
+    if attempt is None or attempt.is_checked or not attempt.has_default("charges_all_models"):
         return None
     return _Metering(attempt, None if enclosing is None else enclosing._options.prices)
 
@@ -53,7 +53,7 @@ async def _metered_iter(agent: Agent[Any, Any], *args: Any, **options: Any) -> A
     agent.root_capability.apply(capabilities.append)
     outer = _enclosing.get()
     durability = next((each for each in capabilities if isinstance(each, MusterDurability)), None)
-    if durability is None and (metering := _metering()) is not None:
+    if (metering := _metering()) is not None and durability is None:
         options["capabilities"] = [*given, metering]
     _enclosing.set(durability or outer)
     try:

@@ -1,0 +1,49 @@
+"""Gives each tenant its own entries in the cache of a graph's nodes, whose keys depend only on a node's input."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from langgraph.cache.base import BaseCache, FullKey, Namespace
+from langgraph.pregel import Pregel
+
+from .._untrusted import current_work
+
+
+def _own(keys: Iterable[FullKey]) -> dict[FullKey, FullKey]:
+    """The given keys, by their stored form."""
+    work = current_work.get()
+    tenant = None if work is None else work.headers.get("muster-tenant")
+    return {(key[0], key[1] if tenant is None else f"{tenant}/{key[1]}"): key for key in keys}
+
+
+class _TenantCache(BaseCache[Any]):
+    def __init__(self, shared: BaseCache[Any]) -> None:
+        super().__init__(serde=shared.serde)
+        self._shared = shared
+
+    def get(self, keys: Sequence[FullKey]) -> dict[FullKey, Any]:
+        own = _own(keys)
+        return {own[key]: value for key, value in self._shared.get(list(own)).items()}
+
+    async def aget(self, keys: Sequence[FullKey]) -> dict[FullKey, Any]:
+        own = _own(keys)
+        return {own[key]: value for key, value in (await self._shared.aget(list(own))).items()}
+
+    def set(self, pairs: Mapping[FullKey, tuple[Any, int | None]]) -> None:
+        self._shared.set({stored: pairs[key] for stored, key in _own(pairs).items()})
+
+    async def aset(self, pairs: Mapping[FullKey, tuple[Any, int | None]]) -> None:
+        await self._shared.aset({stored: pairs[key] for stored, key in _own(pairs).items()})
+
+    def clear(self, namespaces: Sequence[Namespace] | None = None) -> None:
+        self._shared.clear(namespaces)
+
+    async def aclear(self, namespaces: Sequence[Namespace] | None = None) -> None:
+        await self._shared.aclear(namespaces)
+
+
+def separate_caches(graph: Pregel[Any, Any, Any, Any]) -> None:
+    """Replaces the cache of the graph and of its subgraphs."""
+    for each in (graph, *(subgraph for _, subgraph in graph.get_subgraphs(recurse=True))):
+        if isinstance(each, Pregel) and each.cache is not None and not isinstance(each.cache, _TenantCache):
+            each.cache = _TenantCache(each.cache)
