@@ -46,6 +46,8 @@ const VERSIONS: readonly Version[] = [
     CREATE INDEX ON ${schema}.journal USING gin (labels jsonb_path_ops) WHERE labels IS NOT NULL;
     CREATE TABLE ${schema}.journal_head (state jsonb NOT NULL);
     INSERT INTO ${schema}.journal_head VALUES ('{"id": "0-0", "trimmed": 0}')`,
+  // PostgreSQL refuses to update a published table that has neither a key nor this setting.
+  (schema) => `ALTER TABLE ${schema}.journal_head REPLICA IDENTITY FULL`,
 ];
 
 /** The only row of journal_head. Its lock serializes all writers. */

@@ -309,6 +309,31 @@ describeWithPostgres('the recovery', () => {
     await proxy.stop();
   });
 
+  it('holds nothing after a long stop that has lost nothing', async () => {
+    await open({ MUSTER_RETENTION_MS: 1000 });
+    const task = await w.client.submit('charge', { name: 'plain' }, { requiresApproval: true });
+    const { schedules, recoveries, workflows } = w.client.instance.ports;
+    const isPast = (read: () => Promise<number>, time: number) => eventually(read, (now) => now > time);
+    await isPast(() => recoveries![0]!.forgottenUntil(), await schedules.now());
+    await w.stopManagers();
+    await workflows.delete(task.id);
+    const data = await snapshot();
+    await isPast(() => schedules.now(), (await schedules.now()) + 1500);
+    await replaceRedis(data);
+    await w.manager();
+    await recovered();
+    expect(await w.client.task(task)).toMatchObject({ status: 'blocked' });
+  });
+
+  it('stores the journal while its tables are in a publication', async () => {
+    await open();
+    const { postgres, journal } = w.client.instance.ports;
+    await journal.read({ limit: 1 });
+    await postgres!.query(`CREATE PUBLICATION ${postgres!.schema} FOR TABLE ${postgres!.schema}.journal_head`);
+    await journal.append({ actor: 'ann', action: 'letter.edit', object: 'one', outcome: 'done' });
+    expect(await journal.read({ limit: 1, filter: { actor: 'ann' } })).toHaveLength(1);
+  });
+
   it('ends if all work was archived', async () => {
     await open();
     await w.join('ann', offers);
