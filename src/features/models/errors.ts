@@ -23,14 +23,15 @@ export const StreamFailed = defineError(
     `The stream that was passed to ai.stream() reported an error: "${errorText}". Its cause goes only to the onError callback of createUIMessageStream() or toUIMessageStream(). Log it there, or return its message.`,
 );
 
+const namingRecords = (keys: string): string =>
+  ` If a conversation is the same as a recorded one, for example with new wording or the current time, pass the key of that record to ai.model() in this task: ${keys}. Give it a key of your own in all other tasks.`;
+
 /** Defers the task, since another agent may still have the code that made the recorded call, or have it again. */
 export const PromptChanged = defineError(
   'PROMPT_CHANGED',
   { status: 409, retryable: true },
   (step: string, followsUndone?: boolean, difference?: string, keys?: string) => {
-    const remedy = keys
-      ? ` If a conversation is the same as a recorded one, for example with new wording or the current time, pass the key of that record to ai.model() in this task: ${keys}. Give it a key of your own in all other tasks.`
-      : '';
+    const remedy = keys ? namingRecords(keys) : '';
     return followsUndone
       ? `Step '${step}' has run tools with a prompt that has changed since compensation, and asking again could repeat them. Cancel the task and submit another.${remedy}`
       : `The code no longer fits what step '${step}' recorded, and has been stopped${difference ? `: ${difference}` : ''}. Restoring the earlier code continues the task.${remedy} If calls were added, removed or reordered, do that only where flow.patched() is true. If a retry skips finished conversations, let it make them again: they replay without effects.`;
