@@ -94,6 +94,10 @@ const FEATURE_EXCEPTIONS = {
     'only the workflow history shows whether a dead task is still wanted',
   'features/dead-letters/plan.ts -> features/workflows/forgotten-steps.ts':
     'only the workflow history shows which steps a late replay repeats',
+  'features/locks/client.ts -> features/tasks/untrusted/work.ts':
+    'a handler that waits for a lock through a shared client lends its slots',
+  'features/tasks/views/why.ts -> features/dead-letters/superseded.ts':
+    'only the dead letters show whether a dead task needs a superseded one',
 };
 
 /** A feature receives the process's services and stores as an argument, so it may import these types. */
