@@ -143,7 +143,7 @@ export const world: Promise<ManualWorld> = ManualWorld.open();
     it('runs the demo', async () => {
       const { MUSTER_LOG_LEVEL: _, ...settings } = foreign.settings;
       const { code, said } = await run(PROGRAM, settings, 'demo', '--once').ended;
-      expect(said).toContain('4 completed');
+      expect(said).toContain('6 completed');
       expect(code).toBe(0);
     });
 

@@ -1,8 +1,9 @@
 // Brings the working copy in Redis and the table in PostgreSQL into agreement, in turns that hold a lock in PostgreSQL.
 import type { Postgres, Query } from '../../base/postgres/client.js';
 import type { Tables, Version } from '../../base/postgres/tables.js';
-import { KINDS, type Kind, type KindDeclaration } from './kinds.js';
+import { KINDS, type KindDeclaration } from './kinds.js';
 import { isInSync, isNewerInRedis, type SavedItem } from './rules.js';
+import type { Kind } from './store.js';
 import { lostData, type Settled, type Turn, type WorkingCopy } from './working-copy.js';
 
 const VERSIONS: readonly Version[] = [

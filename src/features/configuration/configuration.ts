@@ -6,8 +6,8 @@ import type { Postgres } from '../../base/postgres/client.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
 import { type Compared, Comparer } from './comparer.js';
-import { ALL_KINDS, type Kind } from './kinds.js';
-import type { ConfigurationStore } from './store.js';
+import { ALL_KINDS } from './kinds.js';
+import type { ConfigurationStore, Kind } from './store.js';
 import { lostData, WorkingCopy } from './working-copy.js';
 
 export interface ConfigurationDeps {

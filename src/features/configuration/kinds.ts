@@ -3,6 +3,7 @@
 import { type LuaModule, loadScript, type Script } from '../../base/redis/script.js';
 import type { Keys } from '../catalog.js';
 import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
+import type { Kind } from './store.js';
 
 export interface KindDeclaration {
   /** The Redis keys that hold it. A kind without a script of its own is one hash from names to values. */
@@ -32,8 +33,6 @@ export const KINDS = {
   'limit-pause': { keys: ['limit', 'limits'], script: script(TASKS, ...LIMITS_AND_LOCKS, 'kinds/limit-pause') },
   pause: { keys: ['paused', 'pauses'], script: script(TASKS, 'kinds/pause') },
   breaker: { keys: ['breakers', 'openBreakers'], script: script('../breakers/common', 'kinds/breaker') },
-} as const satisfies Record<string, KindDeclaration>;
-
-export type Kind = keyof typeof KINDS;
+} as const satisfies Record<Kind, KindDeclaration>;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];

@@ -1,7 +1,19 @@
 // Configuration in PostgreSQL. Invariant: an acknowledged change is not undone by a loss of Redis, or by the restore of an
 // older Redis backup. While PostgreSQL is unavailable, changes apply in Redis alone, and are saved when it returns.
 
-import type { Kind } from './kinds.js';
+/** Listed here, because the public types include this file and must not import those of ioredis through kinds.ts. */
+export type Kind =
+  | 'key'
+  | 'tenant'
+  | 'trigger'
+  | 'notification'
+  | 'risk-rule'
+  | 'routing-mode'
+  | 'schedule'
+  | 'limit'
+  | 'limit-pause'
+  | 'pause'
+  | 'breaker';
 
 /** What managers and the recovery call. The stores of the features call the rest: see stores.ts. */
 export interface ConfigurationStore {

@@ -5,8 +5,9 @@ import { type Argument, loadScript, type Reply, runScript } from '../../base/red
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemNames } from '../../base/time/clock.js';
 import type { Keys } from '../catalog.js';
-import { KINDS, type Kind } from './kinds.js';
+import { KINDS } from './kinds.js';
 import type { WorkingItem } from './rules.js';
+import type { Kind } from './store.js';
 
 /** One comparison with PostgreSQL. Its writes are refused if Redis has lost data since it began. */
 export interface Turn {

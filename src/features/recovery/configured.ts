@@ -1,7 +1,7 @@
 // Makes the reads of configuration wait for the first stage of a recovery.
 import { overlay } from '../../base/overlay.js';
 import type { KeyStore } from '../access/store.js';
-import type { Kind } from '../configuration/kinds.js';
+import type { Kind } from '../configuration/store.js';
 import { savingKeys } from '../configuration/stores.js';
 import type { Stores } from '../stores.js';
 import type { Coordinator } from './coordinator.js';

@@ -1,7 +1,8 @@
 // A new kind of configuration must be declared in kinds.ts. It shows as an operation by which an operator sets something,
 // or as a Redis key that stays until somebody removes it.
 import { KEYS } from '../../../src/features/catalog.js';
-import { KINDS, type Kind } from '../../../src/features/configuration/kinds.js';
+import { KINDS } from '../../../src/features/configuration/kinds.js';
+import type { Kind } from '../../../src/features/configuration/store.js';
 import { FEATURES, operationsOf } from '../../../src/operations/catalog.js';
 
 /** The kind that each operation sets, or why it sets none. */

@@ -2,7 +2,7 @@
 import { breakerRules } from '../../../src/base/process/config.js';
 import type { Client } from '../../../src/client/client.js';
 import type { KeyRecord, KeyStore } from '../../../src/features/access/store.js';
-import type { Kind } from '../../../src/features/configuration/kinds.js';
+import type { Kind } from '../../../src/features/configuration/store.js';
 import { removeTenant } from '../../../src/features/tenants/remove.js';
 
 export interface Operator {
