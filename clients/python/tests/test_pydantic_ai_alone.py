@@ -1,8 +1,11 @@
 """A generated agent has the same results and effects on Muster, with a suspension at every wait, as without it."""
 
 import asyncio
+import io
+import itertools
 import json
 import random
+import threading
 import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -45,9 +48,16 @@ class Cart:
     tags: set[int] = field(default_factory=set)
     coupon: Coupon | None = None
     wallet: Wallet = field(default_factory=Wallet)
+    ids: Any = field(default_factory=itertools.count)
+    dice: random.Random = field(default_factory=lambda: random.Random(1))
+    log: io.StringIO = field(default_factory=io.StringIO)
+    purses: list[Wallet] = field(default_factory=list)
+    pair: tuple[list[int], ...] = field(default_factory=lambda: ([],))
 
     def __str__(self) -> str:
-        return f"{self.prices} {self.notes} {sorted(self.tags)} {self.coupon!r} {self.wallet.cents}"
+        cents = [each.cents for each in self.purses]
+        more = [cents, self.pair, self.log.getvalue()]
+        return f"{more} {self.prices} {self.notes} {sorted(self.tags)} {self.coupon!r} {self.wallet.cents}"
 
 
 EDITS: list[Callable[[Cart, int], object]] = [
@@ -62,6 +72,13 @@ EDITS: list[Callable[[Cart, int], object]] = [
     lambda cart, n: setattr(cart, "coupon", None if n % 3 == 0 else Coupon(percent=n)),
     lambda cart, n: setattr(cart.coupon or Coupon(), "percent", n),
     lambda cart, n: setattr(cart.wallet, "cents", cart.wallet.cents + n),
+    lambda cart, n: cart.purses.insert(0, cart.wallet),
+    lambda cart, n: setattr(cart, "wallet", Wallet()),
+    lambda cart, n: cart.purses.extend([Wallet()] * 2),
+    lambda cart, n: setattr(cart.purses[n % len(cart.purses)] if cart.purses else Wallet(), "cents", n),
+    lambda cart, n: cart.notes.update({n % 3: cart.notes.pop(n % 3, cart.prices)}),
+    lambda cart, n: setattr(cart, "pair", (cart.prices, *cart.pair)),
+    lambda cart, n: cart.pair[-1].append(n),
 ]
 
 
@@ -86,19 +103,28 @@ async def shop(seed: int, capability: Any, effects: list[str], wait: Callable[[s
     draw = random.Random(seed)
 
     def edits() -> list[tuple[str, dict[str, Any]]]:
-        return [("edit", {"kind": draw.randrange(len(EDITS)), "n": draw.randrange(99)}) for _ in range(3)]
+        return [("edit", {"kind": draw.randrange(len(EDITS)), "n": draw.randrange(99)}) for _ in range(5)]
 
-    rounds: Rounds = [edits(), edits(), [("pay", {})], edits()]
+    rounds: Rounds = [edits(), [*edits(), ("invoice", {})], [("pay", {})], [*edits(), ("invoice", {})]]
     rejections, has_function = draw.randrange(2), draw.random() < 0.5
+
+    booked: list[str] = []
 
     async def edit(run: RunContext[Cart], kind: int, n: int) -> None:
         EDITS[kind](run.deps, n)
+
+    async def validate(run: RunContext[Cart]) -> None:
+        run.deps.tags.add(200)
+
+    async def invoice(run: RunContext[Cart]) -> None:
+        print(next(run.deps.ids), run.deps.dice.random(), file=run.deps.log)
 
     async def pay(run: RunContext[Cart]) -> None:
         effects.append(f"paid {run.deps}")
 
     async def book(run: RunContext[Cart], order: Order) -> Order:
         effects.append("booked")
+        booked.append(order.item)
         run.deps.tags.add(100)
         return order
 
@@ -106,7 +132,7 @@ async def shop(seed: int, capability: Any, effects: list[str], wait: Callable[[s
         following(rounds),
         deps_type=Cart,
         output_type=book if has_function else Order,
-        tools=[edit, pydantic_ai.Tool(pay, requires_approval=True)],
+        tools=[edit, pydantic_ai.Tool(invoice, args_validator=validate), pydantic_ai.Tool(pay, requires_approval=True)],
         capabilities=[capability],
     )
 
@@ -118,9 +144,10 @@ async def shop(seed: int, capability: Any, effects: list[str], wait: Callable[[s
         return order
 
     cart = Cart()
+    wallet = cart.wallet
     result = await clerk.run("Buy a lamp.", deps=cart)
-    await wait(result.output.id)
-    return [str(cart), str(result.usage.requests)]
+    await wait(f"{result.output.id} {result.all_messages_json()!r}")
+    return [str(cart), str(wallet.cents), str(result.usage.requests), *booked]
 
 
 def approve_all(world: World, tasks: list[str]) -> None:
@@ -134,9 +161,10 @@ def approve_all(world: World, tasks: list[str]) -> None:
     world.until(step, timeout=120)
 
 
-def test_generated_agents(muster_world: World) -> None:
-    agent = Agent("shop", defaults="0.3", concurrency=20)
-    effects: dict[int, list[str]] = {seed: [] for seed in range(8)}
+@pytest.mark.parametrize(("level", "seeds"), [("0.2", range(6)), ("0.3", range(6, 12))])
+def test_generated_agents(muster_world: World, level: Any, seeds: range) -> None:
+    agent = Agent("shop", defaults=level, concurrency=20)
+    effects: dict[int, list[str]] = {seed: [] for seed in seeds}
     ids: dict[int, set[str]] = {seed: set() for seed in effects}
 
     async def serve(seed: int, waits: Flow | Context) -> list[str]:
@@ -144,7 +172,7 @@ def test_generated_agents(muster_world: World) -> None:
             ids[seed].add(id)
             await waits.approve("ship")
 
-        return await shop(seed, MusterDurability(), effects[seed], wait)
+        return await shop(seed, MusterDurability(key="shop" if seed % 2 else None), effects[seed], wait)
 
     @agent.workflow
     async def as_workflow(seed: int, flow: Flow) -> list[str]:
@@ -157,7 +185,7 @@ def test_generated_agents(muster_world: World) -> None:
     muster_world.start(agent)
     tasks = [muster_world.client.submit("as_handler" if seed % 3 else "as_workflow", {"seed": seed}) for seed in ids]
     approve_all(muster_world, tasks)
-    for seed, task in enumerate(tasks):
+    for seed, task in zip(seeds, tasks, strict=True):
         alone: list[str] = []
         expected = asyncio.run(shop(seed, ApprovesAll(), alone, lambda _: asyncio.sleep(0)))
         assert (seed, muster_world.result(task), effects[seed], len(ids[seed])) == (seed, expected, alone, 1)
@@ -188,28 +216,149 @@ def test_an_output_function_may_hand_over_to_an_agent_that_waits(muster_world: W
     assert [(muster_world.result(task), len(seen[task])) for task in tasks] == [(None, 1)] * 2
 
 
-def test_state_that_tasks_share_is_neither_stored_nor_rewound(muster_world: World) -> None:
-    agent = Agent("desk", defaults="0.3")
-    visitors: list[str] = []
+def clerk_with(rounds: Rounds, *tools: Any, **options: Any) -> Any:
+    return pydantic_ai.Agent(following(rounds), tools=tools, capabilities=[MusterDurability(key="clerk")], **options)
 
-    async def visit(run: RunContext[dict[str, Any]]) -> None:
-        run.deps["visitors"].append(f"visitor {len(visitors)}")
-        while len(visitors) < 2:
-            await asyncio.sleep(0.01)
 
-    @agent.workflow
-    async def greet(flow: Flow) -> None:
-        model, durability = following([[("visit", {})]]), MusterDurability(key="greet")
-        greeter: Any = pydantic_ai.Agent(model, deps_type=dict, tools=[visit], capabilities=[durability])
-        await greeter.run("Hello.", deps={"visitors": visitors})
-        await flow.approve("leave")
+def outcome_of(world: World, workflow: Any, level: Any = "0.2") -> Any:
+    """The result or the error, after every question is approved."""
+    agent = Agent("desk", defaults=level)
+    agent.workflow("work")(workflow)
+    world.start(agent)
+    task = world.client.submit("work")
+    approve_all(world, [task])
+    try:
+        return world.result(task)
+    except TaskFailed as error:
+        return str(error)
 
-    muster_world.start(agent)
-    tasks = [muster_world.client.submit("greet") for _ in range(2)]
-    muster_world.until(lambda: len(muster_world.client.approvals()) == 2)
-    assert "visitor 0" not in httpx.get(f"{muster_world.url}/api/v1/workflow-export", trust_env=False).text
-    approve_all(muster_world, tasks)
-    assert visitors == ["visitor 0", "visitor 1"]
+
+@pytest.mark.parametrize("changes_deps", [False, True])
+def test_a_finished_run_is_entered_again_only_for_unrecorded_changes(muster_world: World, changes_deps: bool) -> None:
+    finished: list[str] = []
+    entered: list[str] = []
+
+    async def instructions(run: RunContext[Cart]) -> str:
+        entered.extend(finished)
+        run.deps.wallet.cents += changes_deps
+        return "Help."
+
+    async def add(run: RunContext[Cart]) -> None:
+        run.deps.prices.append(42)
+
+    async def work(flow: Flow) -> Any:
+        cart = Cart()
+        clerk = clerk_with([[("add", {})]], pydantic_ai.Tool(add, requires_approval=True), instructions=instructions)
+        result = await clerk.run("Buy.", deps=cart)
+        finished.append(result.output)
+        await flow.approve("ship")
+        return [cart.prices, cart.wallet.cents, len(result.new_messages())]
+
+    assert outcome_of(muster_world, work, "0.3") == [[42], 2 * changes_deps, 4]
+    assert (finished, bool(entered)) == (["Done."] * 2, changes_deps)
+
+
+def test_the_result_of_a_tool_keeps_its_class(muster_world: World) -> None:
+    async def work(flow: Flow) -> Any:
+        async def find() -> Coupon:
+            return Coupon(percent=5)
+
+        result = await clerk_with([[("find", {})]], find).run("Find.")
+        await flow.approve("ship")
+        return repr(result.all_messages()[2].parts[0].content)
+
+    assert outcome_of(muster_world, work, "0.3") == "Coupon(percent=5)"
+
+
+SESSIONS: dict[str, Any] = {}
+
+
+@pytest.mark.parametrize("home", ["global", "closure"])
+def test_state_that_other_threads_change_is_neither_stored_nor_rewound(muster_world: World, home: str) -> None:
+    enclosed: dict[str, Any] = {}
+
+    def sessions() -> dict[str, Any]:
+        return SESSIONS if home == "global" else enclosed
+
+    def sign_in() -> None:
+        sessions()["stranger 1"].append("stranger's card")
+        sessions()["stranger 2"] = []
+
+    def add(run: RunContext[Cart]) -> None:
+        run.deps.prices.append(42)
+        thread = threading.Thread(target=sign_in)
+        thread.start()
+        thread.join()
+
+    async def work(flow: Flow) -> Any:
+        cart = Cart(notes=sessions())
+        await clerk_with([[("add", {})]], add).run("Buy.", deps=cart)
+        await flow.step("sign out", sessions().clear)
+        export = await asyncio.to_thread(httpx.get, f"{muster_world.url}/api/v1/workflow-export", trust_env=False)
+        await flow.approve("ship")
+        return [cart.prices, cart.notes, "tool add" in export.text, "stranger" in export.text]
+
+    sessions()["stranger 1"] = []
+    assert outcome_of(muster_world, work) == [[42], {}, True, False]
+
+
+@pytest.mark.parametrize(
+    ("kept", "problem"),
+    [("unused", None), ("lock", None), ("table", "cannot be stored"), ("global", "global variable")],
+)
+def test_a_lost_change_stops_the_task_where_it_matters(muster_world: World, kept: str, problem: str | None) -> None:
+    paid: list[int] = []
+    carts: list[Cart] = []
+
+    async def add(run: RunContext[Cart]) -> None:
+        run.deps.prices.append(42)
+        run.deps.notes[kept] = threading.Lock() if kept == "lock" else itertools.repeat(1, 2)
+
+    async def pay(run: RunContext[Cart]) -> None:
+        with run.deps.notes.setdefault("lock", threading.Lock()):
+            paid.append(sum([*run.deps.prices, *run.deps.notes.get("table", ())]))
+
+    async def work() -> Any:
+        cart = Cart()
+        if kept == "global":
+            carts.append(cart)
+        clerk = clerk_with([[("add", {})], [("pay", {})]], add, pydantic_ai.Tool(pay, requires_approval=True))
+        return (await clerk.run("Buy.", deps=cart)).output
+
+    assert (problem or "Done.") in outcome_of(muster_world, work)
+    assert paid == ([] if problem else [42])
+
+
+@pytest.mark.parametrize("changes_first", [False, True])
+def test_a_failing_tool_neither_loses_nor_doubles_a_change(muster_world: World, changes_first: bool) -> None:
+    calls: list[str] = []
+
+    async def work(flow: Flow) -> Any:
+        async def flaky(run: RunContext[Cart]) -> None:
+            calls.append("flaky")
+            fails = calls.count("flaky") == 1
+            if changes_first or not fails:
+                run.deps.prices.append(12)
+            if fails:
+                await started.wait()
+                failed.set()
+                raise ConnectionError
+
+        async def slow(run: RunContext[Cart]) -> None:
+            calls.append("slow")
+            started.set()
+            await failed.wait()
+            run.deps.prices.append(30)
+
+        started = asyncio.Event()
+        failed = asyncio.Event()
+        cart = Cart()
+        await clerk_with([[("slow", {}), ("flaky", {})]], flaky, slow).run("Buy.", deps=cart)
+        await flow.approve("ship")
+        return str(cart.prices)
+
+    assert ("changed deps.prices twice" if changes_first else "[30, 12]") in outcome_of(muster_world, work)
+    assert sorted(calls) == ["flaky", "flaky", "slow"]
 
 
 def test_a_change_that_cannot_be_stored_stops_the_run(muster_world: World) -> None:

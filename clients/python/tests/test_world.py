@@ -1,7 +1,6 @@
 """What a test can do with the fixture `muster_world`."""
 
 import asyncio
-import contextlib
 import gc
 import subprocess
 import sys
@@ -318,18 +317,56 @@ def test_an_async_client_serves_successive_event_loops(muster_world: World) -> N
     assert len(payments) == 4
 
 
-def test_defaults_refuse_a_limit_of_asyncio_around_the_wait_of_a_handler(muster_world: World) -> None:
-    agent = Agent("asker", defaults="0.3")
+def test_code_runs_again_after_every_wait_however_short(muster_world: World) -> None:
+    agent = Agent("desk")
+    starts: list[str] = []
+
+    @agent.workflow
+    async def as_workflow(flow: Flow) -> list[int]:
+        starts.append(flow.id)
+        waits: list[Any] = [
+            lambda: flow.wait_for("sent"),
+            lambda: flow.task("one", "quick"),
+            lambda: flow.map("many", "quick", [{}] * 3),
+            lambda: flow.sleep("rest", 0),
+        ]
+        seen = []
+        for number, wait in enumerate(waits):
+            await wait()
+            seen.append(await flow.step(f"count {number}", starts.count, flow.id))
+        return seen
 
     @agent.capability
-    async def ask(is_limited: bool, context: Context) -> str:
-        with contextlib.suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(asyncio.sleep(60), 0.01)
-        wait = context.sleep("rest", 0.01)
-        await (asyncio.wait_for(wait, 60) if is_limited else wait)
-        return "rested"
+    async def as_handler(context: Context) -> int:
+        starts.append(context.id)
+        await context.subtask("one", "quick")
+        await context.sleep("rest", 0)
+        return starts.count(context.id)
+
+    muster_world.fake("quick")
+    muster_world.start(agent)
+    client = muster_world.client
+    task = client.submit("as_workflow")
+    client.send_event(task, "sent")
+    assert len({1, *client.result(task)}) == 5
+    assert client.result(client.submit("as_handler")) >= 3
+
+
+@pytest.mark.parametrize("way", ["step", "result", "input"])
+def test_keys_keep_their_order_or_are_refused(muster_world: World, way: str) -> None:
+    agent = Agent("ranker", defaults="0.3")
+    ranking = {"900": "best", "17": "worst"}
+
+    @agent.workflow
+    async def rank(flow: Flow) -> Any:
+        if way == "step":
+            return list(await flow.step("rank", ranking.copy))
+        return ranking if way == "result" else await flow.task("show", "show", ranking)
 
     muster_world.start(agent)
-    assert muster_world.result(muster_world.client.submit("ask", {"is_limited": False})) == "rested"
-    with pytest.raises(TaskFailed, match="A time limit of asyncio surrounds the wait"):
-        muster_world.result(muster_world.client.submit("ask", {"is_limited": True}))
+    task = muster_world.client.submit("rank")
+    if way == "step":
+        assert muster_world.result(task) == ["900", "17"]
+    else:
+        with pytest.raises(TaskFailed, match="would sort the integer keys"):
+            muster_world.result(task)

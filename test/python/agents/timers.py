@@ -110,10 +110,11 @@ async def unordered(how: str, as_tasks: bool, flow: Flow) -> list[int]:
 
 
 @agent.capability
-async def handler(is_limited: bool, context: Context) -> None:
-    await asyncio.wait_for(asyncio.sleep(0.001), 60)
-    wait = context.sleep("rest", 0.01)
-    await (asyncio.wait_for(wait, 60) if is_limited else wait)
+async def handler(how: str, context: Context) -> list[str]:
+    seen = str(await globals()[f"by_{how}"](context.approve("answer"), 1.5))
+    recorded = await context.once("seen", lambda: seen)
+    await context.approve("end")
+    return [recorded, seen]
 
 
 @agent.workflow

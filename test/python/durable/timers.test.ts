@@ -91,15 +91,15 @@ describe.each(['asyncio', 'uvloop'])('on %s', (loop) => {
     for (const how of ['own lock', 'later lock']) expect(await outcome(how, false)).toEqual([0, 1, 2]);
   });
 
-  it('a handler is warned of a limit around a wait', async () => {
-    const logged = async (is_limited: boolean) => {
-      const task = await client.submit('handler', { is_limited });
-      await client.result(task, LIMIT);
-      const lines = [];
-      for await (const line of client.logs(task.id)) lines.push(line);
-      return JSON.stringify(lines).includes('A time limit of asyncio');
-    };
-    expect([await logged(false), await logged(true)]).toEqual([false, true]);
+  it("a handler's limit expires during a suspension, and a late answer changes nothing", async () => {
+    const results = FORMS.map(async (how) => {
+      const task = await client.submit('handler', { how });
+      await suspended(task, 'end');
+      await client.approve(task.id, { key: 'answer' });
+      await eventually(() => client.approve(task.id, { key: 'end' }), Boolean);
+      return [how, await client.result(task, LIMIT)];
+    });
+    expect(await Promise.all(results)).toEqual(FORMS.map((how) => [how, ['expired', 'expired']]));
   });
 
   it('a sleep beyond the longest wait fails the workflow', async () => {

@@ -35,6 +35,12 @@ class Failed(BaseException):
     """The reason of an attempt that the SDK has failed. Its argument is the error."""
 
 
+class Stopping(MusterError):
+    """The reason of an attempt whose task is handed back."""
+
+    code = "AGENT_STOPPING"
+
+
 class Attempt:
     requester: str | None = None
     """The caller, if this is a request and not a task."""

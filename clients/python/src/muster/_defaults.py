@@ -17,13 +17,14 @@ _SINCE = {
     "charges_all_models": "0.3",
     "charges_lost_reservations": "0.3",
     "exact_conversations": "0.3",
-    "records_whole_runs": "0.3",
     "refuses_budget_escapes": "0.3",
-    "refuses_unrecorded_limits": "0.3",
+    "refuses_reordered_keys": "0.3",
+    "refuses_unstorable_state": "0.3",
     "refuses_unused_approval_data": "0.3",
     "refuses_own_checkpointer": "0.3",
     "refuses_late_calls": "0.3",
     "strict_workflows": "0.3",
+    "types_tool_results": "0.3",
 }
 """The level from which each behaviour is the default."""
 

@@ -24,12 +24,19 @@ _LONG_INTEGER = re.compile(r"(?:^|[:,\[])-?(?:9\d{15}|\d{17})")
 _SPECIAL_KEY = re.compile(r'[{,]"(?:[-\d][^"]{0,30}|true|false|null|__proto__)":')
 
 
-def dumps(value: object, what: str = "The value") -> str:
-    """Raises InvalidInput if JSON cannot represent the value, or its receiver would get another value."""
+def dumps(value: object, what: str = "The value", *, keeps_order: bool = False) -> str:
+    """Raises InvalidInput if JSON cannot represent the value, or its receiver would get another value.
+
+    `keeps_order`: a dict whose keys arrive in another order counts as another value, as an OrderedDict always does.
+    """
     try:
         text = _ENCODER.encode(value)
         if _LONG_INTEGER.search(text) or _SPECIAL_KEY.search(text):
-            json.loads(text, parse_int=_check_integer, object_pairs_hook=functools.partial(_check_keys, value, what))
+            json.loads(
+                text,
+                parse_int=_check_integer,
+                object_pairs_hook=functools.partial(_check_keys, value, what, keeps_order),
+            )
     except (TypeError, ValueError, RecursionError) as error:
         raise InvalidInput(f"{what} cannot be stored as JSON: {error}") from error
     return text
@@ -66,16 +73,18 @@ def _check_integer(text: str) -> None:
         )
 
 
-def _check_keys(whole: object, what: str, pairs: list[tuple[str, Any]]) -> None:
+def _check_keys(whole: object, what: str, keeps_order: bool, pairs: list[tuple[str, Any]]) -> None:
     names = [name for name, _ in pairs]
     if "__proto__" in names:
         raise ValueError("the API refuses the key '__proto__'. Next: rename it.")
     if len(set(names)) < len(names):
         raise ValueError("two keys of a dict are the same string in JSON. Next: use strings as keys.")
     if is_reordered(names):
-        # A dict is most often a lookup table, for which any order is right.
-        if _has_ordered_dict(whole, names):
-            raise ValueError("the API would sort the integer keys of an OrderedDict. Next: send a list of pairs.")
+        if keeps_order or _has_ordered_dict(whole, names):
+            raise ValueError(
+                "the API would sort the integer keys of a dict. Next: send a list of pairs, or if the order does not "
+                "matter, insert these keys first and in ascending order."
+            )
         _warn_of_order(what)
 
 

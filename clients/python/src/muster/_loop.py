@@ -13,17 +13,15 @@ from contextlib import contextmanager
 from typing import Any
 
 _MAX_SPINS = 1000
-_CLOCK_RESOLUTION = 0.02
-_LIMITING_MODULES = ("asyncio.tasks", "asyncio.timeouts", "anyio.")
 
 Callback = Callable[..., object]
 SetTimer = Callable[[float, Callback, tuple[Any, ...], contextvars.Context], Any]
 
 
 class Observer:
-    """Counts the callbacks of some code. With `set_timer`, it also takes the place of the loop for its timers."""
+    """Counts the callbacks of some code, and takes the place of the loop for its timers."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, set_timer: SetTimer | None = None) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, set_timer: SetTimer) -> None:
         self.loop = loop
         self.set_timer = set_timer
         self.scheduled = 0
@@ -58,15 +56,6 @@ observer: contextvars.ContextVar[Observer | None] = contextvars.ContextVar("must
 
 unordered_branch: contextvars.ContextVar[object | None] = contextvars.ContextVar("muster.branch", default=None)
 """Identifies a task of a workflow that asyncio has started from a set, whose order differs between runs."""
-
-_limits: contextvars.ContextVar[tuple[asyncio.TimerHandle, ...]] = contextvars.ContextVar("muster.limits", default=())
-
-
-def has_time_limit() -> bool:
-    """Whether a handler's code is within asyncio.wait_for(), asyncio.timeout() or a deadline of AnyIO."""
-    # asyncio.timeout() does not cancel a timer that has fired.
-    now = asyncio.get_running_loop().time() + _CLOCK_RESOLUTION
-    return any(not limit.cancelled() and now < limit.when() for limit in _limits.get())
 
 
 @contextmanager
@@ -124,15 +113,10 @@ def _wrap(loop: Any) -> None:
     def intercepted(schedule: Callback, start: Callable[[], float]) -> Callback:
         def call(offset: float, callback: Callback, *args: Any, context: contextvars.Context | None = None) -> Any:
             owner = observer_of(context)
-            if owner and owner.set_timer:
+            if owner:
                 variables = contextvars.copy_context() if context is None else context
                 return owner.set_timer(start() + offset, callback, args, variables)
-            handle: Any = schedule(offset, callback, *args, context=context)
-            is_limit = (getattr(callback, "__module__", None) or "").startswith(_LIMITING_MODULES)
-            # uvloop returns a plain handle for a timer that is due.
-            if owner and is_limit and hasattr(handle, "when"):
-                _limits.set((*(limit for limit in _limits.get() if not limit.cancelled()), handle))
-            return handle
+            return schedule(offset, callback, *args, context=context)
 
         return call
 
@@ -142,7 +126,7 @@ def _wrap(loop: Any) -> None:
 
     def create_task(coro: Coroutine[Any, Any, Any], **options: Any) -> Any:
         owner = observer_of(options.get("context"))
-        token = unordered_branch.set(object()) if owner and owner.set_timer and _is_started_from_set() else None
+        token = unordered_branch.set(object()) if owner and _is_started_from_set() else None
         try:
             if owner and loop.get_task_factory() is None:
                 return ObservedTask(coro, loop=loop, **options)

@@ -58,17 +58,17 @@ class Schema:
         except (Mismatch, Ambiguous) as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 
-    def dump(self, value: Any, what: str) -> Any:
+    def dump(self, value: Any, what: str, *, keeps_order: bool = False) -> Any:
         """Validates a Python value, and returns it as a JSON value. Raises InvalidInput."""
         try:
             if self._dump is None:
-                self._parse(written := json.loads(dumps(value, what)), "")
+                self._parse(written := json.loads(dumps(value, what, keeps_order=keeps_order)), "")
                 return written
             try:
                 written = self._dump(value)
             except ValueError as error:
                 raise InvalidInput(f"{what} cannot be stored as JSON: {error}") from error
-            return json.loads(dumps(written, what))
+            return json.loads(dumps(written, what, keeps_order=keeps_order))
         except Mismatch as mismatch:
             raise InvalidInput(f"{what} is invalid: {mismatch}") from None
 

@@ -3,6 +3,7 @@
 import dataclasses
 import functools
 import inspect
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -10,6 +11,11 @@ from ._blocking import in_thread
 from ._hints import hints_of, innermost
 from ._schema import Schema, is_record, schema_of
 from ._transport import log
+from ._untrusted import keeps_order
+
+signatures: "weakref.WeakSet[Signature]" = weakref.WeakSet()
+application_packages: set[str] = set()
+"""The packages that define handlers."""
 
 
 class Signature:
@@ -25,6 +31,8 @@ class Signature:
             raise TypeError(f"The handler of '{name}' is a generator. Next: stream with context.emit().")
         self.function = function
         self.name = name
+        signatures.add(self)
+        application_packages.add(str(getattr(innermost(function), "__module__", "")).partition(".")[0])
         hints = hints_of(function, (context, sync_context))
         self.is_async = is_async(function, context is not sync_context and sync_context in hints.values())
         # The code of a workflow must stay on the event loop.
@@ -72,7 +80,7 @@ class Signature:
                 args.append(given)
         bound = functools.partial(self.function, *args, **kwargs)
         returned = await call_function(bound, self._is_inline)
-        return self.output.dump(returned, f"The result of '{self.name}'")
+        return self.output.dump(returned, f"The result of '{self.name}'", keeps_order=keeps_order())
 
 
 def is_async(function: Callable[..., Any], takes_blocking: bool) -> bool:

@@ -7,25 +7,27 @@ import asyncio
 import contextvars
 import functools
 import json
-import logging
+import weakref
 from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar
 
-from ._attempt import Attempt
+from . import _replays
+from ._attempt import Attempt, Stopping
 from ._changes import Changes
 from ._current import current
 from ._failure import failure_of
+from ._handler_timers import HandlerTimers
 from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
-from ._loop import ObservedTask, Observer, has_time_limit, observer, pause
+from ._loop import ObservedTask, Observer, observer, pause
 from ._outcomes import instead_of, outcome_of
 from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
-from ._timers import Timers
+from ._timers import Timers, is_timer
 from ._transport import log
 from ._turns import Turns
 from ._watched import watched
@@ -38,10 +40,6 @@ _GAP = 0.5
 """How long the code may take to reach the next step of the history. After that, it is assumed to have changed."""
 _OUTRUN = 10
 """How long a failing attempt waits for code that may have lost a race."""
-_UNRECORDED_LIMIT = (
-    "A time limit of asyncio surrounds the wait '%s'. A handler does not record it: a suspension ends the limit, and "
-    "the next run forgets that it expired. Next: use the wait's own `timeout`, or a workflow."
-)
 
 held_locks: contextvars.ContextVar[tuple[str, ...]] = contextvars.ContextVar("muster.locks", default=())
 
@@ -87,8 +85,11 @@ class Steps:
         self.libraries: dict[type, Any] = {}
         """What integrations keep for this attempt, by its class."""
         self.probation: Probation | None = None
-        self._timers = None if versions is None else Timers(self)
-        self.observer = Observer(attempt.loop, None if self._timers is None else self._timers.add)
+        self.inherited = contextvars.copy_context()
+        """The context variables from before the code began."""
+        # A reference cycle would slow down every short task. The context of a timer keeps this object alive.
+        self._timers = HandlerTimers(weakref.proxy(self)) if versions is None else Timers(self)
+        self.observer = Observer(attempt.loop, self._timers.add)
         self._open: dict[str, Step] = {}
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
@@ -103,7 +104,8 @@ class Steps:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._driver: asyncio.Task[None] | None = None
         self._numbered: dict[str, object] = {}
-        self._has_warned = False
+        self.is_replayed = True
+        """False after skip_replay()."""
         self._holds = 0
         self._draining: list[str | None] = []
         self._gap = _GAP
@@ -137,8 +139,6 @@ class Steps:
             if len(self._open) >= MAX_OPEN:
                 what = f"Step '{name}' cannot begin while {MAX_OPEN} steps are open"
                 raise not_supported(what, "use flow.map(), or limit the concurrency with an asyncio.Semaphore")
-            if code is None and has_time_limit():
-                self._refuse_limit(name)
             # A section that an error ends is not a reaction to that error.
             if not command.get("failed"):
                 self._finalize_failures()
@@ -146,18 +146,13 @@ class Steps:
             step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
             self.begun[name] = step
             self.changes.began(name)
+            if _replays.forced and self.is_replayed and not is_timer(name):
+                _replays.forced.began(self.attempt, command)
             if self.probation is None:
                 self._admit(step)
             else:
                 self.probation.admit(name, lambda: self._admit(step))
         return asyncio.shield(self.begun[name].completion)
-
-    def _refuse_limit(self, name: str) -> None:
-        if self.attempt.has_default("refuses_unrecorded_limits"):
-            raise MusterError(_UNRECORDED_LIMIT % name, code="NOT_SUPPORTED")
-        if not self._has_warned:
-            self._has_warned = True
-            logging.getLogger("muster.task").warning(_UNRECORDED_LIMIT, name)
 
     def _admit(self, step: Step) -> None:
         self._open[step.command["name"]] = step
@@ -174,6 +169,15 @@ class Steps:
     def abandon(self, name: str) -> None:
         """The code no longer waits for this sleep step."""
         self._open.pop(name, None)
+
+    def reopen(self, name: str) -> None:
+        """The reverse of abandon()."""
+        if name not in self._open and not self.begun[name].completion.done():
+            self._admit(self.begun[name])
+
+    def expects(self, name: str) -> bool:
+        """Whether the replay has yet to deliver the end of this step."""
+        return any(completion["name"] == name for completion in self._expected)
 
     def output_of(self, completion: Mapping[str, Any]) -> Any:
         """Raises the error of a step that has failed."""
@@ -221,6 +225,7 @@ class Steps:
         The task is not suspended while `is_working`.
         """
         self._gap = 0
+        self.is_replayed = False
         self._is_working = is_working
 
     @property
@@ -310,8 +315,7 @@ class Steps:
 
     def close(self) -> None:
         self._stop()
-        if self._timers is not None:
-            self._timers.close()
+        self._timers.close()
         for task in self._tasks:
             task.cancel()
         for step in self._open.values():
@@ -331,6 +335,8 @@ class Steps:
         observer.set(None)
         try:
             if self._turns.number == 0:
+                # The first turn must list the timers that compete with the first steps.
+                await self.quiescent()
                 await self.open()
             is_idle = False
             try:
@@ -453,16 +459,29 @@ class Steps:
     async def _replay(self) -> None:
         """Delivers the expected completions, as far as the code asks for them. The API offers the others again."""
         await self.quiescent()
-        while self._expected and await self._deliver(self._expected.popleft()):
-            pass
+        while self._expected:
+            completion = self._expected.popleft()
+            self._force_replay(completion["name"])
+            if not await self._deliver(completion):
+                break
         self._expected.clear()
         await self._reach(lambda: not self._expected_waits)
         self.attempt.is_replaying = False
 
+    def _force_replay(self, name: str) -> None:
+        """In a test, ends the attempt if a longer wait for this step would have suspended it."""
+        if not (
+            _replays.forced and name in self._open and _replays.forced.is_due(self.attempt, self._open[name].command)
+        ):
+            return
+        if not self.is_held and not any(step.code for step in self._open.values()):
+            self.attempt.abort(Stopping(f"Task '{self.attempt.id}' is replayed after the wait '{name}'."))
+            self.attempt.check()
+
     async def _deliver(self, completion: Json) -> bool:
         """Returns once the code has reacted. False if the code does not ask for this step."""
         name = completion["name"]
-        if not await self._reach(lambda: name in self.begun):
+        if not await self._reach(lambda: name in self.begun, self._timers.patience_for(name)):
             return False
         step = self.begun[name]
         if step.command["kind"] != completion["kind"]:
@@ -471,8 +490,7 @@ class Steps:
             self._received += 1
             self._numbered.clear()
             self.observer.advance_to(completion.get("elapsed_seconds", 0))
-            if self._timers is not None:
-                self._timers.received(completion)
+            self._timers.received(completion)
             self.changes.received(completion)
             self._last = (name, self.attempt.loop.time())
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
@@ -481,9 +499,9 @@ class Steps:
             await self.quiescent()
         return True
 
-    async def _reach(self, has_arrived: Callable[[], bool]) -> bool:
+    async def _reach(self, has_arrived: Callable[[], bool], patience: float = 0) -> bool:
         """The code may be awaiting something that is not a step."""
-        give_up_at = self.attempt.loop.time() + self._gap
+        give_up_at = self.attempt.loop.time() + max(self._gap, patience)
         while not has_arrived():
             if self.attempt.loop.time() >= give_up_at:
                 self._gap = 0
@@ -494,8 +512,7 @@ class Steps:
 
     async def quiescent(self) -> None:
         await self.observer.quiescent()
-        if self._timers is not None:
-            self._timers.settle()
+        self._timers.settle()
 
     async def _returned(self) -> None:
         self._stop()
@@ -521,7 +538,7 @@ class Steps:
             "as": "threw",
             "failure": failure,
             "failed": [name for name, step in self.begun.items() if _has_failed(step)],
-            "causes": causes,
+            "causes": [*causes, *self._timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
         final = (await self._end_turn(end))["error"]

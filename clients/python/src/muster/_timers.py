@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -19,8 +20,12 @@ if TYPE_CHECKING:
     from ._steps import Json, Steps
 
 _LONG_SLEEP = 0.9
-_SLEEP, _LIMIT = "#sleep:asyncio.sleep ", "#timer "
+_SLEEP, LIMIT = "#sleep:asyncio.sleep ", "#timer "
 """The timeline shows only the first kind."""
+
+
+def is_timer(step: str) -> bool:
+    return step.startswith((_SLEEP, LIMIT))
 
 
 @dataclass(eq=False)
@@ -67,18 +72,33 @@ class Timers:
         self._count = 0
 
     def add(self, when: float, callback: Callback, args: tuple[Any, ...], context: contextvars.Context) -> Timer:
-        is_sleep = getattr(callback, "__module__", None) == "asyncio.futures"
-        task = asyncio.current_task(self._loop)
-        timer = Timer(self, when, callback, args, context, task, is_sleep, when - self._loop.time())
+        timer = self._timer(when, callback, args, context)
         if when == math.inf:
             return timer
         self._ordinary[timer] = None
         if not self._steps.is_running:
             self._set(timer)
-        elif self._settling is None or self._settling.done():
+        else:
+            self._settle_soon()
+        return timer
+
+    def _timer(self, when: float, callback: Callback, args: tuple[Any, ...], context: contextvars.Context) -> Timer:
+        is_sleep = getattr(callback, "__module__", None) == "asyncio.futures"
+        task = asyncio.current_task(self._loop)
+        return Timer(self, when, callback, args, context, task, is_sleep, when - self._loop.time())
+
+    def _settle_soon(self) -> None:
+        if self._settling is None or self._settling.done():
             with unobserved():
                 self._settling = self._steps.spawn(self._steps.quiescent())
-        return timer
+
+    def patience_for(self, step: str) -> float:
+        """The minimum time for which a replay waits for the code to reach this step."""
+        return 0
+
+    def to_restart(self, thrown: Sequence[BaseException]) -> list[str]:
+        """The steps of the timers that start again after the code has raised these errors."""
+        return []
 
     def remove(self, timer: Timer) -> None:
         self._ordinary.pop(timer, None)
@@ -90,7 +110,7 @@ class Timers:
 
     def received(self, completion: Json) -> None:
         # Timers are numbered from the last completion, so that a change to the code renames only those near it.
-        if not (name := completion["name"]).startswith((_SLEEP, _LIMIT)):
+        if not is_timer(name := completion["name"]):
             self._after, self._count = f" after {name}", 0
 
     def settle(self) -> None:
@@ -119,9 +139,19 @@ class Timers:
     def _set(self, timer: Timer) -> None:
         if timer.handle is None:
             with unobserved():
-                timer.handle = self._loop.call_later(self._left(timer), self._fire, timer)
+                timer.handle = self._loop.call_later(self._left(timer), self._on_time, timer)
+
+    def _on_time(self, timer: Timer) -> None:
+        self._fire(timer)
 
     def _begin(self, timer: Timer) -> None:
+        self._steps.require_order("set a timer", timer.context.get(unordered_branch))
+        self.remove(timer)
+        self._durable.add(timer)
+        self._count += 1
+        self._begin_step(timer, f"{_SLEEP if timer.is_sleep else LIMIT}{self._count}{self._after}"[:200])
+
+    def _begin_step(self, timer: Timer, name: str) -> None:
         def ended(completion: asyncio.Future[Json]) -> None:
             if completion.cancelled():
                 return
@@ -132,11 +162,7 @@ class Timers:
             else:
                 self._fire(timer)
 
-        self._steps.require_order("set a timer", timer.context.get(unordered_branch))
-        self.remove(timer)
-        self._durable.add(timer)
-        self._count += 1
-        timer.step = f"{_SLEEP if timer.is_sleep else _LIMIT}{self._count}{self._after}"[:200]
+        timer.step = name
         command = {"kind": "sleep", "name": timer.step, "until": round(self._left(timer), 3)}
         timer.context.copy().run(self._steps.begin, command)
         self._steps.begun[timer.step].completion.add_done_callback(ended, context=timer.context)

@@ -10,7 +10,7 @@ from typing import Any, Literal, Protocol
 
 import httpx
 
-from ._defaults import BASE_LEVEL, is_default
+from ._defaults import BASE_LEVEL, is_default, level_of_agent
 from ._json import dumps
 from ._redirect import ClientTransport
 from ._transport import Content, Transport, request_chain
@@ -55,6 +55,13 @@ current_work: ContextVar[Work | None] = ContextVar("muster.work", default=None)
 
 before_listener: list[Callable[[], object]] = []
 """Integrations set their context variables here."""
+
+
+def keeps_order() -> bool:
+    """The argument of dumps() for the application's values. Outside a handler, the environment has the level."""
+    if (work := current_work.get()) is not None:
+        return work.has_default("refuses_reordered_keys")
+    return is_default("refuses_reordered_keys", level_of_agent(None))
 
 
 def ambient_headers() -> Mapping[str, str]:
@@ -156,7 +163,9 @@ class MarkedTransport:
             if not _names_tenant(stated):
                 _refuse_if_late()
             _require_tree_budget(path, stated)
-        response = await self.send(method, path, None if body is None else dumps(body), **options)
+        response = await self.send(
+            method, path, None if body is None else dumps(body, keeps_order=keeps_order()), **options
+        )
         answer = json.loads(response.content) if response.content else None
         # An API of an earlier version has no header for it.
         if "muster-untrusted" not in response.headers and (mark := answer and answer.get("untrusted")):

@@ -13,6 +13,7 @@ from ._schema import schema_of
 from ._step_code import Code, Placeholder, reader
 from ._steps import Json, Steps
 from ._time import Duration, instant, seconds
+from ._untrusted import keeps_order
 from .errors import InvalidInput
 
 MAX_CONCURRENCY = 1000
@@ -40,7 +41,7 @@ def optional_seconds(duration: Duration | None) -> float | None:
 
 def snapshot(value: object, name: str) -> Any:
     """The code may change an argument while its step is open."""
-    return json.loads(dumps(value, f"An argument of step '{name}'"))
+    return json.loads(dumps(value, f"An argument of step '{name}'", keeps_order=keeps_order()))
 
 
 def task_command(name: str, label: str, capability: str, input: object, options: TaskOptions) -> Json:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from ._attempt import Attempt, Failed
+from ._attempt import Attempt, Failed, Stopping
 from ._blocking import cancel
 from ._failure import error_record, failure_of
 from ._results import Results
@@ -35,10 +35,6 @@ class Offer:
     invoke: Invoke
     """Returns the result as JSON. Raises Suspended if the API has already ended the attempt."""
     timeout: float | None = None
-
-
-class Stopping(MusterError):
-    code = "AGENT_STOPPING"
 
 
 class FailedElsewhere(MusterError):

@@ -15,7 +15,7 @@ import { type Command, MAX_OPEN_STEPS, type PatchFacts, type TurnRequest, type T
 import type { StepNames } from './names.js';
 
 /** The steps that the timers of the code become. A shorter sleep, or a time limit, is a step only in some runs. */
-const TIMER = { limit: '#timer ', sleep: '#sleep:asyncio.sleep ', minMs: 900 };
+export const TIMER = { limit: '#timer ', sleep: '#sleep:asyncio.sleep ', minMs: 900 };
 
 const placed = z.array(z.tuple([z.string(), z.number()]));
 const carried = z.object({

@@ -238,7 +238,9 @@ export const turnFields = {
         as: z.literal('threw'),
         failure,
         failed: names.meta({ description: 'The steps whose errors the code has received.' }),
-        causes: names.meta({ description: 'The steps whose errors it has thrown.' }),
+        causes: names.meta({
+          description: 'The steps whose errors it has thrown, and the sleeps of a handler that start again in a retry.',
+        }),
         retried: names.meta({ description: 'The causes that have a retry policy.' }),
       }),
     ])

@@ -17,9 +17,9 @@ import { ErrorClasses } from '../../durable/values.js';
 import { announceWorkflow, codeFor } from '../../workflow/run.js';
 import { awaitUndoTask, submitUndoTask } from '../../workflow/undo-task.js';
 import { httpAgentsOf } from '../agents.js';
-import { patchFacts, RemoteChanges, recordPatches } from './changes.js';
+import { patchFacts, RemoteChanges, recordPatches, TIMER } from './changes.js';
 import { Commands } from './commands.js';
-import { completionOf, replayable, stepError, thrownBy, withPlace } from './completions.js';
+import { completionOf, completionsAfter, replayable, stepError, thrownBy, withPlace } from './completions.js';
 import type { Command, Completion, TurnRequest, TurnResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordInterrupted } from './interrupted.js';
@@ -267,7 +267,7 @@ class Turn {
   }
 
   #replayFrom(delivered: string): TurnResponse {
-    const replay = replayFrom(this.#opened, this.#request, delivered);
+    const replay = replayFrom(this.#opened, this.#request, this.#limitBefore(delivered) ?? delivered);
     const trial = trialOf(this.#host);
     if (trial === undefined) return replay;
     const { steps } = this.#execution.progress;
@@ -276,6 +276,13 @@ class Turn {
       placeholder: trial.isPlaceholder?.(steps.get(each.name)!),
     });
     return { ...replay, completions: replay.completions!.map(marked) };
+  }
+
+  /** A handler takes its first turn with its first step, and may set a time limit on that step only later. */
+  #limitBefore(delivered: string): string | undefined {
+    if (this.#tickets !== undefined || this.#request.turn > 1) return undefined;
+    const isLimit = (name: string): boolean => name.startsWith(TIMER.limit);
+    return completionsAfter(this.#execution.progress).find(({ name }) => name === delivered || isLimit(name))?.name;
   }
 
   async #returned(): Promise<TurnResponse> {
@@ -291,6 +298,9 @@ class Turn {
   async #threw(end: Extract<TurnRequest['end'], { as: 'threw' }>): Promise<TurnResponse> {
     const { steps } = this.#request;
     const { progress } = this.#execution;
+    const isTimer = (name: string): boolean =>
+      (progress.steps.get(name)?.kind ?? progress.waits.get(name)?.for) === 'sleep';
+    if (this.#tickets === undefined) await this.#execution.repeat(end.causes.filter(isTimer));
     // Results are stored and new waits begin. Code that has not finished runs again in the next attempt.
     const counts = (step: Command): boolean =>
       step.kind === 'step'

@@ -10,12 +10,13 @@ from typing import Any
 
 from langgraph.types import Interrupt
 
+from .._attempt import Stopping
 from .._failure import failure_of, is_outage
 from .._json import present
+from .._loop import unobserved
 from .._step_errors import causes_of
 from .._steps import Steps
 from .._transport import log
-from .._worker import Stopping
 from ..errors import NonRetryable, WaitTimeout
 from ._answers import Misfit, answer_of, data_schema_of, digest_of, is_about_tools, is_consent, key_of, text_of
 from ._delivery import FailedNode, Seen
@@ -109,8 +110,9 @@ class Questions:
         try:
             _, pending = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
             self.is_waiting = False
-            while pending and len(left := (await asyncio.wait(pending, timeout=_GATHER))[1]) < len(pending):
-                pending = left
+            with unobserved():
+                while pending and len(left := (await asyncio.wait(pending, timeout=_GATHER))[1]) < len(pending):
+                    pending = left
             return [(each, self._steps.output_of(wait.result())) for wait, each in waits.items() if wait.done()]
         finally:
             for wait in waits:

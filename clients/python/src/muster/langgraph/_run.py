@@ -14,12 +14,12 @@ from langgraph.pregel import Pregel
 from langgraph.runtime import RunControl
 from langgraph.types import Command, Interrupt
 
+from .._attempt import Stopping
 from .._context import Context
 from .._current import current
 from .._model_calls import Prices, node_name
 from .._session import Session
 from .._step_code import not_supported
-from .._worker import Stopping
 from ..errors import NonRetryable
 from ._asks import Asks
 from ._callers import Callers

@@ -6,6 +6,8 @@ handler they behave as before.
 """
 
 import functools
+import inspect
+import sys
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
@@ -21,6 +23,7 @@ from .. import _model_calls
 from .._attempt import Attempt, current_attempt, paying_attempt
 from .._model_calls import ModelCall, Prices, Prompt, Usage
 from .._step_code import running_step
+from ._call import Call, current_call
 from ._durability import MusterDurability
 from ._metered import metered, on_loop_of
 
@@ -56,6 +59,10 @@ async def _metered_iter(agent: Agent[Any, Any], *args: Any, **options: Any) -> A
     if (metering := _metering()) is not None and durability is None:
         options["capabilities"] = [*given, metering]
     _enclosing.set(durability or outer)
+    if durability is not None:
+        # The frame between this one and the caller's is that of the context manager.
+        is_iterated = sys._getframe(2).f_code is not inspect.unwrap(Agent.run).__code__
+        current_call.set(Call.of(agent, options, is_iterated=is_iterated))
     try:
         async with _iter(agent, *args, **options) as run:
             yield run

@@ -1,228 +1,179 @@
-"""Records what the steps of a run change in its `deps`, and repeats those changes when a replay skips the steps.
+"""Records what steps change in the `deps` of their runs, and repeats those changes when a replay skips the steps.
 
-Invariant: a change is repeated only on the value that it first changed. So an object that outlives the attempt is not
-rewound, and the changes of parallel steps apply in their original order.
+Invariant: the code of a step finds the task's own objects as all earlier steps have left them, or the task stops. Each
+change is in one numbered record, and a replay applies the records in that order.
 """
 
-import dataclasses
+import itertools
 import json
-import logging
-import threading
-import weakref
-from collections import deque
-from collections.abc import Iterator
-from contextlib import contextmanager
-from types import SimpleNamespace
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import Any, NoReturn
 
-from pydantic import BaseModel
-
-from .._attempt import Attempt
-from .._classes import attributes_of, set_attributes
-from .._codec import decode, encode
-from .._steps import Json
-from ..errors import UnrecordableResult
-from ._deps import MAX_DEPTH, SCALARS, deps_digest, is_installed
-
-_CONTENTS = "contents"
-"""The only part of a collection that has no keys."""
-_COLLECTIONS = (set, deque, bytearray)
-_LOST = (
-    "Step '%s' has changed %s. A replay skips the step, and so loses the change. Next: turn on defaults 0.3, which "
-    "record it."
-)
-_UNSTORABLE = "Keep other objects outside `deps`, or create them before the run."
-
-_running: "weakref.WeakSet[ChangedDeps]" = weakref.WeakSet()
-_joining = threading.Lock()
-
-
-class _State(NamedTuple):
-    """A value at one moment. A container has `parts`, an immutable value a `digest`, and any other object neither."""
-
-    value: Any
-    digest: str
-    parts: "dict[Any, _State] | None"
-
-
-class _Change(NamedTuple):
-    path: tuple[Any, ...]
-    before: str | None
-    """The digest of the earlier value, if there was one."""
-    after: tuple[Any, ...]
-    """The new value, or nothing if it was removed."""
+from .._step_code import not_supported
+from .._steps import Json, Steps
+from ..errors import InvalidInput, UnrecordableResult
+from ._containers import SEQUENCES, Container, Parts, containers_in, parts_of
+from ._edits import Change, EditReader, EditWriter, change_of, text_of
+from ._history import History, prompt_changed
+from ._sharing import is_replaced, mark_of, shared_among
 
 
 class ChangedDeps:
-    """For one run. Defaults 0.2 store no changes, and only warn of them."""
+    """For one attempt, since runs may have objects in common. A `root` has the watched objects by name."""
 
-    def __init__(self, deps: object, attempt: Attempt) -> None:
-        self._deps = deps
-        self._task = attempt.id
-        self._is_stored = attempt.has_default("records_whole_runs")
-        self._has_warned = False
+    def __init__(self, steps: Steps, history: History) -> None:
+        self._steps = steps
+        self._records: dict[str, Json] = {
+            name: json.loads(step["prompt"]["changes"])
+            for name, step in history.steps.items()
+            if isinstance(step.get("prompt"), dict) and "changes" in step["prompt"]
+        }
+        self._numbers = itertools.count(1 + max((each["number"] for each in self._records.values()), default=0))
+        self._expected: dict[str, Parts] = {}
+        """The roots of the recorded steps that have begun, until their changes are applied."""
+        self._known: dict[int, Container] = {}
+        """By id: the watched containers, with the parts that a replay gives them."""
+        self._running: dict[str, Parts] = {}
+        self._unrecorded: set[str] = set()
+        """The tools whose changes another step may record, although they can run again."""
+        self._judged: dict[int, object] = {}
         self._shared: set[int] = set()
-        """The ids of the containers that runs of other tasks use too. Their changes may hold another tenant's data."""
-        self._steps = 0
-        self._pending: list[_Change] = []
-        self._state = _read(deps)
-        self._containers = {id(each): each for each in _containers_in(self._state)}
-        if self._containers:
-            self._join()
 
-    def _join(self) -> None:
-        with _joining:
-            for other in _running:
-                if other._task != self._task:
-                    common = self._containers.keys() & other._containers.keys()
-                    self._shared |= common
-                    other._shared |= common
-            _running.add(self)
+    def expect(self, step: str, root: Parts) -> None:
+        """Call this when a step begins."""
+        if step in self._records:
+            self._expected[step] = root
+
+    def repeat(self, step: str | None = None) -> None:
+        """Applies the expected changes, up to those of this step."""
+        while self._expected and (step is None or step in self._expected):
+            first = min(self._expected, key=lambda name: self._records[name]["number"])
+            self._apply(first, self._expected.pop(first))
 
     @contextmanager
-    def watching(self, step: str, *, is_repeated: bool = False) -> Iterator[Json]:
-        """After the block, the dict has the field `deps` for the step's result: the changes that no other step has."""
+    def watching(self, step: str, root: Parts, *, is_tool: bool) -> Iterator[Json]:
+        """After the block, the dict has the fields to add to the step's result."""
+        # A step that has failed runs again before the code receives the results of parallel ones.
+        self.repeat()
+        busy = {own for other in self._running.values() for own in containers_in(other, self._known_parts)}
+        self._known = {**self.read(root), **{own: self._known[own] for own in busy}}
+        self._running[step] = root
+        if is_tool:
+            self._unrecorded.add(step)
         fields: Json = {}
-        if self._has_warned or is_repeated:
-            yield fields
-            return
-        if self._steps == 0:
-            self._state = _read(self._deps)
-        self._steps += 1
         try:
             yield fields
+        except BaseException:
+            if not self._changes_in(containers_in(root, self._known_parts)):
+                self._unrecorded.discard(step)
+            raise
         finally:
-            self._steps -= 1
-        earlier, self._state = self._state, _read(self._deps)
-        if not (changes := list(self._differences((), earlier, self._state))):
-            return
-        if not self._is_stored:
-            self._has_warned = True
-            logging.getLogger("muster.task").warning(_LOST, step, _name_of(changes[0]))
-            return
+            self._running.pop(step, None)
+        self._unrecorded.discard(step)
+        if record := self._record(step, root):
+            # The outline of a history has this field of each result.
+            fields["prompt"] = {"changes": json.dumps(record)}
+
+    def require_recorded(self, step: str, result: Json) -> None:
+        """Call this with the stored result of a step, whose effect is then not repeated."""
+        record = json.loads(result.get("prompt", {}).get("changes", "{}"))
+        if "doubled" in record:
+            what = f"Step '{step}' has run again, and may have changed {record['doubled']} twice"
+            self._stop(not_supported(what, "give `sequential=True` to tools that change the same value"))
+        if record.get("problems") and self._steps.attempt.has_default("refuses_unstorable_state"):
+            self._stop_for_loss(step, record["problems"][0])
+
+    def read(self, root: Parts) -> dict[int, Container]:
+        return containers_in(root, lambda value: None if id(value) in self._shared else parts_of(value))
+
+    def has_changed(self, before: Mapping[int, Container]) -> bool:
+        """Whether an object of the task differs from this result of read()."""
+        return any(id(change.before.value) not in self._shared for change in self._changes_in(before))
+
+    def _known_parts(self, value: object) -> Parts | None:
+        return self._known[id(value)].parts if id(value) in self._known else None
+
+    def _changes_in(self, before: Mapping[int, Container]) -> list[Change]:
+        changes = [change for each in before.values() if (change := change_of(each, parts_of(each.value) or {}))]
+        if any(id(change.before.value) not in self._judged for change in changes):
+            self._shared |= shared_among(before.keys() - self._judged.keys(), self._steps.inherited.values())
+            self._judged.update((own, each.value) for own, each in before.items())
+        return changes
+
+    def _record(self, step: str, root: Parts) -> Json | None:
+        before = containers_in(root, self._known_parts)
+        if not (changes := self._changes_in(before)):
+            return None
+        own = {key: each for key, each in before.items() if key not in self._shared}
+        paths = [change.before.path for change in changes if id(change.before.value) not in own]
+        # The keys within a shared object are not the task's either.
+        outermost = (before[id(part)] for each in own.values() for part in each.parts.values() if id(part) in before)
+        shared = [
+            each
+            for each in outermost
+            if id(each.value) not in own and any(path[: len(each.path)] == each.path for path in paths)
+        ]
+        changes = [change for change in changes if id(change.before.value) in own]
+        writer = EditWriter(own, _near(root), changes)
+        record: Json = {"number": next(self._numbers), "beside": sorted(self._unrecorded)}
         try:
-            fields["deps"] = {"changes": json.dumps([self._written(change, step) for change in changes])}
-        except UnrecordableResult as error:
-            fields["deps"] = {"refusal": f"{error} {_UNSTORABLE}"}
-        # A step that a crash has interrupted may have made a change on which a recorded one depends.
-        self._apply_pending()
+            record["shared"] = [[writer.path(each.path), mark_of(each.value)] for each in shared]
+            record["edits"] = [writer.write(change) for change in changes]
+        except UnrecordableResult:
+            writer.problems.insert(0, "a key of a dict, or an element of a set, cannot be stored")
+        for change, edit in zip(changes, record.get("edits", ()), strict=False):
+            if self._is_doubled(step, change, edit):
+                record["doubled"] = text_of(change.before.path)
+        # A thread may have made further changes meanwhile, which its own step must still find.
+        self._known = {**self.read(root), **self._known, **{id(each.before.value): each.after for each in changes}}
+        return {**record, "problems": writer.problems[:1]}
 
-    def require_recorded(self, field: Json | None) -> None:
-        if field and "refusal" in field:
-            raise UnrecordableResult(field["refusal"])
+    def _is_doubled(self, step: str, change: Change, edit: Json) -> bool:
+        """Whether a parallel step may have recorded this change during an earlier run of the step."""
+        # An item that is appended again has the same value. A total that is raised again has the same key.
+        compared = 1 if isinstance(change.before.value, SEQUENCES) else 0
+        earlier = [
+            part[compared]
+            for record in self._records.values()
+            if step in record["beside"]
+            for each in record.get("edits", ())
+            if each["at"] == edit["at"]
+            for part in each["assign"]
+        ]
+        return any(part[compared] in earlier for part in edit["assign"])
 
-    def repeat(self, field: Json | None) -> None:
-        """For a step that a replay skips."""
-        self.require_recorded(field)
-        for written in json.loads(field["changes"]) if field else ():
-            self._pending.append(_Change(*decode(written, "A change to deps", near=[self._deps])))
-        self._apply_pending()
+    def _apply(self, step: str, root: Parts) -> None:
+        record = self._records[step]
+        if "edits" not in record:
+            self._stop_for_loss(step, record["problems"][0])
+        reader = EditReader(root, _near(root), lambda problem: self._stop_for_loss(step, problem))
+        for path, mark in record["shared"]:
+            with suppress(LookupError):  # The code no longer has that object.
+                if is_replaced(mark, reader.at(path)):
+                    self._stop_for_loss(step, f"{text_of(path)} is not stored, because a global variable leads to it")
+        try:
+            edited = reader.apply(record["edits"])
+        except (LookupError, InvalidInput) as error:
+            self._stop(prompt_changed(step, f"its changes do not fit `deps` ({error})"))
+        if self._running:
+            now = self.read(root)
+            self._known = {**now, **self._known, **{own: now[own] for own in map(id, edited) if own in now}}
 
-    def _written(self, change: _Change, step: str) -> Any:
-        return encode(list(change), f"The change of step '{step}' to {_name_of(change)}", near=[self._deps])
+    def _stop_for_loss(self, step: str, problem: str) -> NoReturn:
+        self._stop(
+            UnrecordableResult(
+                f"A replay loses what step '{step}' has changed: {problem}. Next: let tools change only data that "
+                "the handler has created for this task, and keep other values in a file or a database."
+            )
+        )
 
-    def _apply_pending(self) -> None:
-        count = None
-        while count != len(self._pending):
-            count = len(self._pending)
-            self._pending = [change for change in self._pending if not self._apply(change)]
-
-    def _apply(self, change: _Change) -> bool:
-        holder = self._deps
-        *way, key = change.path
-        for part in way:
-            if not (found := _get(holder, part)):
-                return False
-            holder = found[0]
-        found = _get(holder, key)
-        if found is None or (_digest_of(_read(found[0])) if found else None) != change.before:
-            return False
-        # Only the end of a list grows and shrinks.
-        if isinstance(holder, list) and (key > len(holder) if change.after else key != len(holder) - 1):
-            return False
-        _put(holder, key, change.after)
-        return True
-
-    def _differences(self, path: tuple[Any, ...], old: _State | None, new: _State | None) -> Iterator[_Change]:
-        if old and new and old.value is new.value and old.parts is not None and new.parts is not None:
-            if id(new.value) not in self._shared:
-                for key in [*(key for key in reversed(old.parts) if key not in new.parts), *new.parts]:
-                    yield from self._differences((*path, key), old.parts.get(key), new.parts.get(key))
-        elif not (old and new and (old.value is new.value or (old.digest and old.digest == new.digest))):
-            yield _Change(path, old and _digest_of(old), (new.value,) if new else ())
-
-
-def _name_of(change: _Change) -> str:
-    return ".".join(["deps", *map(str, change.path)])[:200]
-
-
-def _read(root: object) -> _State:
-    """An object that several paths reach is read at the first."""
-    seen: set[int] = set()
-
-    def read(value: object, depth: int) -> _State:
-        if isinstance(value, (*SCALARS, tuple, frozenset)):
-            return _State(value, deps_digest([type(value).__name__, value]), None)
-        if id(value) in seen or depth > MAX_DEPTH or (parts := _parts_of(value)) is None:
-            return _State(value, "", None)
-        seen.add(id(value))
-        return _State(value, "", {key: read(part, depth + 1) for key, part in parts.items()})
-
-    return read(root, 0)
+    def _stop(self, error: Exception) -> NoReturn:
+        """The code may catch the error, and may be running in a thread."""
+        attempt = self._steps.attempt
+        attempt.loop.call_soon_threadsafe(attempt.fail, error)
+        raise error
 
 
-def _parts_of(value: Any) -> dict[Any, Any] | None:
-    """None for a value that cannot change, and for the objects of libraries, such as clients."""
-    kind = type(value)
-    if isinstance(value, dict):
-        return dict(value)
-    if isinstance(value, list):
-        return dict(enumerate(value.copy()))
-    if isinstance(value, _COLLECTIONS):
-        return {_CONTENTS: frozenset(value) if isinstance(value, set) else tuple(value)}
-    if isinstance(value, (*SCALARS, type)) or kind.__module__.startswith(("muster.", "builtins")):
-        return None
-    if isinstance(value, BaseModel):
-        return {**vars(value), **(value.__pydantic_private__ or {})}
-    if kind is SimpleNamespace or dataclasses.is_dataclass(value) or not is_installed(kind.__module__):
-        return attributes_of(value)
-    return None
-
-
-def _get(holder: Any, key: Any) -> tuple[Any, ...] | None:
-    """The part, or nothing if the holder lacks it. None if it is no container."""
-    if isinstance(holder, list):
-        return tuple(holder[key : key + 1]) if isinstance(key, int) else None
-    parts = holder if isinstance(holder, dict) else _parts_of(holder)
-    return None if parts is None else (parts[key],) if key in parts else ()
-
-
-def _put(holder: Any, key: Any, value: tuple[Any, ...]) -> None:
-    if isinstance(holder, BaseModel) and key in holder.__private_attributes__:
-        holder = holder.__pydantic_private__
-    if isinstance(holder, list):
-        holder[key : key + 1] = value
-    elif isinstance(holder, _COLLECTIONS):
-        holder.clear()
-        (holder.update if isinstance(holder, set) else holder.extend)(*value)
-    elif isinstance(holder, dict) and value:
-        holder[key] = value[0]
-    elif isinstance(holder, dict):
-        del holder[key]
-    elif value:
-        set_attributes(holder, {key: value[0]})
-    else:
-        object.__delattr__(holder, key)
-
-
-def _digest_of(state: _State) -> str:
-    if state.parts is None:
-        return state.digest
-    return deps_digest({key: _digest_of(part) for key, part in state.parts.items()})
-
-
-def _containers_in(state: _State) -> Iterator[object]:
-    if state.parts is not None:
-        yield state.value
-        for part in state.parts.values():
-            yield from _containers_in(part)
+def _near(root: Parts) -> list[Any]:
+    return list(root.values())

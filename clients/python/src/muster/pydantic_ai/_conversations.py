@@ -10,6 +10,7 @@ from .._step_code import not_supported
 from .._steps import Json, Steps
 from ..errors import InvalidInput, MusterError
 from . import _exact
+from ._changed_deps import ChangedDeps
 from ._guessing import guess
 from ._history import History, prompt_changed
 from ._messages import digest_of, shown
@@ -32,6 +33,7 @@ class Conversations:
     """Those of one attempt."""
 
     history: History
+    deps: ChangedDeps
     _records: Records
 
     def __init__(self, steps: Steps) -> None:
@@ -94,6 +96,21 @@ class Conversations:
         name = self._claim(_exact.find(self._records, start.series, identity, start.key), start, request)
         self._identified[own] = _Identified(start, prompt, name)
         return name, identity
+
+    def with_key(self, start: Start) -> Past | None:
+        """The record that resolve() gives to the first run with this key, whatever its request."""
+        for past in self._records.unclaimed if start.uses == 0 else ():
+            if (past.series, past.identity.get("keyed"), past.identity.get("uses")) == (start.series, start.keyed, 0):
+                return None if past.follows_undone or self._records.is_ambiguous(past) else past
+        return None
+
+    def take(self, past: Past, start: Start) -> None:
+        """Takes the place of resolve() for a run that is not entered."""
+        assert start.keyed is not None
+        self.end(start)
+        past.claimed_by = past.identity["all"]
+        prompt = (start.messages, past.identity["instructions"], start.deps)
+        self._identified[start.series, start.keyed] = _Identified(start, prompt, past.name)
 
     def report(self, conversation: str, identity: Json, models: Sequence[Json]) -> None:
         """Tells a check how a run differs from its record. `models`: those without a stated price."""
@@ -170,4 +187,5 @@ class Conversations:
                 raise not_supported("This version of the API cannot run Pydantic AI agents", "upgrade it") from error
             raise
         self._records = Records(self.steps, self.history)
+        self.deps = ChangedDeps(self.steps, self.history)
         self._last = self._records.last

@@ -3,6 +3,7 @@
 import asyncio
 import copy
 import dataclasses
+import functools
 from collections.abc import AsyncIterable, Callable, Mapping, Sequence
 from typing import Any, ClassVar, Literal
 
@@ -39,13 +40,16 @@ from .._step_code import not_supported
 from .._steps import Steps
 from .._tagged import tagged
 from ..errors import InvalidInput, UnrecordableResult
+from ._call import Call, current_call
 from ._chunks import arguments_of, emit_text
 from ._conversations import Conversations
 from ._deps import deps_digest
+from ._finished import WholeRun
 from ._messages import digest_of, essence_of
 from ._metered import metered
 from ._run import ApprovalTerms, Options, Run
 from ._toolset import RecordedToolset
+from ._typed import typed_result, with_types
 
 _MAX_NAME = 24
 
@@ -106,12 +110,20 @@ class _Bound:
 
         async def body() -> object:
             with durable_unit_scope():
-                return operation.result_codec.dump(await operation.handler(params))
+                outcome = await operation.handler(params)
+                value: Any = operation.result_codec.dump(outcome)
+            if isinstance(id, ToolsetCallToolId) and value["kind"] in ("tool_return", "tool_content_result"):
+                return with_types(value, outcome.result, getattr(params, "tool", None))
+            return value
 
         if isinstance(id, ModelRequestId):
             value = await run.call_model(params, id.streaming, body)
         elif isinstance(id, ToolsetCallToolId):
             value = await run.call_tool(params.name, params.tool_args, params.ctx, body)
+            if "typed" in value:
+                outcome = operation.result_codec.load(value)
+                outcome.result = typed_result(value, params.name, getattr(params, "tool", None))
+                return outcome
         elif isinstance(id, ToolsetGetToolsId | ToolsetGetInstructionsId):
             value = await run.keep(
                 f"get_{'tools' if isinstance(id, ToolsetGetToolsId) else 'instructions'} {id.toolset_id}", body
@@ -241,11 +253,13 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         if ctx.root_capability is not None:
             ctx.root_capability.apply(capabilities.append)
         falls_back = any(isinstance(each, ModelFallback) for each in capabilities)
-        state.runs[ctx.run_id] = Run(conversations, start, self._options, ctx.deps, falls_back=falls_back)
+        run = Run(conversations, start, self._options, ctx, current_call.get(Call()), falls_back=falls_back)
+        state.runs[ctx.run_id] = run
         try:
             await conversations.load()
             with replay_scope():
-                return await super().wrap_run(ctx, handler=handler)
+                enter = functools.partial(super().wrap_run, ctx, handler=handler)
+                return await WholeRun(conversations, run, ctx, capabilities).result(start, enter)
         except Exception:
             conversations.release_identity(start)
             raise

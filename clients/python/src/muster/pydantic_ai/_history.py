@@ -52,6 +52,9 @@ class History:
         self._doubt: Exception | None = None
         self._delayed: list[Callable[[], None]] = []
 
+    def has_ended(self, name: str) -> bool:
+        return name in self.steps and bool(self.steps[name]["has_ended"])
+
     def has_reached(self, name: str) -> bool:
         step = self._steps.begun.get(name)
         return step is not None and (step.completion.done() or not self.steps[name]["has_ended"])

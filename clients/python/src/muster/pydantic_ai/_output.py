@@ -16,10 +16,11 @@ from pydantic_ai.exceptions import ModelRetry, ToolRetryError
 from pydantic_ai.output import OutputContext
 
 from .._codec import decode, encode, encode_refusal
-from .._steps import Json, Steps
+from .._steps import Json
 from ..errors import InvalidInput, UnrecordableResult
-from ._changed_deps import ChangedDeps
-from ._history import BOOKKEEPING, History
+from ._containers import Parts
+from ._conversations import Conversations
+from ._history import BOOKKEEPING, prompt_changed
 
 _REJECTIONS = (ModelRetry, ToolRetryError, ValidationError)
 
@@ -31,25 +32,33 @@ _within: ContextVar[tuple[object, ...]] = ContextVar("muster.outputs", default=(
 class Output:
     """One output that the model has proposed."""
 
-    steps: Steps
-    history: History
-    deps: ChangedDeps
+    conversations: Conversations
+    state: Parts
+    """The objects that its code may change."""
+    near: list[object]
     place: str
     context: OutputContext
-    record: Callable[[str, Json], Awaitable[Json | None]]
+    record: Callable[..., Awaitable[Json]]
     """Stores a result as a bookkeeping step, unless the history has that step. Returns the stored one."""
 
     async def settle(self, proposed: Any, process: Callable[[Any], Awaitable[Any]]) -> Any:
         alone, with_steps = (f"{BOOKKEEPING}{kind} {self.place}" for kind in ("output", "result"))
-        may_skip = self.steps.attempt.has_default("records_whole_runs")
-        if may_skip and self._has(alone) and (stored := await self._store(alone, {})):
-            self.deps.repeat(stored.get("deps"))
-            return self._restored(stored)
+        deps = self.conversations.deps
+        if self._has(alone) and (stored := await self._store(alone, {})):
+            deps.require_recorded(alone, stored)
+            deps.expect(alone, self.state)
+            deps.repeat(alone)
+            try:
+                return self._restored(stored)
+            except InvalidInput as error:
+                if self.context.has_function:
+                    raise prompt_changed(alone, str(error)) from error
+                return await process(proposed)
 
         token = _within.set((*_within.get(), self))
         result, rejection = None, None
         try:
-            with self.deps.watching(alone, is_repeated=not may_skip) as changed:
+            with deps.watching(alone, self.state, is_tool=False) as changed:
                 try:
                     result = await process(proposed)
                 except _REJECTIONS as error:
@@ -57,16 +66,17 @@ class Output:
         finally:
             _within.reset(token)
 
-        recorded = next(filter(self._has, (alone, with_steps)), None)
-        if recorded is not None:
+        if self._has(with_steps):
             # Changed classes may no longer fit the record.
             with suppress(InvalidInput):
-                if stored := await self._store(recorded, {}):
+                if stored := await self._store(with_steps, {}):
                     return self._restored(stored)
-        elif outcome := self._written(proposed, result, rejection):
-            stored = await self._store(with_steps if self._has_begun_steps() else alone, {**outcome, **changed})
+        elif not self._has(alone) and (outcome := self._written(proposed, result, rejection)):
+            stored = await (
+                self._store(with_steps, outcome) if self._has_begun_steps() else self._store(alone, outcome | changed)
+            )
             if stored:
-                self.deps.require_recorded(stored.get("deps"))
+                deps.require_recorded(alone, stored)
                 if "is_refused" in stored:
                     return self._restored(stored)
         if rejection is not None:
@@ -74,14 +84,14 @@ class Output:
         return result
 
     def _has(self, step: str) -> bool:
-        return bool(self.history.steps.get(step, {}).get("has_ended"))
+        return self.conversations.history.has_ended(step)
 
     def _has_begun_steps(self) -> bool:
-        return any(self in step.variables.get(_within, ()) for step in self.steps.begun.values())
+        return any(self in step.variables.get(_within, ()) for step in self.conversations.steps.begun.values())
 
     async def _store(self, step: str, outcome: Json) -> Json | None:
         try:
-            return await self.record(step, outcome)
+            return await self.record(step, **outcome)
         except UnrecordableResult:
             if self._must_be_stored:
                 raise
@@ -90,21 +100,25 @@ class Output:
     @property
     def _must_be_stored(self) -> bool:
         """Otherwise a replay computes the output again."""
-        return self.context.has_function and self.steps.attempt.has_default("records_whole_runs")
+        return self.context.has_function and self.conversations.steps.attempt.has_default("refuses_unstorable_state")
 
     def _written(self, proposed: Any, result: Any, rejection: Exception | None) -> Json | None:
         if rejection is not None:
             cause = rejection.__cause__ if isinstance(rejection, ToolRetryError) else None
             return {"rejection": json.dumps(str(cause or rejection))}
         # The model's step has the text.
-        if result is proposed and isinstance(result, str | None) and not self.context.has_function:
+        if (
+            result is proposed
+            and isinstance(result, str | None)
+            and not (self.context.has_function or self.state["validators"])
+        ):
             return None
         try:
-            return {"value": json.dumps(encode(result, "The output of the run", near=[self.context.output_type]))}
+            return {"value": json.dumps(encode(result, "The output of the run", near=self.near))}
         except UnrecordableResult as error:
             return {"value": json.dumps(encode_refusal(error)), "is_refused": True} if self._must_be_stored else None
 
     def _restored(self, stored: Json) -> Any:
         if "rejection" in stored:
             raise ModelRetry(json.loads(stored["rejection"]))
-        return decode(json.loads(stored["value"]), "The output of the run", near=[self.context.output_type])
+        return decode(json.loads(stored["value"]), "The output of the run", near=self.near)

@@ -9,6 +9,7 @@ import json
 import re
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Literal, TypedDict
 
@@ -35,9 +36,11 @@ from .._step_code import Code, Placeholder, not_supported
 from .._steps import Json
 from .._time import Duration
 from . import _chunks
-from ._changed_deps import ChangedDeps
+from ._call import Call
+from ._containers import containers_in, parts_of
 from ._conversations import Conversations
 from ._history import BOOKKEEPING
+from ._hook_changes import HookChanges
 from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
 from ._metered import Try, tries, unpriced
 from ._output import Output
@@ -90,15 +93,31 @@ class _Record(Code):
 
 class Run:
     def __init__(
-        self, conversations: Conversations, start: Start, options: Options, deps: object, *, falls_back: bool
+        self,
+        conversations: Conversations,
+        start: Start,
+        options: Options,
+        ctx: RunContext[Any],
+        call: Call,
+        *,
+        falls_back: bool,
     ) -> None:
         self._conversations = conversations
         self._steps = conversations.steps
         self._start = start
-        self._deps = ChangedDeps(deps, self._steps.attempt)
+        self.call = call
+        self.roles: dict[str, str] = {}
+        """Of its steps, by name."""
+        self.near: list[object] = [ctx.deps, *_leaves_of(call.output_type), *call.validators]
+        """What leads to the classes of its output."""
+        self._state = {"deps": ctx.deps, "metadata": ctx.metadata}
+        # Release 0.2 repeated this code in every replay, so programs may rely on the variables that it sets.
+        self._output_state = {**self._state, "output_type": call.output_type, "validators": call.validators}
+        self._hooks: HookChanges | None = None
+        self._is_streamed = False
         self._options = options
         self._falls_back = falls_back
-        self._conversation: str | None = None
+        self.conversation: str | None = None
         self._identifying = asyncio.Lock()
         self._round = 0
         self._calls: list[str | None] = []
@@ -108,17 +127,38 @@ class Run:
         """By the name of each tool that the model was last offered."""
         self._instructions = ""
         self._emits = False
-        self._records_output = False
+        self.records_output = False
         """False after an answer that release 0.2 has recorded: its history has no step for the output."""
+
+    def notice_changes(self, hooks: list[Any]) -> None:
+        self._hooks = HookChanges(self._conversations.deps, {**self._state, "hooks": hooks})
+
+    def has_other_effects(self) -> bool:
+        """Whether the caller may have noticed more of the run than its result and its steps."""
+        return self._is_streamed or self._hooks is None or self._hooks.has_any()
+
+    async def pass_steps(self, steps: Sequence[tuple[str, Json]]) -> None:
+        """Replays recorded steps, given with their roles, without the code around them."""
+        deps = self._conversations.deps
+        for role, command in steps:
+            self._declare(command["name"], role)
+            deps.expect(command["name"], self._output_state)
+
+        async def replay(command: Json) -> None:
+            await self._steps.begin(command)
+            deps.repeat(command["name"])
+
+        await asyncio.gather(*(replay(command) for _, command in steps))
 
     async def call_model(self, request: ModelRequestParams, is_streamed: bool, body: Body) -> Any:
         settings, parameters = request.model_settings, request.model_request_parameters
         instructions, model = instructions_of(request.messages), request.run_context.model.model_name
         first = [instructions, schemas_of(parameters), settings, model]
         await self._identify(first, instructions, request.run_context.model, has_tools=bool(parameters.function_tools))
-        assert self._conversation is not None
-        self._conversations.require_calls(self._conversation, self._round)
+        assert self.conversation is not None
+        self._conversations.require_calls(self.conversation, self._round)
         self._round += 1
+        self._is_streamed |= is_streamed
         self._parameters = {
             tool.name: tool.parameters_json_schema.get("properties", {}) for tool in parameters.function_tools
         }
@@ -166,7 +206,7 @@ class Run:
         value = json.loads(record["value"])
         self._calls = [call.tool_call_id for call in _response_in(value).tool_calls]
         self._instructions, self._emits = instructions, record.get("emitted", False)
-        self._records_output = record.get("records_output", False)
+        self.records_output = record.get("records_output", False)
         return value
 
     async def call_tool(self, name: str, arguments: Mapping[str, Any], ctx: RunContext[Any], body: Body) -> Any:
@@ -179,13 +219,11 @@ class Run:
         first, step = step, self._next_tool_step(name, id)
         self._counts[first] += 1
         input, stream_id = shown(arguments), self._stream_id(id)
-        emits, has_run = self._emits, False
+        emits = self._emits
 
         async def call() -> Json:
-            nonlocal has_run
-            has_run, before = True, usage_of(ctx.usage)
-            with self._deps.watching(step) as changed:
-                value = await body()
+            before = usage_of(ctx.usage)
+            value = await body()
             after = usage_of(ctx.usage)
             output, error = _outcome_of(value)
             if emits and value["kind"] not in ("approval_required", "call_deferred"):
@@ -193,28 +231,28 @@ class Run:
                     _chunks.tool_error(stream_id, error) if error else _chunks.tool_output(stream_id, output)
                 )
             used = present(usage=None if after == before else after)
-            return {"tool": name, "input": input, "output": output, "value": _packed(value), **used, **changed}
+            return {"tool": name, "input": input, "output": output, "value": _packed(value), **used}
 
-        record = await self._step(step, "tool", call, records_start=True)
+        record = await self._changing_step(step, "tool", call, records_start=True)
         catch_up(ctx.usage, record.get("usage", {}))
-        (self._deps.require_recorded if has_run else self._deps.repeat)(record.get("deps"))
         return json.loads(record["value"])
 
     async def settle_output(self, context: OutputContext, proposed: Any, process: Callable[[Any], Any]) -> Any:
-        if not self._records_output:
+        if not self.records_output:
             return await process(proposed)
-
-        async def record(step: str, outcome: Json) -> Json:
-            async def result() -> Json:
-                return outcome
-
-            return await self._step(step, "bookkeeping", result)
-
         counted = f"output {self._position}"
         self._counts[counted] += 1
         place = f"{self._position}/{self._counts[counted]}"
-        output = Output(self._steps, self._conversations.history, self._deps, place, context, record)
-        return await output.settle(proposed, process)
+        output = Output(self._conversations, self._output_state, self.near, place, context, self.mark)
+        with self._recording_changes():
+            return await output.settle(proposed, process)
+
+    def _recording_changes(self) -> AbstractContextManager[None]:
+        return nullcontext() if self._hooks is None else self._hooks.excepted()
+
+    def _declare(self, step: str, role: str) -> None:
+        self.roles[step] = role
+        self._steps.declare(step, role)
 
     async def approve(self, calls: Sequence[ToolCallPart], ctx: RunContext[Any]) -> dict[str, Any]:
         """The decisions, by the id of each call."""
@@ -231,7 +269,7 @@ class Run:
         async def perform() -> Json:
             return {"value": _packed(await body())}
 
-        return json.loads((await self._step(name, "bookkeeping", perform))["value"])
+        return json.loads((await self._changing_step(name, "bookkeeping", perform))["value"])
 
     async def _approve(self, call: ToolCallPart) -> bool | ToolApproved | ToolDenied:
         name, id = call.tool_name, call.tool_call_id
@@ -249,7 +287,7 @@ class Run:
         question = f"Call {name} with {_packed(_chunks.arguments_of(call))}?"
         if self._emits:
             await self._emit(_chunks.approval(stream_id, task, key, "waiting"))
-        self._steps.declare(step, "tool")
+        self._declare(step, "tool")
         decision = await _waits.approve(self._steps, step, key, question, terms.get("risk"), terms.get("timeout"), None)
         if self._emits:
             await self._emit(_chunks.approval(stream_id, task, key, decision.outcome))
@@ -280,22 +318,24 @@ class Run:
     async def _identify(self, request: Any, instructions: str, model: object, *, has_tools: bool) -> None:
         """Finds the conversation when it is first needed."""
         async with self._identifying:
-            if self._conversation is not None:
+            if self.conversation is not None:
                 return
             digest, reuses = digest_of([self._start.messages, request]), self._options.changed_prompt == "reuse"
-            self._conversation, identity = await self._conversations.resolve(
-                self._start, digest, instructions, reuses=reuses, has_tools=has_tools, mark=self._mark
+            self.conversation, identity = await self._conversations.resolve(
+                self._start, digest, instructions, reuses=reuses, has_tools=has_tools, mark=self.mark
             )
             if self._steps.attempt.is_checked:
-                self._conversations.report(self._conversation, identity, unpriced(model, self._options.prices))
+                self._conversations.report(self.conversation, identity, unpriced(model, self._options.prices))
 
-            await self._mark(identity_step(self._conversation), prompt=identity)
+            await self.mark(identity_step(self.conversation), prompt=identity)
 
-    async def _mark(self, step: str, **fields: Json) -> None:
+    async def mark(self, step: str, **fields: Any) -> Json:
+        """Stores a bookkeeping step, unless the history has it. Returns the stored fields."""
+
         async def record() -> Json:
             return fields
 
-        await self._step(step, "bookkeeping", record)
+        return await self._step(step, "bookkeeping", record)
 
     async def _continue_answer(self, ctx: RunContext[Any]) -> None:
         """A run may begin with the tool calls at the end of its message history. They form its first round."""
@@ -304,6 +344,22 @@ class Run:
             answers = [message for message in ctx.messages if isinstance(message, ModelResponse)]
             self._calls = [call.tool_call_id for call in answers[-1].tool_calls] if answers else []
         await self._identify(None, "", ctx.model, has_tools=True)
+
+    async def _changing_step(self, name: str, role: str, body: Callable[[], Awaitable[Json]], **fields: Any) -> Json:
+        """A step that runs code of the application, which may change `deps`."""
+        deps = self._conversations.deps
+
+        async def watched() -> Json:
+            with deps.watching(name, self._state, is_tool=True) as changed:
+                result = await body()
+            return result | changed
+
+        with self._recording_changes():
+            deps.expect(name, self._state)
+            record = await self._step(name, role, watched, **fields)
+            deps.require_recorded(name, record)
+            deps.repeat(name)
+        return record
 
     async def _step(self, name: str, role: str, body: Callable[[], Awaitable[Json]], **fields: Any) -> Json:
         has_run = False
@@ -315,7 +371,7 @@ class Run:
 
         if name in self._steps.begun:
             raise not_supported(f"Two steps are named '{name}'", "rename the step that your own code begins")
-        self._steps.declare(name, role)
+        self._declare(name, role)
         completion = await self._steps.begin(present(kind="step", name=name, **fields), _Record(name, run))
         record_durable_unit(executed=has_run)
         record: Json = self._steps.output_of(completion)
@@ -327,7 +383,7 @@ class Run:
 
     @property
     def _position(self) -> str:
-        return f"{self._conversation}" if self._round == 1 else f"{self._conversation}.{self._round}"
+        return f"{self.conversation}" if self._round == 1 else f"{self.conversation}.{self._round}"
 
     def _place(self, name: str, id: str | None, suffix: str = "") -> str:
         """A call that the model has not made, such as that of one tool by another, follows those of the answer."""
@@ -355,6 +411,12 @@ class Run:
 
     async def _emit(self, chunk: Json) -> None:
         await self._steps.attempt.output.emit(chunk)
+
+
+def _leaves_of(output_type: object) -> list[object]:
+    """The classes and functions in lists and in markers such as ToolOutput."""
+    found = containers_in([output_type], lambda value: None if callable(value) else parts_of(value))
+    return [part for each in found.values() for part in each.parts.values()]
 
 
 def _packed(value: Any) -> str:

@@ -12,6 +12,7 @@ from pydantic_ai.toolsets import ToolsetTool, WrapperToolset
 from pydantic_core import PydanticSerializationError
 
 from ._run import Run
+from ._typed import typed_result, with_types
 
 
 @dataclass
@@ -38,8 +39,9 @@ class RecordedToolset(WrapperToolset[Any]):
             except ToolFailed as error:
                 return {"kind": "tool_failed", "message": error.message}
             if isinstance(result, ToolReturn):
-                return {"kind": "tool_return", "result": self._dump(ToolReturn, result)}
-            return {"kind": "tool_content_result", "result": self._dump(ToolReturnContent, result)}
+                return with_types({"kind": "tool_return", "result": self._dump(ToolReturn, result)}, result, tool)
+            content = self._dump(ToolReturnContent, result)
+            return with_types({"kind": "tool_content_result", "result": content}, result, tool)
 
         value = await self.run_of(ctx).call_tool(name, tool_args, ctx, body)
         match value["kind"]:
@@ -51,6 +53,8 @@ class RecordedToolset(WrapperToolset[Any]):
                 raise ModelRetry(value["message"])
             case "tool_failed":
                 raise ToolFailed(value["message"])
+        if "typed" in value:
+            return typed_result(value, name, tool)
         result = value["result"]
         is_wrapped = value["kind"] == "tool_return" and isinstance(result, dict) and result.get("kind") == "tool-return"
         return JSON_CODEC.load(ToolReturn if is_wrapped else ToolReturnContent, result)

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from .. import _settings, _time
+from .. import _replays, _settings, _time
 from .._agent import Agent
 from .._attempt import current_attempt
 from .._blocking import Blocking, LoopThread, blocking, in_thread, wait_on
@@ -227,11 +227,13 @@ def _opened(server: Server) -> Iterator[str]:
     if _settings.test_endpoint is not None:
         raise RuntimeError("Another World is open. Next: close it first.")
     url: str = server._call("open")
+    _replays.forced = _replays.ForcedReplays()
     try:
         with _settings.redirected(_settings.Endpoint(url, None)):
             yield url
     finally:
         _time.skipped = 0
+        _replays.forced = None
         missed = server._call("close")
     if missed:
         raise AssertionError(f"No workflow completed the step '{missed[0]}', so crash_after() had no effect.")

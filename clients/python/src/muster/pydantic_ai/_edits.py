@@ -1,0 +1,234 @@
+"""The stored form of changes to a graph of objects.
+
+An edit removes and assigns parts of one container, so applying it twice changes nothing. It refers to an existing
+object by its path before the changes, so objects keep their identity. An assigned value is one of:
+
+    ["at", path]                     an existing object
+    ["value", encoded]               a new value that has no part in common with another
+    ["new", number, shell, parts]    any other new container; ["same", number] refers to it again
+    ["tuple", items]
+    ["lost", reason]                 a value that cannot be stored
+"""
+
+import copy
+import json
+from collections import Counter, deque
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from types import SimpleNamespace
+from typing import Any, NamedTuple, NoReturn
+
+from pydantic import BaseModel
+
+from .._classes import Classes, bare, name_of
+from .._codec import decode, encode
+from .._steps import Json
+from ..errors import UnrecordableResult
+from ._containers import (
+    SEQUENCES,
+    Container,
+    Parts,
+    Path,
+    containers_in,
+    find,
+    is_resource,
+    is_same,
+    parts_of,
+    put,
+    remove,
+)
+from ._deps import SCALARS
+from ._sharing import is_library
+
+MAX_CHARACTERS = 512 * 1024
+"""Of what accompanies the result of a step, which must still fit into a request."""
+_WHAT = "A change to deps"
+
+
+class Change(NamedTuple):
+    before: Container
+    after: Container
+    removed: list[Any]
+    assigned: Parts
+
+
+def change_of(before: Container, now: Parts) -> Change | None:
+    old = before.parts
+    after = before._replace(parts=now)
+    kept = [key for key in old if key in now]
+    if isinstance(before.value, dict) and kept != list(now)[: len(kept)]:
+        return Change(before, after, list(old), now)
+    removed = [key for key in old if key not in now]
+    assigned = {key: part for key, part in now.items() if key not in old or not is_same(old[key], part)}
+    if not (removed or assigned):
+        return None
+    return Change(before, after, [len(now)] if isinstance(before.value, SEQUENCES) else removed, assigned)
+
+
+def text_of(path: Path) -> str:
+    return ".".join(map(str, path))[:200]
+
+
+class Lost:
+    """Takes the place of a value that was not stored. Any use of it stops the task."""
+
+    def __init__(self, stop: Callable[[], NoReturn]) -> None:
+        self._stop = stop
+
+    def _refuse(self, *_: object, **__: object) -> NoReturn:
+        self._stop()
+
+    __getattr__ = __getitem__ = __call__ = __iter__ = __len__ = __bool__ = __str__ = __repr__ = __eq__ = _refuse
+
+
+class EditWriter:
+    """`existing`: the containers before the changes. `near`: what leads to the classes of values."""
+
+    def __init__(self, existing: Mapping[int, Container], near: list[object], changes: list[Change]) -> None:
+        self.problems: list[str] = []
+        """Says which values were not stored."""
+        self._near = near
+        self._room = MAX_CHARACTERS
+        self._numbers: dict[int, int] = {}
+        self._paths = {
+            id(part): (*each.path, key)
+            for each in reversed(list(existing.values()))
+            for key, part in each.parts.items()
+            if not isinstance(part, SCALARS)
+        }
+        assigned = [part for change in changes for part in change.assigned.values()]
+        self._uses = Counter(id(part) for each in self._new_in(assigned).values() for part in each.parts.values())
+
+    def write(self, change: Change) -> Json:
+        """Raises UnrecordableResult if a key cannot be stored."""
+        path = change.before.path
+        assigned = {}
+        for key, part in change.assigned.items():
+            # Code that opens a connection on first use opens it again.
+            if self._is_opened(part) and not isinstance(change.before.value, SEQUENCES):
+                self.problems.append(f"{text_of((*path, key))} cannot be stored: it is a connection or a secret")
+            else:
+                assigned[key] = part
+        return {"at": self.path(path), "remove": self._encode(change.removed), "assign": self._parts(assigned, path)}
+
+    def path(self, path: Path) -> Any:
+        return self._encode(list(path))
+
+    def _is_opened(self, value: object) -> bool:
+        """An object of the application that wraps a resource counts as one."""
+        if id(value) in self._paths or isinstance(value, (dict, *SEQUENCES)):
+            return False
+        parts = [value, *(parts_of(value) or {}).values()]
+        return any(id(part) not in self._paths and parts_of(part) is None and is_resource(part) for part in parts)
+
+    def _parts(self, parts: Parts, path: Path) -> list[Any]:
+        return [[self._encode(key), self._value(part, (*path, key))] for key, part in parts.items()]
+
+    def _value(self, value: Any, path: Path) -> list[Any]:
+        if id(value) in self._paths:
+            return ["at", self.path(self._paths[id(value)])]
+        if id(value) in self._numbers:
+            return ["same", self._numbers[id(value)]]
+        shell = self._shell(value)
+        if (shell is None and type(value) is not tuple) or self._is_separate(value):
+            with suppress(UnrecordableResult):
+                return self._within_room(self._encode(value), path)
+        if type(value) is tuple:
+            return ["tuple", [self._value(item, path) for item in value]]
+        if shell is None:
+            return self._lost(path, f"it is a {type(value).__name__}")
+        number = self._numbers[id(value)] = len(self._numbers)
+        return ["new", number, shell, self._parts(parts_of(value) or {}, path)]
+
+    def _within_room(self, written: Any, path: Path) -> list[Any]:
+        if (size := len(json.dumps(written))) > self._room:
+            return self._lost(path, f"the changes of one step exceed {MAX_CHARACTERS // 1024} KiB")
+        self._room -= size
+        return ["value", written]
+
+    def _lost(self, path: Path, why: str) -> list[Any]:
+        self.problems.append(f"{text_of(path)} cannot be stored: {why}")
+        return ["lost", self.problems[-1]]
+
+    def _new_in(self, value: object) -> dict[int, Container]:
+        return containers_in(value, lambda each: None if id(each) in self._paths else parts_of(each))
+
+    def _is_separate(self, value: object) -> bool:
+        return all(
+            self._uses[own] == 1 and self._paths.keys().isdisjoint(map(id, each.parts.values()))
+            for own, each in self._new_in(value).items()
+        )
+
+    def _shell(self, value: Any) -> Json | None:
+        """The container without its parts."""
+        kind = type(value)
+        if issubclass(kind, dict | list | set | deque):
+            (empty := copy.copy(value)).clear()
+            return {"empty": self._encode(empty)} if self._is_storable(empty) else None
+        bases = (base for base in kind.__mro__ if base not in (object, BaseModel, SimpleNamespace))
+        is_plain = all(base.__module__ in ("abc", "typing") or not is_library(base.__module__) for base in bases)
+        if not is_plain or parts_of(value) is None or hasattr(kind, "__del__"):
+            return None
+        return {"class": name_of(kind)} if Classes(*self._near).find(name_of(kind)) is kind else None
+
+    def _is_storable(self, value: object) -> bool:
+        try:
+            self._encode(value)
+        except UnrecordableResult:
+            return False
+        return True
+
+    def _encode(self, value: object) -> Any:
+        return encode(value, _WHAT, near=self._near)
+
+
+class EditReader:
+    """Its methods raise LookupError or InvalidInput if the objects or their classes no longer fit."""
+
+    def __init__(self, root: Parts, near: list[object], stop: Callable[[str], NoReturn]) -> None:
+        self._root = root
+        self._near = near
+        self._stop = stop
+        self._new: dict[int, object] = {}
+
+    def apply(self, edits: list[Json]) -> list[object]:
+        """Returns the edited containers."""
+        # An edit may move the objects to which later paths refer.
+        resolved = [(self.at(each["at"]), self._decode(each["remove"]), self._parts(each["assign"])) for each in edits]
+        for holder, removed, assigned in resolved:
+            for key in removed:
+                remove(holder, key)
+            for key, part in assigned:
+                put(holder, key, part)
+        return [holder for holder, _, _ in resolved]
+
+    def at(self, path: Any) -> Any:
+        return find(self._root, self._decode(path))
+
+    def _parts(self, written: list[Any]) -> list[tuple[Any, Any]]:
+        return [(self._decode(key), self._value(part)) for key, part in written]
+
+    def _value(self, written: list[Any]) -> Any:
+        match written:
+            case ["at", path]:
+                return self.at(path)
+            case ["value", encoded]:
+                return self._decode(encoded)
+            case ["same", number]:
+                return self._new[number]
+            case ["tuple", items]:
+                return tuple(map(self._value, items))
+            case ["new", number, shell, parts]:
+                self._new[number] = self._decode(shell["empty"]) if "empty" in shell else self._bare(shell["class"])
+                for key, part in self._parts(parts):
+                    put(self._new[number], key, part)
+                return self._new[number]
+        return Lost(lambda: self._stop(written[1]))
+
+    def _bare(self, name: str) -> object:
+        if (kind := Classes(*self._near).find(name)) is None:
+            raise LookupError(name)
+        return bare(kind)
+
+    def _decode(self, written: Any) -> Any:
+        return decode(written, _WHAT, near=self._near)

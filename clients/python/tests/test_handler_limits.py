@@ -1,0 +1,85 @@
+"""A time limit of asyncio around a handler's waits takes one branch, and the same one as without suspensions."""
+
+import asyncio
+import random
+
+import anyio
+import pytest
+
+from muster import Agent, Context
+from muster.testing import World
+
+HOUR = 3600
+
+
+async def within(form: str, limit: float, waits: list[int], context: Context) -> None:
+    async def work() -> None:
+        for number, hours in enumerate(waits):
+            await context.sleep(f"wait {number}", hours * HOUR)
+            await context.once(f"note {number}", str)
+
+    if form == "wait_for":
+        await asyncio.wait_for(work(), limit)
+    elif form == "gather":
+        await asyncio.wait_for(asyncio.gather(work(), context.sleep("other", 60)), limit)
+    elif form == "later":
+        working = asyncio.create_task(work())
+        await context.once("meanwhile", str)
+        await context.once("and then", str)
+        await asyncio.wait_for(working, limit)
+    elif form == "anyio":
+        with anyio.fail_after(limit):
+            async with anyio.create_task_group() as group:
+                group.start_soon(lambda _: work(), None)
+    else:
+        tasks = [asyncio.create_task(work()), asyncio.create_task(asyncio.sleep(limit))]
+        _, (loser,) = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        loser.cancel()
+        if loser is tasks[0]:
+            raise TimeoutError
+
+
+def test_generated_limits(muster_world: World) -> None:
+    agent = Agent("shop", concurrency=20)
+    effects: list[tuple[str, str]] = []
+
+    @agent.capability
+    async def order(form: str, waits: list[int], context: Context) -> None:
+        try:
+            await within(form, 3.5 * HOUR, waits, context)
+            await context.once("ship", effects.append, (context.id, "shipped"))
+        except TimeoutError:
+            await context.once("refund", effects.append, (context.id, "refunded"))
+        await context.sleep("survey", 24 * HOUR)
+
+    muster_world.start(agent)
+    draw = random.Random(1)
+    expected = []
+    for form in ["wait_for", "gather", "anyio", "race", "later"] * 2:
+        waits = draw.choices([1, 2, 4], k=draw.randint(1, 2))
+        task = muster_world.client.submit("order", {"form": form, "waits": waits})
+        expected.append((task, "shipped" if sum(waits) < 3.5 else "refunded"))
+    for task, _ in expected:
+        muster_world.result(task)
+    assert sorted(effects) == sorted(expected)
+
+
+@pytest.mark.parametrize("reacts", [False, True])
+def test_a_retry_has_a_new_limit_unless_the_handler_has_acted_on_it(muster_world: World, reacts: bool) -> None:
+    agent = Agent("shop")
+    effects: list[str] = []
+
+    @agent.capability
+    async def order(context: Context) -> None:
+        try:
+            await within("wait_for", 2 * HOUR, [3], context)
+        except TimeoutError:
+            if reacts:
+                await context.once("refund", effects.append, "refunded")
+            raise
+        effects.append("shipped")
+
+    muster_world.start(agent)
+    muster_world.client.submit("order")
+    muster_world.advance(24 * HOUR)
+    assert effects == ["refunded" if reacts else "shipped"]
