@@ -55,6 +55,11 @@ export class TcpProxy {
     return this.#pairs.size;
   }
 
+  /** What the target has sent on the current connections. */
+  get receivedBytes(): number {
+    return [...this.#pairs].reduce((sum, { far }) => sum + far.bytesRead, 0);
+  }
+
   /** Resets the current connections. New ones are still accepted. */
   cut(): void {
     for (const { near, far } of [...this.#pairs]) {

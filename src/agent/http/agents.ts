@@ -30,7 +30,7 @@ import { failedWith, reportedFailure } from '../../features/tasks/attempts/settl
 import { settleFor, settleForDeps } from '../../features/tasks/attempts/settle-on-behalf.js';
 import { reportsOf } from '../../features/tasks/bus-only/reports.js';
 import type { Task } from '../../features/tasks/contract.js';
-import { LeaseLost, Suspended, TaskNotFound } from '../../features/tasks/errors.js';
+import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import { removeFromRegistry } from '../../features/tasks/recovery/remove-agent.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
 import type { RunningAttempt } from '../../features/tasks/store-types.js';
@@ -39,6 +39,7 @@ import type { HttpTask } from '../../manager/on-behalf/claimed-task.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { acquireMark } from '../attempt/untrusted.js';
 import { bindReturns, declareAgentQueues } from '../intake/agent-queues.js';
+import { type AttemptTask, AttemptTasks } from './attempt-tasks.js';
 import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt, type ReleaseOptions } from './locks.js';
@@ -73,6 +74,7 @@ export class HttpAgents {
   readonly #instance: Instance;
   readonly #claims: HttpClaims;
   readonly #locks: HttpLocks;
+  readonly #attemptTasks: AttemptTasks;
   readonly #budgets: HttpBudgets;
   readonly #replicas: Replicas;
 
@@ -81,6 +83,7 @@ export class HttpAgents {
     const polls = new QueuePolls(instance);
     this.subscriptions = new HttpSubscriptions(instance, polls);
     this.#requests = new HttpRequests(instance, polls);
+    this.#attemptTasks = new AttemptTasks(instance.ports);
     this.#budgets = new HttpBudgets(instance);
     this.#claims = new HttpClaims(instance, this.#leaseMs);
     this.#replicas = new Replicas(instance.ports.agents, this.#leaseMs);
@@ -306,10 +309,9 @@ export class HttpAgents {
   }
 
   /** Returns a task that this agent runs or has run, and may therefore report usage for. Throws LEASE_LOST. */
-  async ran({ agent, task: id }: AttemptRef): Promise<Task> {
+  async ran({ agent, task: id, token }: AttemptRef): Promise<Task> {
     const { tasks } = this.#instance.ports;
-    const task = await tasks.find(id);
-    if (task === undefined) throw TaskNotFound(id);
+    const { task } = await this.#attemptTasks.read(id, token);
     const hasRun =
       isHttpInstanceOf(task.agent, agent) ||
       (await tasks.history(id)).some((past) => isHttpInstanceOf(past.agent, agent));
@@ -411,17 +413,16 @@ export class HttpAgents {
    * Returns the task of an attempt that this agent holds. Checks the agent as well as the token, since a token can be
    * guessed. Throws TASK_NOT_FOUND or LEASE_LOST.
    */
-  async #held(attempt: AttemptRef): Promise<LockingAttempt> {
+  async #held(attempt: AttemptRef): Promise<LockingAttempt & AttemptTask> {
     const { agent, task: id, token } = attempt;
     const { tasks } = this.#instance.ports;
-    const task = await tasks.find(id);
-    if (task === undefined) throw TaskNotFound(id);
+    const { task, message } = await this.#attemptTasks.read(id, token);
     const holder = task.agent;
     if (!isOwn(holder, attempt) || (await tasks.token(id, holder)) !== token) {
       this.#instance.emitter.emit('task.stale', { task: id, capability: task.capability, agent });
       throw LeaseLost(id);
     }
-    return { task, holder, token };
+    return { task, message, holder, token };
   }
 
   /**

@@ -12,12 +12,13 @@ import { type Spender, spenderOf } from '../../features/costs/rules.js';
 import type { Instance } from '../../features/instance.js';
 import { BudgetPolicy, type BudgetStop, type ReservationRequest } from '../../features/tasks/budget/policy.js';
 import type { RequestAccount } from '../../features/tasks/budget/requests.js';
-import type { Task, TaskMessage } from '../../features/tasks/contract.js';
+import type { Task } from '../../features/tasks/contract.js';
 import { LeaseLost, Suspended } from '../../features/tasks/errors.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
+import type { AttemptTask } from './attempt-tasks.js';
 import type { LockingAttempt } from './locks.js';
 
-export interface HttpAttempt extends LockingAttempt {
+export interface HttpAttempt extends LockingAttempt, AttemptTask {
   settle(this: void, end: AttemptEnd): Promise<void>;
 }
 
@@ -65,7 +66,7 @@ const spenderFor = ({ spender }: HttpPayer, { model, step }: HttpUsage): Spender
 
 export function budgetPolicyFor(
   instance: Instance,
-  { task, token, holder }: LockingAttempt,
+  { task, message, token, holder }: HttpAttempt,
   drain?: () => Promise<void>,
 ): BudgetPolicy {
   const { tasks } = instance.ports;
@@ -75,7 +76,7 @@ export function budgetPolicyFor(
     capsCompensation: defaultsAt(task.defaults ?? BASE_LEVEL).capsCompensationModels,
     drain,
     attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
-    lineage: async () => JSON.parse((await tasks.body(task.id)) ?? '{}') as TaskMessage,
+    lineage: () => message,
     checkRunning: async () => {
       if ((await tasks.token(task.id, holder)) !== token) throw LeaseLost(task.id);
     },

@@ -28,6 +28,7 @@ const BY_ID = [
   'addToolError',
   'approve',
   'body',
+  'findWithBody',
   'cancel',
   'resetFailureCount',
   'answerKeys',

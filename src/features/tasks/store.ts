@@ -215,6 +215,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   review(purge?: Purge): AsyncIterable<Reviewed>;
 
   find(id: string): Promise<Task | undefined>;
+  /** Like find(), for a caller that has the message body. A store may use that one instead of reading its own. */
+  findWithBody(id: string, body: string): Promise<Task | undefined>;
   /** The stored task into which the submission with this id was merged. See SubmitContext.mergeDigest. */
   survivorOf(id: string): Promise<string | undefined>;
   /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */

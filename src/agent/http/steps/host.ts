@@ -45,6 +45,7 @@ export class RemoteHost implements Host {
   readonly traceparent: string;
   readonly root: string;
   readonly task: Task;
+  /** Without the input. */
   readonly message: TaskMessage;
   /** The origin of its subtasks. */
   readonly origin: Origin;
@@ -69,13 +70,7 @@ export class RemoteHost implements Host {
 
   /** Rejects with LEASE_LOST. */
   static async open(request: HostRequest): Promise<RemoteHost> {
-    const { instance } = request.client;
-    const [running, body] = await Promise.all([
-      httpAgentsOf(instance).running(request.attempt),
-      instance.ports.tasks.body(request.attempt.task),
-    ]);
-    if (body === undefined) throw LeaseLost(running.task.id);
-    return new RemoteHost(request, running, JSON.parse(body) as TaskMessage);
+    return new RemoteHost(request, await httpAgentsOf(request.client.instance).running(request.attempt));
   }
 
   /** For an attempt that may have ended. The caller must check that it was this agent's. Rejects with LEASE_LOST. */
@@ -85,11 +80,11 @@ export class RemoteHost implements Host {
     const [task, body] = await Promise.all([tasks.find(id), tasks.body(id)]);
     if (task === undefined || body === undefined || !isHttpInstanceOf(holder, agent)) throw LeaseLost(id);
     const settle = () => Promise.reject(LeaseLost(id));
-    return new RemoteHost(request, { task, holder, token, settle }, JSON.parse(body) as TaskMessage);
+    return new RemoteHost(request, { task, message: JSON.parse(body) as TaskMessage, holder, token, settle });
   }
 
-  private constructor({ client, attempt, origin }: HostRequest, running: HttpAttempt, message: TaskMessage) {
-    const { task, settle } = running;
+  private constructor({ client, attempt, origin }: HostRequest, running: HttpAttempt) {
+    const { task, message, settle } = running;
     const { id, traceparent = '', root = task.run } = task;
     const { token } = attempt;
     this.#settleAttempt = settle;

@@ -466,6 +466,10 @@ class MemoryTaskStore implements TaskStore {
     return asked === undefined ? undefined : JSON.parse(asked);
   }
 
+  findWithBody(id: string): ReturnType<TaskStore['find']> {
+    return this.find(id);
+  }
+
   async body(id: string): Promise<string | undefined> {
     return this.#model.tasks.get(id)?.task.body;
   }

@@ -271,6 +271,8 @@ export function taskQueries(connection: TaskConnection) {
     find,
     runTasks,
     readers: (run: string): Promise<readonly string[]> => query('readers', () => redis.zrange(keys.kept(run), 0, '-1')),
+    findWithBody: (id: string, body: string) => query('findWithBody', () => reader.loadWithBody(id, body)),
+
     runningAttempt: batched(PAGE, (ids: readonly string[]) =>
       query('runningAttempt', () => reader.runningAttempts(ids)),
     ),

@@ -32,6 +32,14 @@ export class TaskReader {
     });
   }
 
+  async loadWithBody(id: string, body: string): Promise<Task | undefined> {
+    const keys = this.#keys;
+    const [stored] = await this.#read([id], (pipeline) => pipeline.exists(keys.body(id)).get(keys.outcome(id)));
+    if (stored === undefined) return undefined;
+    const [hasBody, outcome] = stored.bodies as [number, string | null];
+    return toTask(id, { ...stored, body: hasBody ? body : null, outcome });
+  }
+
   async outline(ids: readonly string[]): Promise<Outline[]> {
     const sizes = (pipeline: ChainableCommander, id: string): ChainableCommander =>
       pipeline.strlen(this.#keys.body(id)).strlen(this.#keys.outcome(id));
