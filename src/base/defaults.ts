@@ -18,6 +18,8 @@ const SINCE = {
   exactLiveCommit: '0.3',
   declaredEnvironments: '0.3',
   nodesOutlastFailure: '0.3',
+  refusalEndsGraph: '0.3',
+  countsGraphSteps: '0.3',
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',
   namesPerTenant: '0.3',

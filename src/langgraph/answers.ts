@@ -39,6 +39,8 @@ export function answerOf(question: Interrupt, decision: Decision): Answer {
     const verdict = approved ? { type: 'approve' } : { type: 'reject', ...(comment && { message: comment }) };
     return { value: { decisions: calls.map(() => verdict) } };
   }
+  if (calls !== undefined && decision.approved && [Object(decision.data).decisions].flat().some(hasIgnoredEdit))
+    return { problem: "only the type 'edit' changes a call" };
   const schema = jsonSchemaOf(question);
   const candidates = candidatesOf(decision, schema?.type === 'boolean');
   if (schema === undefined) return { value: candidates[0] };
@@ -46,6 +48,17 @@ export function answerOf(question: Interrupt, decision: Decision): Answer {
   const fitting = candidates.findIndex((value) => problemsOf(value).length === 0);
   return fitting < 0 ? { problem: problemsOf(candidates[0]).join('; ') } : { value: candidates[fitting] };
 }
+
+/** Whether the question declares an answer that means no. */
+export function expectsRefusal(question: Interrupt): boolean {
+  if (reviewedCalls(question) !== undefined) return true;
+  const schema = jsonSchemaOf(question);
+  return schema !== undefined && compileSchema(JSON.stringify(schema))(false).length === 0;
+}
+
+/** The middleware would ignore the new arguments, and run the original call. */
+const hasIgnoredEdit = (verdict: Record<string, unknown> | undefined): boolean =>
+  verdict?.type === 'approve' && (verdict.args ?? verdict.editedAction) !== undefined;
 
 /** The tool calls of a question of LangChain's humanInTheLoopMiddleware, which needs a decision for each. */
 function reviewedCalls({ value }: Interrupt): unknown[] | undefined {

@@ -1,20 +1,33 @@
 // The checkpointer for one attempt of a task. It retries while the store is unavailable, and reports the end of each
 // node.
 import type { RunnableConfig } from '@langchain/core/runnables';
-import { type CheckpointTuple, ERROR, INTERRUPT, type PendingWrite, RESUME } from '@langchain/langgraph-checkpoint';
+import { GraphRecursionError } from '@langchain/langgraph';
+import {
+  type CheckpointTuple,
+  ERROR,
+  INTERRUPT,
+  type PendingWrite,
+  RESUME,
+  SCHEDULED,
+} from '@langchain/langgraph-checkpoint';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { openGraphThread } from '../agent/durable/graph-thread.js';
 import { untilStored } from '../base/async/retry-call.js';
 import { NonRetryableError } from '../base/errors/retry-errors.js';
 import type { GraphSpec } from './invoke.js';
+import { type ChainStart, startedNode } from './namespaces.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { removedNode } from './removed-nodes.js';
 import { MusterSaver } from './saver.js';
+import type { StepLimits } from './step-limits.js';
 import type { Takeover } from './takeovers.js';
+import { FAILED_CALL } from './tool-calls.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
 const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
 const NO_WRITES = '__no_writes__';
+/** Precedes the key of a note, in place of a task id. The channel is SCHEDULED, since only special ones are replaced. */
+const NOTE = '#note ';
 
 const namespaceOf = ({ configurable }: RunnableConfig): string => configurable?.checkpoint_ns ?? '';
 const inNamespace = ({ configurable }: RunnableConfig, checkpoint_ns: string): RunnableConfig => ({
@@ -31,6 +44,25 @@ export class AttemptSaver extends MusterSaver {
   #prefix = '';
   /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
   readonly namespaces = new Set<string>();
+  /** Muster's own data about the current step of the root graph. */
+  readonly notes = new Map<string, unknown>();
+  /** Those of the current invocation. */
+  limits: StepLimits | undefined;
+  #root: RunnableConfig | undefined;
+  #writing = 0;
+  /** The ids of the nodes that have begun, and whose writes have not arrived. */
+  readonly #begun = new Set<string>();
+  /** Add it to the callbacks of the graph. */
+  readonly observer = {
+    name: 'MusterSaverObserver',
+    awaitHandlers: true,
+    handleChainStart: (...start: ChainStart): void => {
+      const id = startedNode(...start)
+        ?.split(':')
+        .at(-1);
+      if (id !== undefined) this.#begun.add(id);
+    },
+  };
 
   constructor(context: Attempt, asks: RecordedAsks) {
     // The thread has the id of its task, which no other tenant shares.
@@ -50,6 +82,15 @@ export class AttemptSaver extends MusterSaver {
     this.#takeover = takeover;
   }
 
+  get isWriting(): boolean {
+    return this.#writing > 0;
+  }
+
+  async note(key: string, value: unknown): Promise<void> {
+    this.notes.set(key, value);
+    await this.#untilStored(() => super.putWrites(this.#root!, [[SCHEDULED, value]], NOTE + key));
+  }
+
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
     this.namespaces.add(namespaceOf(config));
     const found = await super.getTuple(this.#toStored(config));
@@ -63,23 +104,41 @@ export class AttemptSaver extends MusterSaver {
       if (found !== undefined) await this.#discardAnswersOf(found);
       this.#takeover.add(namespaceOf(config));
     }
+    if (found?.metadata !== undefined) this.limits?.onLoaded(namespaceOf(config), found.metadata);
+    if (found !== undefined && namespaceOf(config) === '' && this.#root === undefined) this.#enter(found);
     if (found !== undefined) found.config = this.#fromStored(found.config);
     if (found?.parentConfig !== undefined) found.parentConfig = this.#fromStored(found.parentConfig);
     return found;
   }
 
-  override async put(...[config, ...rest]: Parameters<MusterSaver['put']>): ReturnType<MusterSaver['put']> {
-    const stored = await this.#untilStored(() => super.put(this.#toStored(config), ...rest));
+  override async put(
+    ...[config, checkpoint, metadata, versions]: Parameters<MusterSaver['put']>
+  ): ReturnType<MusterSaver['put']> {
+    const { recursionLimit } = config;
+    const counted = this.limits ? this.limits.counted(namespaceOf(config), metadata, recursionLimit) : metadata;
+    const parent = this.#toStored(config);
+    // An entrypoint begins before its checkpoint is stored.
+    if (namespaceOf(config) === '')
+      this.#enter({ config: { configurable: { ...parent.configurable, checkpoint_id: checkpoint.id } } });
+    const stored = await this.#untilStored(() => super.put(parent, checkpoint, counted ?? metadata, versions));
+    if (counted === undefined)
+      throw new GraphRecursionError(
+        `Recursion limit of ${recursionLimit} reached. Next: raise recursionLimit, or replay the task to allow as many steps again.`,
+        { lc_error_code: 'GRAPH_RECURSION_LIMIT' },
+      );
     // The graph got further than in all earlier attempts, so their failures no longer count.
-    if (rest[1].source === 'loop' && this.#context.attempt > 1 && !this.#hasProgressed) {
+    if (metadata.source === 'loop' && this.#context.attempt > 1 && !this.#hasProgressed) {
       this.#hasProgressed = true;
       this.#context.resetFailureCount();
     }
     return this.#fromStored(stored);
   }
 
-  override async putWrites(...[config, writes, taskId, path]: Parameters<MusterSaver['putWrites']>): Promise<void> {
+  override async putWrites(...[config, given, taskId, path]: Parameters<MusterSaver['putWrites']>): Promise<void> {
+    const writes = given.map((write): PendingWrite => (write[1] === FAILED_CALL ? [ERROR, 'A tool failed.'] : write));
     const has = (channel: string): boolean => writes.some(([written]) => written === channel);
+    // After a failure, LangGraph reports the nodes that maxConcurrency has delayed as finished.
+    if (!this.#begun.delete(taskId) && has(NO_WRITES)) return;
     const end = has(ERROR) ? 'failed' : has(INTERRUPT) ? 'interrupted' : 'completed';
     await this.#asks.onNodeEnd(taskId, end);
     // A node may fail or be aborted after it has written its state and before it has triggered its successors.
@@ -89,6 +148,12 @@ export class AttemptSaver extends MusterSaver {
     const isSilent = end === 'completed' && Boolean(path) && writes.every(([channel]) => channel === RESUME);
     const stored: PendingWrite[] = isSilent ? [...kept, [NO_WRITES, null]] : kept;
     await this.#untilStored(() => super.putWrites(this.#toStored(config), stored, taskId, path));
+  }
+
+  #enter({ config, pendingWrites = [] }: Pick<CheckpointTuple, 'config' | 'pendingWrites'>): void {
+    this.#root = config;
+    this.notes.clear();
+    for (const [id, , value] of pendingWrites) if (id.startsWith(NOTE)) this.notes.set(id.slice(NOTE.length), value);
   }
 
   /** The questions go first: a stored question without the answers before it would pass its answer to one of those. */
@@ -114,6 +179,7 @@ export class AttemptSaver extends MusterSaver {
     const { client, signal } = this.#context;
     const { emitter, ports } = client.instance;
     const options = { what: 'store the state of a graph', emitter, clock: ports.clock, isOver: () => signal.aborted };
-    return untilStored(options, call);
+    this.#writing += 1;
+    return untilStored(options, call).finally(() => (this.#writing -= 1));
   }
 }

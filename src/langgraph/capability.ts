@@ -37,8 +37,8 @@ export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> exten
  * of it that the `output` schema names.
  *
  * interrupt() waits for a person without holding a slot. It returns the approver's data or note, true if there is
- * neither, or false after a refusal. The graph may be compiled with or without a checkpointer: each task gets a
- * MusterSaver.
+ * neither, or false after a refusal. With defaults 0.3, a refusal ends the task unless `responseSchema` allows false.
+ * The graph may be compiled with or without a checkpointer: each task gets a MusterSaver.
  */
 export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,

@@ -27,6 +27,8 @@ export interface QuestionWatcher {
   readonly owners: Owners | undefined;
   /** A slow branch may cause this call after its graph has stopped. */
   onConcurrent(): void;
+  /** A node has called interrupt(). Its calls are numbered from 0. */
+  onInterrupt(namespace: string, number: number): void;
 }
 
 /** Equal for two moments if no timer or I/O has completed between them. */
@@ -109,6 +111,7 @@ function enter(outer: Scope): Scope {
         onQuestion(node, watcher);
         watcher.owners?.set(key, branch);
       }
+      if (counter === 'interruptCounter') watcher.onInterrupt(configurable?.checkpoint_ns, number);
     });
   return { watcher, node, branch: '' };
 }

@@ -5,6 +5,7 @@ import { NotSupported } from '../base/errors/errors.js';
 import { CONCURRENT, concurrentQuestions, type QuestionWatcher, watchQuestions } from './concurrent-questions.js';
 import { type ModelMeter, modelsHooked } from './meter.js';
 import type { MusterSaver } from './saver.js';
+import { toolNodesHooked } from './tool-calls.js';
 
 /** What `compile()` returns. */
 export interface Graph {
@@ -78,7 +79,7 @@ export async function invokeGraph(
   graph.checkpointer = checkpointer;
   // With other stream options, invoke() returns the chunks of the last invocation instead of the final state.
   const options = { ...spec.config, ...config, streamMode: 'values', subgraphs: false };
-  await modelsHooked;
+  await Promise.all([modelsHooked, toolNodesHooked]);
   // The attempt may have begun in the async context of another graph's node. LangGraph would run it as a subgraph.
   const invoked = AsyncLocalStorageProviderSingleton.getInstance().run(undefined, () =>
     watchQuestions(watcher, () => graph.invoke(input, options)),

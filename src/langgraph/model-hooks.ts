@@ -179,7 +179,7 @@ function wrap(owner: object, name: string, wrapper: (method: Method) => Method):
 }
 
 /** Wrapped in a string, because the build would rewrite import() to require(). */
-const importModule = new Function('name', 'return import(name)') as (name: string) => Promise<unknown>;
+export const importModule = new Function('name', 'return import(name)') as (name: string) => Promise<unknown>;
 
 type Build = readonly [typeof chatModels, typeof textModels, typeof managers, typeof callers];
 

@@ -7,14 +7,18 @@ import { markHandled } from '../base/async/mark-handled.js';
 import { NonRetryableError } from '../base/errors/retry-errors.js';
 import { digestOf } from '../base/json/digest.js';
 import { changedReadings, replaceReadings } from '../base/time/readings.js';
+import { QuestionRefused } from '../features/graphs/errors.js';
 import { type Asked, questionOf, type StepEntry } from '../features/workflows/history.js';
-import { answerOf, dataSchemaOf, keyOf, textOf } from './answers.js';
+import { answerOf, dataSchemaOf, expectsRefusal, keyOf, textOf } from './answers.js';
+import type { AttemptSaver } from './attempt-saver.js';
 import type { Question } from './invoke.js';
 import { GRAPH_STEP, type GraphSteps } from './steps.js';
 
 export interface Answered {
   readonly question: Question;
   readonly value: unknown;
+  /** The reason of a refusal that the question does not expect. */
+  readonly refusal?: string;
 }
 
 interface Request {
@@ -23,7 +27,11 @@ interface Request {
   answer?: Answered;
 }
 
-const positionOf = ({ id }: Question): string => `${GRAPH_STEP}question:${id}/`;
+const QUESTION_STEP = `${GRAPH_STEP}question:`;
+/** A note: a refusal of this question has ended the task. */
+const REFUSED = 'refused ';
+
+const positionOf = ({ id }: Question): string => `${QUESTION_STEP}${id}/`;
 /** A different question at the same position is a different request. */
 const ownNameOf = (question: Question): string => positionOf(question) + digestOf(textOf(question));
 
@@ -32,12 +40,14 @@ const ADVICE = 'compute what varies, such as the time, in an earlier node or in 
 export class Questions {
   readonly #steps: GraphSteps;
   readonly #context: Context;
+  readonly #saver: AttemptSaver;
   /** The questions that have not been withdrawn, by the name of their step. */
   readonly #requests = new Map<string, Request>();
   /** By the own name of a question: the decided step that asked it at an earlier time. */
   readonly #decided = new Map<string, { readonly name: string; readonly asked: Asked }>();
 
-  constructor(steps: GraphSteps, context: Context) {
+  constructor(steps: GraphSteps, context: Context, saver: AttemptSaver) {
+    this.#saver = saver;
     this.#steps = steps;
     this.#context = context;
   }
@@ -49,7 +59,11 @@ export class Questions {
     await this.#withdraw((name) => !asked.has(name) && questions.some((each) => name.startsWith(positionOf(each))));
     for (const [name, question] of asked) if (!this.#requests.has(name)) this.#request(question);
     await (await this.#steps.open()).caughtUp();
+    // Any answer runs all interrupted nodes, and a refused one might no longer ask.
+    for (const [name, { id }] of asked)
+      if (this.#saver.notes.has(REFUSED + id)) await this.#steps.whileStopped(this.#requests.get(name)!.answered);
     const given = [...asked.keys()].flatMap((name) => this.#requests.get(name)!.answer ?? []);
+    await this.#requireNoRefusal(given);
     // Until then, a node that receives its earlier answers again may still be on the way to its open question.
     if (given.length === 0) await this.#withdraw((name) => !asked.has(name));
     return given;
@@ -103,6 +117,25 @@ export class Questions {
     await this.#drop(question, problem);
   }
 
+  /** By the id of each decided question: whether its latest decision is an approval. */
+  async decisions(): Promise<Map<string, boolean>> {
+    const { steps } = (await this.#steps.open()).progress;
+    const decided = [...steps.values()].filter(({ name }) => name.startsWith(QUESTION_STEP));
+    return new Map(
+      decided.map(({ name, output }) => [name.slice(QUESTION_STEP.length).split('/')[0]!, output === true]),
+    );
+  }
+
+  /** Code that expects no refusal could ignore or misread it. A replay asks again. */
+  async #requireNoRefusal(given: readonly Answered[]): Promise<void> {
+    const refused = given.filter(({ refusal }) => refusal !== undefined);
+    const [first] = refused;
+    if (first === undefined) return;
+    for (const { question } of refused) await this.#saver.note(REFUSED + question.id, true);
+    await (await this.#steps.open()).repeat(refused.map(({ question }) => this.#nameOf(question)));
+    throw QuestionRefused(keyOf(first.question), first.refusal!);
+  }
+
   /** The questions without a step of their own, each with the decisions that were made at its position. */
   async #changed(questions: readonly Question[]): Promise<[Question, StepEntry[]][]> {
     const { steps, waits } = (await this.#steps.open()).progress;
@@ -126,22 +159,25 @@ export class Questions {
   }
 
   #request(question: Question): void {
-    const answered = this.#fittingValue(question).then((value) => {
-      request.answer = { question, value };
+    const answered = this.#fittingAnswer(question).then((answer) => {
+      request.answer = answer;
     });
     const request: Request = { answered: markHandled(answered) };
     this.#requests.set(this.#nameOf(question), request);
   }
 
-  async #fittingValue(question: Question): Promise<unknown> {
+  async #fittingAnswer(question: Question): Promise<Answered> {
     const schema = dataSchemaOf(question);
     const options = { question: textOf(question), ...(schema && { schema }) };
     const own = ownNameOf(question);
     const step = { ...decisionStep(own, keyOf(question), options), ...this.#decided.get(own) };
     const execution = await this.#steps.open();
     for (;;) {
-      const answer = answerOf(question, await execution.begin(step));
-      if ('value' in answer) return answer.value;
+      const decision = await execution.begin(step);
+      if (!decision.approved && this.#context.client.marks.defaults.refusalEndsGraph && !expectsRefusal(question))
+        return { question, value: false, refusal: decision.comment ?? decision.outcome };
+      const answer = answerOf(question, decision);
+      if ('value' in answer) return { question, value: answer.value };
       const release = execution.hold();
       await this.#drop(question, answer.problem).finally(release);
     }

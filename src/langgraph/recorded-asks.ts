@@ -83,6 +83,7 @@ export class RecordedAsks {
     const { named, input, options, signal } = call;
     signal?.throwIfAborted();
     checkJson(input, `The input of '${named.name}'`);
+    this.#context.calls.graph?.beforeEffect(`ask('${named.name}')`);
     const run = this.#runOf(call);
     // A call within once() or a tool is not made again, so it has no position or count among those of the node.
     const { scopeKey, step } = this.#context.calls;

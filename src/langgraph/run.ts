@@ -16,11 +16,14 @@ import { AttemptSaver } from './attempt-saver.js';
 import { concurrentQuestions, type QuestionWatcher } from './concurrent-questions.js';
 import { setHost } from './contexts.js';
 import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
+import { callingNode } from './namespaces.js';
 import { NodeLog } from './node-log.js';
 import { GraphOutput } from './output.js';
 import { type Answered, Questions } from './questions.js';
 import { RecordedAsks } from './recorded-asks.js';
+import { Refusals } from './refusals.js';
 import { RunningNodes } from './running-nodes.js';
+import { StepLimits } from './step-limits.js';
 import { GraphSteps } from './steps.js';
 import type { Custody } from './takeovers.js';
 
@@ -36,10 +39,13 @@ export class GraphRun {
   readonly #output: GraphOutput;
   /** Undefined if questions are compared after every answer. */
   readonly #custody: Custody | undefined;
-  readonly #watcher: QuestionWatcher;
+  readonly #watcher: Omit<QuestionWatcher, 'onInterrupt'>;
   /** Rejects when concurrent code has asked questions. */
   readonly #refused: Promise<never>;
   #isRefused = false;
+  /** That of the current invocation. */
+  #refusals: Refusals | undefined;
+  readonly #nodes: RunningNodes | undefined;
   readonly #control = new RunControl();
   /**
    * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
@@ -55,13 +61,22 @@ export class GraphRun {
     this.#custody = custody;
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
-    this.#questions = new Questions(steps, context);
+    this.#questions = new Questions(steps, context, this.#saver);
     this.#log = new NodeLog(context, steps);
     this.#output = new GraphOutput(context, this.#log, spec.stream, (namespace) =>
       this.#saver.namespaces.has(namespace),
     );
     context.calls.findRun = () => this.#output.currentRun;
-    setHost(this.#control, { context, asks });
+    const { nodesOutlastFailure } = context.client.marks.defaults;
+    this.#nodes = nodesOutlastFailure ? new RunningNodes(context, this.#saver) : undefined;
+    context.calls.graph = {
+      isWorking: () => this.#nodes?.isWorking === true,
+      waitFor: (wait) => this.#nodes?.waitFor(wait),
+      beforeEffect: (effect) => this.#refusals?.beforeEffect(callingNode(), effect),
+    };
+    // LangGraph numbers the tasks of a node, and the code of once() is not repeated with it.
+    const recordsToolCalls = () => nodesOutlastFailure && context.calls.node !== undefined;
+    setHost(this.#control, { context, asks, recordsToolCalls });
     let refuse!: (error: Error) => void;
     this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
     this.#watcher = {
@@ -124,7 +139,8 @@ export class GraphRun {
     const given = await this.#questions.ask(questions);
     if (given.length > 0) return this.#resume(given);
     await Promise.race([this.#questions.answered(), this.#refused]);
-    if (this.#custody !== undefined) return this.#resume(await this.#questions.ask(questions));
+    const answers = await this.#questions.ask(questions);
+    if (this.#custody !== undefined) return this.#resume(answers);
     this.#saver.discardAnswers(new Set());
     return this.#askAgain();
   }
@@ -179,8 +195,19 @@ export class GraphRun {
       else this.#delivered.delete(id);
   }
 
+  /** Prepares the next invocation for the decisions that have been made. */
+  async #applyDecisions(): Promise<Refusals> {
+    const decisions = await this.#questions.decisions();
+    if (this.#context.client.marks.defaults.countsGraphSteps) this.#saver.limits = new StepLimits(decisions.size);
+    const refused = [...decisions.keys()].filter((id) => !decisions.get(id));
+    this.#refusals = new Refusals(this.#saver, refused);
+    this.#refusals.check();
+    return this.#refusals;
+  }
+
   async #invoke(input: unknown): Promise<Invocation> {
     if (this.#isRefused) throw concurrentQuestions();
+    const refusals = await this.#applyDecisions();
     const { id, signal } = this.#context;
     const abort = new AbortController();
     const off = onAbort(signal, (reason) => abort.abort(reason));
@@ -193,14 +220,16 @@ export class GraphRun {
         control: this.#control,
         ...(this.#spec.stream && { writer: this.#context.emit }),
       };
-      const { nodesOutlastFailure } = this.#context.client.marks.defaults;
-      const callbacks = [this.#output, ...(nodesOutlastFailure ? [new RunningNodes(this.#context)] : [])];
-      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, this.#watcher);
+      const callbacks = [this.#output, this.#saver.observer, refusals, this.#nodes ?? []].flat();
+      const watcher = { ...this.#watcher, onInterrupt: refusals.onInterrupt.bind(refusals) };
+      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, watcher);
       if (this.#isRefused) throw concurrentQuestions();
+      refusals.check();
       return invocation;
     } catch (error) {
       // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.
       abort.abort(error);
+      refusals.check();
       throw error;
     } finally {
       off();

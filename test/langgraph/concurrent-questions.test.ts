@@ -21,7 +21,7 @@ interface Desk {
   pay(who: string, answer: unknown): string;
 }
 
-const ask = (who: string): unknown => interrupt(`Pay ${who}?`);
+const ask = (who: string): unknown => interrupt(`Pay ${who}?`, { responseSchema: z.boolean().or(z.string()) });
 const inNode = (body: () => Promise<unknown>) => parallel({ body: () => body().then(() => ({})) });
 const forAll = (desk: Desk, asks: (who: string) => unknown) => () =>
   Promise.all(
@@ -54,6 +54,7 @@ const RACING: Record<string, (desk: Desk) => Graph> = {
 };
 
 const ORDERED: Record<string, (desk: Desk) => Graph> = {
+  'tools that ask immediately': (desk) => toolNode(async (who) => desk.pay(who, ask(who))),
   'a loop beside other work': (desk) => {
     const loop = async () => {
       for (const who of NAMES) await desk.lookUp(who).then(() => desk.pay(who, ask(who)));
@@ -114,7 +115,7 @@ async function play(defaults: string, graphOf: (desk: Desk) => Graph, turns: rea
 }
 
 describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
-  it.each(Object.entries(RACING))('no answer reaches another question in %s', async (_, graphOf) => {
+  it.each(Object.entries(RACING))('no answer reaches another question in %s', async (where, graphOf) => {
     const property = fc.asyncProperty(fc.array(fc.nat(3), { minLength: 8, maxLength: 8 }), async (turns) => {
       const { paid, error } = await play(defaults, graphOf, turns);
       expect(paid).not.toContain('bob');
@@ -122,7 +123,9 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
       else expect(error).toContain('Concurrent code of one node');
     });
     // In the example, Bob's branch does not reach its question until it overtakes Ann's.
-    await fc.assert(property, { numRuns: caseCount(6), examples: [[[0, -1, 3, 0]]] });
+    // With defaults 0.3, a tool node waits for all its calls.
+    const delay = defaults === '0.3' && where === 'a tool node' ? 100 : -1;
+    await fc.assert(property, { numRuns: caseCount(6), examples: [[[0, delay, 3, 0]]] });
   });
 
   it.each(Object.entries(ORDERED))('each question has its answer in %s', async (_, graphOf) => {
@@ -135,7 +138,6 @@ it.each<[string, (desk: Desk) => Graph]>([
     'branches that ask immediately',
     (desk) => inNode(() => Promise.all(NAMES.map(async (who) => desk.pay(who, ask(who))))),
   ],
-  ['tools that ask immediately', (desk) => toolNode(async (who) => desk.pay(who, ask(who)))],
 ])('only defaults 0.2 allow %s', async (_, graphOf) => {
   expect(await play('0.2', graphOf, [])).toEqual({ paid: ['ann'] });
   expect(await play('0.3', graphOf, [])).toEqual({ paid: [], error: expect.stringContaining('Concurrent code') });

@@ -72,3 +72,24 @@ it('begins no further effect once the handler has failed', async () => {
     await stage.close();
   }
 });
+
+it('suspends a graph for a larger budget only when its other nodes are recorded', async () => {
+  const stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  let payments = 0;
+  const pays: Tool = async () => {
+    payments += 1;
+    for (let turn = 0; turn < 50_000; turn++) await nextTurn();
+    return {};
+  };
+  const reserves: Tool = (context) => context.reserve({ tokens: 10 }).then(() => ({}));
+  try {
+    await stage.start(graphCapability('desk', nodesOf([pays, reserves])));
+    const task = await stage.client.submit('desk', {}, { budget: { tokens: 1 }, onBudgetSpent: 'ask' });
+    await stage.untilSuspended(task);
+    await stage.client.budgets.raise(task.id, { tokens: 100 });
+    await stage.client.result(task);
+    expect(payments).toBe(1);
+  } finally {
+    await stage.close();
+  }
+});

@@ -360,12 +360,14 @@ export class Attempt implements Context, Host {
   };
 
   readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
-    const run = (key: string, idempotencyKey: string, step?: string) =>
-      this.calls.within(
+    const run = (key: string, idempotencyKey: string, step?: string) => {
+      this.calls.graph?.beforeEffect(`once('${key}')`);
+      return this.calls.within(
         `once ${key}`,
         () => this.emitting({ scope: `once ${key}`, step: key }, () => act(idempotencyKey)),
         step,
       );
+    };
     const once = (key: string) => this.effects.once(key, (idempotencyKey) => run(key, idempotencyKey, key), this.files);
     const workflow = this.#resources.steps?.workflow;
     this.reachChunks(`once ${key}`);
@@ -407,6 +409,7 @@ export class Attempt implements Context, Host {
       ifInterrupted: this.client.marks.defaults.chargesLostReservations ? this.attempt : undefined,
       signal: this.signal,
       isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,
+      graph: () => this.calls.graph,
       suspend: (end) => this.suspend({ ...end, keepsLocks: this.#resources.steps?.workflow !== undefined }),
     });
     return this.#resources.budget;

@@ -19,6 +19,7 @@ import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Lineage } from '../../features/tasks/lineage.js';
 import type { Suspension, WorkGuard } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
+import type { GraphNodes } from './recorded-calls.js';
 
 /** How long reserve() waits while no reservation ends. Longer than the usual timeout of a model call. */
 const STALL_MS = 15 * 60_000;
@@ -38,6 +39,7 @@ export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 
   readonly signal: AbortSignal;
   /** Whether the handler has returned, or the attempt was aborted. */
   readonly isOver: () => boolean;
+  readonly graph?: () => GraphNodes | undefined;
   readonly suspend: (end: Suspension) => Error;
   /** The number of the attempt, if an interruption charges the reservations that its handler has left open. */
   readonly ifInterrupted?: number | undefined;
@@ -105,7 +107,11 @@ export class AttemptBudget {
       lineage: () => lineage,
       checkRunning: () => this.#checkRunning(),
       retry: (call) => throughOutages(instance, signal, call),
-      drain: () => this.#drain(),
+      drain: () => {
+        const drained = this.#drain();
+        deps.graph?.()?.waitFor(drained);
+        return drained;
+      },
     });
   }
 
@@ -251,7 +257,8 @@ export class AttemptBudget {
     for (let at: Section | undefined = this.#section; at !== undefined; at = at.outer) stopped.push(at);
     for (const section of stopped) section.stopped += 1;
     const until = clock.monotonic() + DRAIN_MS;
-    const isWorking = (): boolean => [...this.#sections].some((section) => section.stopped === 0);
+    const isWorking = (): boolean =>
+      [...this.#sections].some((section) => section.stopped === 0) || this.#deps.graph?.()?.isWorking() === true;
     // At least one poll, so that all stopped calls see each other.
     do await sleep(clock, DRAIN_POLL_MS);
     while (isWorking() && !this.#deps.isOver() && clock.monotonic() < until);

@@ -58,9 +58,20 @@ interface Scope {
 
 const currentScope = new ContextVariable<Scope>();
 
+/** The nodes of a graph, which are work that the engine cannot see. */
+export interface GraphNodes {
+  /** Whether a suspension would discard the work of a node. */
+  isWorking(): boolean;
+  /** The calling node waits for this. */
+  waitFor(wait: Promise<unknown>): void;
+  /** Throws if the calling node must not begin this effect. */
+  beforeEffect(effect: string): void;
+}
+
 export class RecordedCalls implements Calls {
   /** Set by an engine whose steps cannot be wrapped in withRun(), such as LangGraph. */
   findRun: (() => StepRun | undefined) | undefined;
+  graph: GraphNodes | undefined;
   readonly #deps: RecordedCallsDeps;
   readonly #root: Scope = { owner: this, key: '' };
   /** The names of the awaited calls that this attempt has made outside any scope. */

@@ -289,6 +289,7 @@ export class Execution implements Engine {
       this.#failures.add(name, error);
       throw error;
     };
+    this.#host.calls.graph?.waitFor(ended);
     return ended.then(read, this.#disturb);
   }
 
@@ -442,6 +443,7 @@ export class Execution implements Engine {
   suspendFor(wait: OutsideWait): Promise<never> {
     this.#outside.add(wait);
     this.#host.effects.abandonEnclosing();
+    this.#host.calls.graph?.waitFor(this.interrupted);
     const halted = this.#halt();
     this.#suspender.update();
     return this.#workflow === undefined ? this.interrupted.catch(this.#disturb) : halted;
@@ -793,6 +795,7 @@ export class Execution implements Engine {
 
   #isBusy(): boolean {
     if (this.#sequencer.isBusy || this.#deliveries.isBusy || this.#host.effects.isBusy) return true;
+    if (this.#host.calls.graph?.isWorking()) return true;
     this.#activity.flush();
     if (!this.#handOver.isDue && !this.#host.stopping.aborted && this.#outside.size === 0) this.fit?.conclude(false);
     return this.#history.isBusy || (this.#workflow !== undefined && this.#host.waitsWithClient);

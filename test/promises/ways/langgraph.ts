@@ -3,6 +3,7 @@ import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, type BaseMessage } from '@langchain/core/messages';
 import { Annotation, END, interrupt, Send, START, StateGraph } from '@langchain/langgraph';
 import { contextOf, graphCapability } from 'muster/langgraph';
+import { z } from 'zod';
 import {
   callBank,
   callModel,
@@ -60,7 +61,8 @@ const build = (setup: Setup) =>
     })
     .addNode('tool', async ({ id, name, input }: ReturnType<typeof callsOf>[number], runtime) => {
       const args = name === 'refund' ? payout(setup, input) : input;
-      if (name === 'refund' && !interrupt(questionFor(args))) return { messages: [toolMessage(id, REFUSED)] };
+      if (name === 'refund' && !interrupt(questionFor(args), { responseSchema: z.boolean() }))
+        return { messages: [toolMessage(id, REFUSED)] };
       const result = await contextOf(runtime)!.once(id, (key) => callBank(setup, name, args, key));
       return { messages: [toolMessage(id, result)] };
     })
