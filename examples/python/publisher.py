@@ -26,7 +26,7 @@ async def review(state: Post) -> Post:
 
 
 def approve(state: Post) -> Post:
-    return {"is_published": bool(interrupt(f"Publish? The review says: {state['review']}"))}
+    return {"is_published": interrupt(f"Publish? The review says: {state['review']}", response_schema=bool)}
 
 
 graph = StateGraph(Post).add_sequence([draft, review, approve]).add_edge(START, "draft")

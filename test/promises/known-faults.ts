@@ -11,16 +11,7 @@ export interface KnownFault extends Cells {
   readonly isRace?: true;
 }
 
-export const KNOWN_FAULTS: Record<string, KnownFault> = {
-  'lost-graph-turn-repeats-tool': {
-    description:
-      "If Redis loses a Python graph's task while a tool runs, the thread's next turn calls that tool again, with a new key.",
-    ways: ['python-langgraph'],
-    under: ['redis-lost'],
-    symptoms: ['effect repeated with a new key', 'answer differs from the bank'],
-    witness: 'python-langgraph redis-lost@refund',
-  },
-};
+export const KNOWN_FAULTS: Record<string, KnownFault> = {};
 
 /** What docs/operations/guarantees.md does not promise. These trials run, and all their other symptoms count. */
 export const NOT_PROMISED: readonly (Cells & { readonly reason: string })[] = [

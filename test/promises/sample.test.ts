@@ -18,6 +18,7 @@ const UNFINISHED_WORK = [
   'chat outage@answer',
   'chat cancel@credit',
   'python-langgraph outage@answer',
+  'python-langgraph redis-lost@refund',
   ...['handler', 'langgraph-js', 'python-langgraph'].map((way) => `${way} failing-tool@credit`),
 ];
 const plans = [

@@ -28,7 +28,12 @@ test.each([
 
 const PYTEST = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider'];
 // Together with the others, these would come near the time limit of a test.
-const SLOW = ['tests/test_langgraph_changes.py', 'tests/test_langgraph_oracle.py', 'tests/test_identity.py'];
+const SLOW = [
+  'tests/test_langgraph_changes.py',
+  'tests/test_langgraph_effects.py',
+  'tests/test_langgraph_oracle.py',
+  'tests/test_identity.py',
+];
 
 test.each(SLOW)('%s passes', async (file) => {
   await runPython([...PYTEST, file], { cwd: PACKAGE });

@@ -17,6 +17,7 @@ _SINCE = {
     "charges_all_models": "0.3",
     "charges_lost_reservations": "0.3",
     "exact_conversations": "0.3",
+    "refusal_ends_graph": "0.3",
     "refuses_budget_escapes": "0.3",
     "refuses_reordered_keys": "0.3",
     "refuses_unstorable_state": "0.3",

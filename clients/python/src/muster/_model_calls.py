@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import asdict, dataclass, field
-from typing import Any, Literal
+from typing import Any, Literal, Protocol
 
 from ._attempt import Attempt, Failed
 from ._current import current_steps
@@ -27,7 +27,7 @@ Prices = Mapping[str, Mapping[str, float]]
 `input_audio`, `output_audio` and `output_image`. `web_search` is per thousand searches."""
 
 _WAIT = 30
-_MAX_DRAIN = 300
+MAX_DRAIN = 300
 _SAMPLES, _SAMPLE_LENGTH = 16, 500
 _MAX_RECEIVED = 4_000_000
 # In the names of exception classes. UserError is Pydantic AI's, and ClientError is that of boto3 and aiohttp.
@@ -37,6 +37,17 @@ _RESETS = {"ReadError", "RemoteProtocolError", "ConnectionResetError", "ServerDi
 
 node_name: ContextVar[Callable[[], str | None] | None] = ContextVar("muster.node_name", default=None)
 """Set in a graph, for the calls of other frameworks."""
+
+
+class GraphHalt(Protocol):
+    """Lets the other nodes of a graph finish before a budget ends the attempt."""
+
+    def fail(self, error: Exception) -> None: ...
+
+    async def drain(self) -> None: ...
+
+
+graph_halt: ContextVar[GraphHalt | None] = ContextVar("muster.graph_halt", default=None)
 
 
 @dataclass(frozen=True)
@@ -128,27 +139,27 @@ class ModelCall:
         self._lowered: int | None = None
         self._received = 0
 
-    async def begin(self) -> int | None:
+    async def begin(self, *, blocks_loop: bool = False) -> int | None:
         """Waits for room in the budget, and returns the limit of output tokens to send if the prompt has none.
 
         Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
+        `blocks_loop`: the agent's event loop waits for this call, so no other work can finish before a suspension.
         """
         if self._attempt.requester is not None and not self._attempt.has_default("charges_all_models"):
             return None
         with self._enforced():
-            return await self._reserve()
+            return await self._reserve(None if blocks_loop else current_steps() or graph_halt.get())
 
-    async def _reserve(self) -> int | None:
+    async def _reserve(self, others: Steps | GraphHalt | None) -> int | None:
         self._call["key"], self._received = uuid.uuid4().hex, 0
-        steps = current_steps()
-        terms = present(wait_seconds=_WAIT, default_output_tokens=self._lowered, may_suspend=steps is None)
+        terms = present(wait_seconds=_WAIT, default_output_tokens=self._lowered, may_suspend=others is None)
         body = {**self._call, **terms}
         try:
             while not (grant := await self._attempt.call("begin-model-call", body, wait=_WAIT))["granted"]:
                 if "paused_seconds" in grant:
                     raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
-                if steps is not None and grant.get("would_suspend"):
-                    await self._drain(steps)
+                if others is not None and grant.get("would_suspend"):
+                    await self._drain(others)
                     body["may_suspend"] = True
         except asyncio.CancelledError:
             # The API may have granted the request, and would charge a reservation that stays open.
@@ -167,12 +178,12 @@ class ModelCall:
         self._grant = grant
         return self._limit
 
-    async def _drain(self, steps: Steps) -> None:
+    async def _drain(self, others: Steps | GraphHalt) -> None:
         """The caller may be on another loop, and may be blocking that of the steps."""
-        draining = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(steps.drain(), self._attempt.loop))
+        draining = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(others.drain(), self._attempt.loop))
         try:
             with unobserved():
-                await asyncio.wait([draining], timeout=_MAX_DRAIN)
+                await asyncio.wait([draining], timeout=MAX_DRAIN)
         finally:
             draining.cancel()
 
@@ -181,7 +192,11 @@ class ModelCall:
         try:
             yield
         except MusterError as error:
-            if self._is_in_graph and error.code in ("BUDGET_SPENT", "PRICE_UNKNOWN"):
+            if not self._is_in_graph or error.code not in ("BUDGET_SPENT", "PRICE_UNKNOWN"):
+                raise
+            if halt := graph_halt.get():
+                halt.fail(error)
+            else:
                 self._attempt.abort(Failed(error))
                 self._attempt.stopped.set()
             raise

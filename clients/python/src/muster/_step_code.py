@@ -21,6 +21,8 @@ idempotency_key: ContextVar[str | None] = ContextVar("muster.idempotency_key", d
 """Set while the code of a step or of once() runs."""
 running_step: ContextVar[str | None] = ContextVar("muster.running_step", default=None)
 """The name of the workflow step whose code runs."""
+before_effect: ContextVar[Callable[[str], None] | None] = ContextVar("muster.before_effect", default=None)
+"""Set in a graph. It raises if the calling node must not begin this effect."""
 
 
 @dataclass
@@ -50,6 +52,8 @@ class Code:
         """Returns the result as JSON. The chunks that the function emits count only if it returns."""
         if attempt.is_checked:
             raise not_supported(f"Step '{self.name}' cannot run in a check", "use a `muster` command of this release")
+        if check := before_effect.get():
+            check(f"{scope}('{self.name}')")
         token = idempotency_key.set(key)
         step_token = running_step.set(self.name if scope == "step" else None)
         returned: list[Any] = []

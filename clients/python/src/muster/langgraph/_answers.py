@@ -54,7 +54,7 @@ def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
     reason = comment or ("Nobody decided in time." if decision["outcome"] == "expired" else None)
     verdict = {"type": "approve"} if is_approved else {"type": "reject", **({"message": reason} if reason else {})}
     if _is_tool_approval(value):
-        return decision["data"] if has_data else verdict
+        return _without_ignored_edit(decision["data"]) if has_data else verdict
     if _is_tool_batch(value):
         reviews = value["review_configs"]
         return _checked(decision["data"] if has_data else {"decisions": [verdict for _ in reviews]}, reviews)
@@ -68,6 +68,14 @@ def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
     if kind is not None and not isinstance(answer, kind):
         raise Misfit(f"it needs a {kind.__name__}")
     return answer
+
+
+def expects_refusal(question: Interrupt) -> bool:
+    """Whether the question declares an answer that means no."""
+    if _is_tool_batch(question.value):
+        return all("reject" in review["allowed_decisions"] for review in question.value["review_configs"])
+    schema = question.response_schema
+    return _is_tool_approval(question.value) or (isinstance(schema, dict) and _allows_false(schema))
 
 
 def is_about_tools(question: Interrupt) -> bool:
@@ -105,6 +113,14 @@ def _is_tool_approval(value: object) -> bool:
     return isinstance(value, dict) and value.get("type") == "tool_approval" and "tool_call_id" in value
 
 
+def _without_ignored_edit(verdict: Any) -> Any:
+    """The middleware would run the original call."""
+    is_approval = isinstance(verdict, dict) and verdict.get("type") == "approve"
+    if is_approval and (verdict.get("args") or verdict.get("edited_action")):
+        raise Misfit("only the type 'edit' changes a call")
+    return verdict
+
+
 def _checked(answer: Any, reviews: list[Mapping[str, Any]]) -> Any:
     """HumanInTheLoopMiddleware would fail on other answers, and so would every retry."""
     decisions = answer.get("decisions") if isinstance(answer, dict) else None
@@ -113,7 +129,7 @@ def _checked(answer: Any, reviews: list[Mapping[str, Any]]) -> Any:
     for decision, review in zip(decisions, reviews, strict=True):
         if not isinstance(decision, dict) or decision.get("type") not in review["allowed_decisions"]:
             raise Misfit(f"'{review['action_name']}' allows only {', '.join(review['allowed_decisions'])}")
-        edited = decision.get("edited_action")
+        edited = _without_ignored_edit(decision).get("edited_action")
         is_action = isinstance(edited, dict) and "name" in edited and isinstance(edited.get("args"), dict)
         if decision["type"] == "edit" and not is_action:
             raise Misfit("an edit needs `edited_action`, with `name` and `args`")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import itertools
+import time
 from collections.abc import AsyncIterator, Coroutine, Sequence
 from contextlib import asynccontextmanager
 from typing import Any
@@ -25,24 +26,28 @@ from .._context import Context
 from .._step_code import not_supported
 from .._waits import sleep
 from ..errors import InvalidInput, NonRetryable, TaskNotFound
+from ._running_tools import RunningTool, has_running_tool
 from ._saver import MusterSaver, Place
 from ._task_saver import TaskSaver
-from ._unfinished import Writes, answered_by, closing_writes
+from ._unfinished import INNER, TOOL, Writes, answered_by, closing_writes
 from ._values import Values
 
 _BASE = "muster_base"
 """In the metadata of the task's checkpoints: the id of the thread's checkpoint from which the task has started."""
 _TASK = "muster_task"
 """In the metadata of the thread's checkpoints: the task of their turn."""
-_TOOL = "#tool"
-"""The channel of the pending writes that hold the writes of a finished tool call."""
 _MAX_POLL = 30
 
 
 class _ThreadSaver(MusterSaver):
-    def __init__(self, values: Values) -> None:
-        super().__init__()
+    """It names the tenant instead of the task, since a tool may return after Redis has lost its task."""
+
+    def __init__(self, values: Values, tenant: str | None) -> None:
+        super().__init__(tenant=tenant)
         self._values = values
+
+    def _calling_task(self) -> None:
+        return None
 
 
 class TurnSaver(TaskSaver):
@@ -53,7 +58,7 @@ class TurnSaver(TaskSaver):
         self.thread = name
         self._context = context
         self._graph = graph
-        self._threads = _ThreadSaver(values)
+        self._threads = _ThreadSaver(values, context.tenant)
         self._is_latest = False
         self._earlier: dict[str, CheckpointTuple] = {}
         """By id: the checkpoints of earlier turns that a graph has loaded."""
@@ -86,9 +91,9 @@ class TurnSaver(TaskSaver):
         try:
             task = await client.task(owner)
         except TaskNotFound:
-            return False
+            return has_running_tool(last)
         if task["status"] in ("completed", "dead", "cancelled"):
-            return False
+            return has_running_tool(last)
         ancestor = self._context.id
         while ancestor := (await client.task(ancestor)).get("parent", ""):
             if ancestor == owner:
@@ -159,13 +164,20 @@ class TurnSaver(TaskSaver):
         # A subgraph whose node is resumed would resume the earlier turn, and ignore its input.
         loop.config = patch_configurable(loop.config, {CONFIG_KEY_RESUMING: False})
         if not self._has_ended(earlier.checkpoint):
-            finished = [value for _, channel, value in earlier.pending_writes or () if channel == _TOOL]
-            loop.checkpoint_pending_writes += [(NULL_TASK_ID, *it) for it in closing_writes(loop.channels, finished)]
+            loop.checkpoint_pending_writes += [(NULL_TASK_ID, *it) for it in closing_writes(loop.channels, earlier)]
 
     def before_checkpoint(self, loop: Any) -> None:
         """The thread has no writes from which a DeltaChannel could be rebuilt. Unchanged pieces are not sent again."""
         if self._is_shared("|".join(loop.checkpoint_ns)):
             loop._delta_channels_forced_snapshot.update(loop._delta_channel_names)
+
+    def running_tool(self) -> RunningTool:
+        return RunningTool(self._threads, self._root._replace(thread=self.thread), self._attempt)
+
+    async def keep_inner(self, call: str, description: str) -> None:
+        """Stores that a sub-agent has finished a call of its own within this one."""
+        place = self._root._replace(thread=self.thread)
+        await self._threads._write(place, [(INNER, [call, description])], f"{INNER} {time.time_ns()}", "")
 
     def keep(self, namespace: str, checkpoint: str, writes: Writes) -> Coroutine[Any, Any, None]:
         """Stores the writes that answer a tool call, for the next turn if this one does not finish its step.
@@ -178,7 +190,7 @@ class TurnSaver(TaskSaver):
         self._kept.update(calls)
         place = Place(self.thread, namespace, checkpoint)
         name = hashlib.sha256(repr(calls).encode()).hexdigest()[:24]
-        return _in_sequence(*([self._threads._write(place, [(_TOOL, state)], f"{_TOOL} {name}", "")] if calls else []))
+        return _in_sequence(*([self._threads._write(place, [(TOOL, state)], f"{TOOL} {name}", "")] if calls else []))
 
     def _write(
         self, place: Place, writes: Sequence[tuple[str, Any]], task: str, path: str, number: int | None = None

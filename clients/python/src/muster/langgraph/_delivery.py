@@ -2,12 +2,14 @@
 
 LangGraph matches answers by their position in a node, and ignores those that the node does not read. So each answer is
 stored with its question, and is compared with the code's question at the moment that interrupt() reads it.
-A node receives a refusal only if the code that leads to its question is unchanged.
+A node receives a refusal only if the code that leads to its question is unchanged. Data may still make it skip
+the question, so until it has read the refusal, it may begin only the effects that it had begun before it asked.
 """
 
 from __future__ import annotations
 
 import inspect
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -27,13 +29,14 @@ from .._step_code import not_supported
 from ..errors import NonRetryable
 from ._answers import is_about_tools, text_of
 from ._fingerprint import fingerprint
-from ._runs import TOOL_CALL, Runs
+from ._internals import unsupported_version
+from ._runs import TOOL_CALL, Node, Runs
 
 if TYPE_CHECKING:
     from ._task_saver import TaskSaver
 
 CODE = "code"
-"""A note. By task id: the deployment in which a node has last asked, and the fingerprint of its code."""
+"""A note. By task id: the deployment in which a node has last asked, the fingerprint of its code, and its effects."""
 
 
 class Seen(NamedTuple):
@@ -60,6 +63,11 @@ class _Answers(list[Any]):
         self.has_changed = False
         self._delivery = delivery
         self._task = task
+
+    @property
+    def unread_refusal(self) -> Seen | None:
+        unread = zip(self.seen[self.read :], self[self.read :], strict=True)
+        return next((seen for seen, answer in unread if answer is False), None)
 
     def append(self, answer: Any) -> None:
         if self.open:
@@ -116,7 +124,7 @@ class Delivery(GraphCallbackHandler):
         given: Mapping[str, Seen],
         refused: Collection[str],
     ) -> None:
-        self.code: dict[str, list[str]] = {}
+        self.code: dict[str, list[Any]] = {}
         """The additions to the note CODE."""
         self.failed: list[FailedNode] = []
         self.nodes: dict[str, _Answers] = {}
@@ -133,6 +141,8 @@ class Delivery(GraphCallbackHandler):
         self._deployment = deployment
         self._has_other_code = False
         self._places: dict[str, tuple[str, str]] = {}
+        self._effects: dict[str, Counter[str]] = {}
+        """By task id: those of the latest run of each running node."""
         self._unresumed: set[str] = set()
 
     def load(self, namespace: str, found: CheckpointTuple) -> list[PendingWrite]:
@@ -158,19 +168,21 @@ class Delivery(GraphCallbackHandler):
             return list(writes)
         values = used[-1] if used else []
         if answers is None or len(values) > answers.read:
-            raise not_supported("Muster cannot check the questions of this version of LangGraph", "upgrade Muster")
+            raise unsupported_version("its questions cannot be checked")
         rest = [write for write in writes if write[0] != RESUME]
         return [*rest, (RESUME, [[value, *seen] for value, seen in zip(values, answers.seen, strict=False)])]
 
     @contextmanager
     def running(self, task: PregelExecutableTask) -> Iterator[None]:
         """Surrounds a node with all its retries."""
+        if skipped := self._saver.notes.get(f"skipped {task.id}"):
+            raise self._skipped(skipped)
         self._require_same_code(task)
         try:
             yield
         except GraphInterrupt as stop:
             if not all(map(is_about_tools, stop.args[0])):
-                self.code[task.id] = [self._deployment, fingerprint(task)]
+                self.code[task.id] = [self._deployment, fingerprint(task), dict(self._effects.get(task.id, {}))]
             raise
         except GraphBubbleUp:
             raise
@@ -180,6 +192,17 @@ class Delivery(GraphCallbackHandler):
                 questions = [seen.id for seen in answers.seen]
                 self.failed.append(FailedNode(error, task.id, *self._places[task.id], answers.first, questions))
             raise
+        finally:
+            self._effects.pop(task.id, None)
+
+    def before_effect(self, node: Node, effect: str) -> None:
+        node.effects[effect] += 1
+        self._effects[node.task_id] = node.effects
+        answers = self.nodes.get(node.task_id)
+        asked = self._saver.notes.get(CODE, {}).get(node.task_id)
+        if answers and asked and (refusal := answers.unread_refusal) and node.effects[effect] > asked[2].get(effect, 0):
+            what = f"node '{node.name}' was about to begin {effect} without asking that"
+            raise self._stop(f"A person has refused '{refusal.text[:200]}', but {what}")
 
     def _require_same_code(self, task: PregelExecutableTask) -> None:
         answers, asked = self.nodes.get(task.id), self._saver.notes.get(CODE, {}).get(task.id)
@@ -239,8 +262,13 @@ class Delivery(GraphCallbackHandler):
             raise self._saver.stop(not_supported(what, "invoke that graph without a thread_id"))
         if (answers := self.nodes.get(run.node.task_id)) is None:
             return
+        if refusal := answers.unread_refusal:
+            self._saver.note_now(f"skipped {run.node.task_id}", refusal.text)
+            raise self._skipped(refusal.text)
+        # Code that retries within its node asks again, and may then succeed with the first answer.
+        read = {seen.text for seen in answers.seen[: answers.read]}
         for seen in answers.seen[answers.read :]:
-            if not seen.is_consent:
+            if not seen.is_consent and seen.text not in read:
                 raise self._lost(seen)
             self.settle(seen)
         for seen in answers.open:
@@ -267,6 +295,12 @@ class Delivery(GraphCallbackHandler):
                     names = [channel.rpartition(":")[2]]
             if names:
                 raise self._stop(f"Node '{names[0]}' has yet to run, but the graph no longer leads to it")
+
+    def _skipped(self, question: str) -> Exception:
+        """A replay could repeat whatever the node has done."""
+        what = f"A person has refused '{question[:200]}', but its node has run to its end without asking that"
+        advice = "check what it has done, decide in an earlier node whether to ask, and submit a new task"
+        return self._saver.stop(NonRetryable(f"{what}. Next: {advice}.", code="GRAPH_CHANGED"))
 
     def _lost(self, seen: Seen) -> Exception:
         return self._stop(f"A person has decided '{seen.text[:200]}', but the graph no longer asks that")

@@ -9,7 +9,7 @@ from langchain_core.embeddings import Embeddings
 from .._attempt import Attempt, current_attempt, paying_attempt
 from .._model_calls import Model, ModelCall, Prices, Prompt, Usage, node_name
 from .._step_code import running_step
-from ._link import LinkedAttempt, result_of, start
+from ._link import LinkedAttempt, is_on_loop, result_of, start
 
 T = TypeVar("T")
 
@@ -55,7 +55,7 @@ class MeteredEmbeddings(Embeddings):
         if (attempt := paying_attempt(current_attempt.get())) is None:
             return embed()
         call = self._call(attempt, texts)
-        result_of(start(call.begin()), attempt)
+        result_of(start(call.begin(blocks_loop=is_on_loop(attempt))), attempt)
         try:
             vectors = embed()
         except BaseException as error:

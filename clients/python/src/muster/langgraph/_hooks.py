@@ -5,8 +5,8 @@ invoked. Elsewhere, LangGraph's own method runs.
 """
 
 import functools
-from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from typing import Any
 
 from langgraph.prebuilt import ToolNode
@@ -14,9 +14,9 @@ from langgraph.pregel import _runner
 from langgraph.pregel._loop import PregelLoop
 from langgraph.pregel._runner import PregelRunner
 
-from .._step_code import not_supported
-from . import _callers, _tool_calls
+from . import _callers, _tool_calls, _turn_tools
 from ._conversation import TurnSaver
+from ._internals import require_internals
 from ._run import GraphRun, current_graph
 from ._threaded import threaded
 
@@ -49,18 +49,24 @@ def _create_runner(run: GraphRun, create: Any, runner: Any, **options: Any) -> N
 
 
 def _run_node(run: GraphRun, retrying: Any, task: Any, *args: Any, **options: Any) -> Any:
-    with _delivering(run, task):
+    with _running(run, task):
         return retrying(task, *args, **options)
 
 
 async def _arun_node(run: GraphRun, retrying: Any, task: Any, *args: Any, **options: Any) -> Any:
-    with _delivering(run, task):
+    with _running(run, task):
         return await retrying(task, *args, **options)
 
 
-def _delivering(run: GraphRun, task: Any) -> AbstractContextManager[None]:
+@contextmanager
+def _running(run: GraphRun, task: Any) -> Iterator[None]:
     delivery = run.saver and run.saver.delivery
-    return delivery.running(task) if delivery else nullcontext()
+    token = _turn_tools.running_task.set(task)
+    try:
+        with delivery.running(task) if delivery else nullcontext():
+            yield
+    finally:
+        _turn_tools.running_task.reset(token)
 
 
 _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
@@ -73,23 +79,24 @@ _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
     (_runner, "arun_with_retry", _arun_node),
     (ToolNode, "invoke", _tool_calls.invoke),
     (ToolNode, "ainvoke", _tool_calls.ainvoke),
-    (ToolNode, "_run_one", _tool_calls.run_one),
-    (ToolNode, "_arun_one", _tool_calls.arun_one),
+    (ToolNode, "_run_one", _turn_tools.run_one),
+    (ToolNode, "_arun_one", _turn_tools.arun_one),
 ]
 
 
 @functools.cache
 def install() -> None:
-    if not all(hasattr(owner, name) for owner, name, _ in _WRAPPERS):
-        raise not_supported("Muster cannot run the graphs of this version of LangGraph", "upgrade Muster")
+    require_internals()
     for owner, name, wrapper in _WRAPPERS:
-        setattr(owner, name, _within_graphs(getattr(owner, name), wrapper))
+        setattr(owner, name, _within_graphs(name, getattr(owner, name), wrapper))
 
 
-def _within_graphs(original: Callable[..., Any], wrapper: Callable[..., Any]) -> Callable[..., Any]:
+def _within_graphs(name: str, original: Callable[..., Any], wrapper: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(original)
     def call(*args: Any, **options: Any) -> Any:
-        run = current_graph.get()
-        return original(*args, **options) if run is None else wrapper(run, original, *args, **options)
+        if (run := current_graph.get()) is None:
+            return original(*args, **options)
+        run.called_hooks.add(name)
+        return wrapper(run, original, *args, **options)
 
     return call

@@ -42,6 +42,7 @@ async def ask(capability: str, input: object = None, *, returns: Any = Any, **op
     elif asyncio.get_running_loop() is not graph.attempt.loop:
         raise not_supported("ask() was called on another event loop than the agent's", "use ask_sync()")
     else:
+        graph.before_effect(node, f"ask('{capability}')")
         output = await graph.asks.ask(node, capability, input, options)
     return schema_of(returns).parse(output, f"The result of '{capability}'")
 

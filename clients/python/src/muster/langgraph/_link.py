@@ -57,6 +57,13 @@ def result_of(future: Future[T], attempt: Attempt) -> T:
     return future.result()
 
 
+def is_on_loop(attempt: Attempt) -> bool:
+    try:
+        return asyncio.get_running_loop() is attempt.loop
+    except RuntimeError:  # This thread has no loop.
+        return False
+
+
 def widen_executor() -> None:
     """LangGraph runs synchronous nodes and callbacks in the loop's default executor, which has only a few threads.
 

@@ -6,9 +6,8 @@ Invariant: each call has exactly one Meter. LangChain adds that of the context t
 from __future__ import annotations
 
 import asyncio
-import threading
-from contextvars import ContextVar, copy_context
-from dataclasses import dataclass
+from contextvars import ContextVar
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
@@ -19,12 +18,11 @@ from langchain_core.tracers.context import register_configure_hook
 from langgraph.constants import TAG_NOSTREAM
 
 from .._attempt import Attempt, before_handler, current_attempt, paying_attempt
-from .._current import current
-from .._model_calls import ModelCall
+from .._model_calls import ModelCall, Usage
 from .._pools import metering
 from .._step_code import running_step
 from .._untrusted import Delivery, before_listener, current_work
-from ._link import LinkedAttempt, result_of, start, widen_executor
+from ._link import LinkedAttempt, is_on_loop, result_of, start, widen_executor
 from ._metering import model_of, prompt_of, usage_in, usage_of
 from ._output import ModelText
 
@@ -36,8 +34,21 @@ if TYPE_CHECKING:
 class _Call:
     metered: ModelCall
     limit: int | None
+    outer: _Call | None
+    """The call whose model has made this one, as a router does."""
     text: ModelText | None = None
     has_streamed: bool = False
+    delegates: bool = False
+    inner: list[Usage] = field(default_factory=list)
+    """The usage of the calls that its model has made, which are charged themselves."""
+
+    def has_relayed(self, usage: Usage | None) -> bool:
+        """Whether its model has only passed on the answers or the failure of other models."""
+        if usage is None or usage.input is None:
+            return self.delegates
+        counts = [(each.input or 0, each.output or 0) for each in self.inner]
+        total = tuple(map(sum, zip(*counts, strict=True)))
+        return (usage.input, usage.output or 0) in [*counts, total]
 
 
 class Meter(BaseCallbackHandler):
@@ -50,7 +61,6 @@ class Meter(BaseCallbackHandler):
     def __init__(self, attempt: Attempt, graph: GraphRun | None = None) -> None:
         self._attempt = attempt
         self._graph = graph
-        self._loop_thread = threading.get_ident()
         self._calls: dict[UUID, _Call] = {}
 
     def on_llm_start(self, serialized: Any, prompts: list[str], *, run_id: UUID, **given: Any) -> None:
@@ -91,13 +101,23 @@ class Meter(BaseCallbackHandler):
             is_in_graph=graph is not None or "langgraph_node" in metadata,
             prices_syntax="prices=%s" if graph else "metadata={'muster_prices': %s} of the model",
         )
-        variables = copy_context()
-        # Other steps cannot finish before a suspension while this call blocks their loop.
-        if threading.get_ident() == self._loop_thread:
-            variables.run(current.set, None)
-        result_of(variables.run(start, metered.begin()), self._attempt)
-        self._calls[id] = _Call(metered, prompt.max_output_tokens)
+        outer = self._outer_call()
+        if outer is not None and not outer.delegates:
+            outer.delegates = True
+            # This call could wait forever for the reservation of the outer one.
+            result_of(start(outer.metered.end(None)), self._attempt)
+        blocks_loop = graph.runs.blocks_loop if graph else is_on_loop(self._attempt)
+        result_of(start(metered.begin(blocks_loop=blocks_loop)), self._attempt)
+        self._calls[id] = _Call(metered, prompt.max_output_tokens, outer)
         return self._calls[id]
+
+    def is_open(self, id: UUID) -> bool:
+        return id in self._calls
+
+    def _outer_call(self) -> _Call | None:
+        call = next(filter(None, map(self._calls.get, reversed(_begun.get()))), None)
+        # The reader of a stream shares its context with the model.
+        return None if call is None or (call.has_streamed and not call.delegates) else call
 
     def on_llm_new_token(self, token: Any, *, run_id: UUID, **given: Any) -> None:
         if (call := self._calls.get(run_id)) is None:
@@ -122,7 +142,11 @@ class Meter(BaseCallbackHandler):
                         call.text.add(answer.text)
             if call.text is not None:
                 call.text.end("done")
-            result_of(start(call.metered.end(usage_of(response))), self._attempt)
+            usage = usage_of(response)
+            if call.outer is not None and usage is not None:
+                call.outer.inner.append(usage)
+            if not call.has_relayed(usage):
+                result_of(start(call.metered.end(usage)), self._attempt)
         finally:
             self._forget(run_id)
 
@@ -135,13 +159,35 @@ class Meter(BaseCallbackHandler):
             call.text.end("done" if is_closed else "failed")
         try:
             usage = usage_in(error, given.get("response"), call.limit)
-            result_of(start(call.metered.fail(asyncio.CancelledError() if is_closed else error, usage)), self._attempt)
+            cause = asyncio.CancelledError() if is_closed else error
+            if not call.delegates:
+                result_of(start(call.metered.fail(cause, usage)), self._attempt)
         finally:
             self._forget(run_id)
 
     def _forget(self, id: UUID) -> None:
         if self._graph is not None:
             self._graph.runs.end(id)
+
+
+class _Nesting(BaseCallbackHandler):
+    """LangChain does not report that one model calls another. Unlike a Meter, this runs in the caller's context."""
+
+    run_inline = True
+    ignore_chain = ignore_agent = ignore_retriever = ignore_retry = ignore_custom_event = True
+
+    def on_llm_start(self, *args: Any, run_id: UUID, **given: Any) -> None:
+        # The calls of one generate() all begin in one context.
+        if (meter := current_meter.get()) and given.get("batch_size", 1) == 1:
+            _begun.set((*filter(meter.is_open, _begun.get()), run_id))
+
+    def on_chat_model_start(self, *args: Any, **given: Any) -> None:
+        self.on_llm_start(*args, **given)
+
+
+def _meter_handler(attempt: Attempt) -> None:
+    current_meter.set(Meter(attempt))
+    _nesting.set(_Nesting())
 
 
 class _ListenerGuard(BaseCallbackHandler):
@@ -157,16 +203,20 @@ class _ListenerGuard(BaseCallbackHandler):
         paying_attempt(current_attempt.get())
 
 
+_begun: ContextVar[tuple[UUID, ...]] = ContextVar("muster.begun_calls", default=())
+"""The calls that have begun in this context, outermost first. Some may have ended."""
+_nesting: ContextVar[_Nesting | None] = ContextVar("muster.nesting", default=None)
 _guard: ContextVar[_ListenerGuard | None] = ContextVar("muster.listener_guard", default=None)
 current_meter: ContextVar[Meter | None] = ContextVar("muster.meter", default=None)
 
 register_configure_hook(current_meter, inheritable=True, handle_class=Meter)
 register_configure_hook(_guard, inheritable=False)
-metering.extend([current_meter, _guard])
+register_configure_hook(_nesting, inheritable=False)
+metering.extend([current_meter, _guard, _nesting, _begun])
 before_listener.append(lambda: _guard.set(_ListenerGuard()))
-before_handler.append(lambda attempt: current_meter.set(Meter(attempt)))
+before_handler.append(_meter_handler)
 # A handler or listener is importing this module.
 if (_importer := current_attempt.get()) is not None:
-    current_meter.set(Meter(_importer))
+    _meter_handler(_importer)
 elif isinstance(current_work.get(), Delivery):
     _guard.set(_ListenerGuard())

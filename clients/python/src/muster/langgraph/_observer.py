@@ -31,8 +31,12 @@ class Observer(GraphCallbackHandler):
         self.has_hit_breakpoint |= not event.interrupts
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: UUID, **given: Any) -> None:
+        outer = self._run.runs.node_of(given.get("parent_run_id"))
+        self._run.halt.require_running(outer)
         run = self._run.runs.begin(run_id, given.get("parent_run_id"), given.get("metadata"))
         if run.node is not None and run.is_node:
+            self._run.require_hooks()
+            self._run.before_effect(outer, f"'{run.node.name}' ({run.node.task_id})")
             self._run.output.begin(run.node)
             if self._run.saver is not None:
                 self._run.saver.before_node(run.node.namespace.rpartition("|")[0], given["metadata"]["langgraph_step"])
@@ -49,6 +53,9 @@ class Observer(GraphCallbackHandler):
         try:
             if run is None or run.node is None or not run.is_node:
                 return
+            self._run.halt.on_node_end(run, run.node)
+            if error is None and self._run.saver is not None:
+                self._run.saver.unsaved.add(run.node.namespace)
             # An interrupt or a command for the parent graph is no failure.
             counts = error is None or isinstance(error, GraphBubbleUp)
             self._run.output.end(run.node, counts=counts, may_wait=not run.blocks_loop)
@@ -62,6 +69,9 @@ class Observer(GraphCallbackHandler):
     def on_tool_start(self, serialized: Any, input_str: str, *, run_id: UUID, **given: Any) -> None:
         # A middleware may retry a call that has outlasted its attempt.
         self._run.attempt.check()
+        self._run.before_effect(
+            self._run.runs.node_of(given.get("parent_run_id")), f"the tool '{serialized.get('name')}'"
+        )
         self._run.runs.begin(run_id, given.get("parent_run_id"))
 
     def on_retriever_start(self, serialized: Any, query: str, *, run_id: UUID, **given: Any) -> None:

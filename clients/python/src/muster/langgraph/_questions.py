@@ -11,14 +11,23 @@ from typing import Any
 from langgraph.types import Interrupt
 
 from .._attempt import Stopping
+from .._context import Context
 from .._failure import failure_of, is_outage
 from .._json import present
 from .._loop import unobserved
 from .._step_errors import causes_of
-from .._steps import Steps
-from .._transport import log
 from ..errors import NonRetryable, WaitTimeout
-from ._answers import Misfit, answer_of, data_schema_of, digest_of, is_about_tools, is_consent, key_of, text_of
+from ._answers import (
+    Misfit,
+    answer_of,
+    data_schema_of,
+    digest_of,
+    expects_refusal,
+    is_about_tools,
+    is_consent,
+    key_of,
+    text_of,
+)
 from ._delivery import FailedNode, Seen
 from ._task_saver import TaskSaver
 
@@ -34,11 +43,12 @@ Deaths = Callable[[], Awaitable[int]]
 
 
 class Questions:
-    def __init__(self, steps: Steps, saver: TaskSaver, timeout: float | None) -> None:
+    def __init__(self, context: Context, saver: TaskSaver, timeout: float | None) -> None:
         self.is_waiting = False
         self.seen: dict[str, Seen] = {}
         """By id: the questions of the latest answers."""
-        self._steps = steps
+        self._steps = context._steps
+        self._log = context.log
         self._saver = saver
         self._timeout = timeout
         self._given: dict[str, Any] = {}
@@ -57,7 +67,9 @@ class Questions:
             if changes >= _MAX_CHANGES:
                 what = f"The question '{key_of(question)}' has changed after each of {changes} answers"
                 raise NonRetryable(f"{what}. Next: {advice}, and replay the task.", code="GRAPH_CHANGED")
-            log.warning("A question has changed, and is asked again: '%s'. If it recurs, %s.", key_of(question), advice)
+            self._log.warning(
+                "A question has changed, and is asked again: '%s'. If it recurs, %s.", key_of(question), advice
+            )
 
     async def on_failure(self, error: Exception, nodes: Sequence[FailedNode], deaths: Deaths) -> None:
         """An answer may have caused the error, unless that is an outage."""
@@ -99,6 +111,12 @@ class Questions:
         """By the ids of their questions. Waits for at least one, unless the graph has no open question."""
         questions: list[Interrupt] = self._saver.notes.get(_QUESTIONS, [])
         self._given, self.seen, self._validated = {}, {}, None
+        # Any answer runs all interrupted nodes, and a refused one might no longer ask.
+        for question in (each for each in questions if f"refused {each.id}" in self._saver.notes):
+            for other in questions:
+                # The request stays open.
+                self._begin(other).cancel()
+            await self._decisions([question])
         while questions and not self._given:
             for question, decision in await self._decisions(questions):
                 await self._accept(question, decision)
@@ -113,10 +131,28 @@ class Questions:
             with unobserved():
                 while pending and len(left := (await asyncio.wait(pending, timeout=_GATHER))[1]) < len(pending):
                     pending = left
-            return [(each, self._steps.output_of(wait.result())) for wait, each in waits.items() if wait.done()]
+            decided = [(each, self._steps.output_of(wait.result())) for wait, each in waits.items() if wait.done()]
         finally:
             for wait in waits:
                 wait.cancel()
+        if self._steps.attempt.has_default("refusal_ends_graph"):
+            await self._require_no_refusal(decided)
+        return decided
+
+    async def _require_no_refusal(self, decided: list[tuple[Interrupt, Any]]) -> None:
+        """Code that expects no refusal could ignore or misread it. A replay asks again."""
+        refused = [(each, it) for each, it in decided if it["outcome"] != "approved" and not expects_refusal(each)]
+        for question, _ in refused:
+            await asyncio.wrap_future(self._saver.note(f"refused {question.id}", True))
+            await self._next_round(question)
+        if refused:
+            question, decision = refused[0]
+            reason = decision.get("comment") or decision["outcome"]
+            raise NonRetryable(
+                f"The question '{key_of(question)}' was not approved ({reason}), so its node was not resumed. Next: "
+                "replay the task to ask again. To handle a refusal in the node, pass response_schema=bool.",
+                code="QUESTION_REFUSED",
+            )
 
     def _begin(self, question: Interrupt) -> Any:
         position, text = f"#graph question:{question.id}/", text_of(question)
@@ -154,10 +190,13 @@ class Questions:
 
     async def _ask_again(self, question: Interrupt, problem: Exception) -> None:
         key = key_of(question)
-        await asyncio.wrap_future(self._saver.note(f"round {question.id}", self._round_of(question.id) + 1))
+        await self._next_round(question)
         if question.id in self._expired:
             raise WaitTimeout(f"Nobody has answered '{key}' in time. Next: replay the task.", retryable=False)
-        log.warning("An answer does not fit the question '%s', which is asked again: %s", key, problem)
+        self._log.warning("An answer does not fit the question '%s', which is asked again: %s", key, problem)
+
+    async def _next_round(self, question: Interrupt) -> None:
+        await asyncio.wrap_future(self._saver.note(f"round {question.id}", self._round_of(question.id) + 1))
 
     def _round_of(self, id: str) -> int:
         return int(self._saver.notes.get(f"round {id}", 1))

@@ -17,21 +17,23 @@ from langgraph.types import Command, Interrupt
 from .._attempt import Stopping
 from .._context import Context
 from .._current import current
-from .._model_calls import Prices, node_name
+from .._model_calls import Prices, graph_halt, node_name
 from .._session import Session
-from .._step_code import not_supported
+from .._step_code import before_effect, not_supported
 from ..errors import NonRetryable
 from ._asks import Asks
 from ._callers import Callers
 from ._conversation import TurnSaver
 from ._delivery import CODE, Delivery
+from ._halt import Halt
+from ._internals import unsupported_version
 from ._limits import Limits
 from ._link import widen_executor
 from ._meter import Meter, current_meter
 from ._observer import Observer
 from ._output import GraphOutput
 from ._questions import Questions
-from ._runs import Runs
+from ._runs import Node, Runs
 from ._siblings import Siblings
 from ._task_saver import TaskSaver
 from ._tool_calls import ToolCalls
@@ -39,6 +41,8 @@ from ._values import Values
 
 _EXHAUSTED = "exhausted"
 """A note: how often the step limit has stopped the graph here."""
+
+_HOOKS_BEFORE_NODE = {"_first", "arun_with_retry"}
 
 current_graph: ContextVar[GraphRun | None] = ContextVar("muster.graph", default=None)
 
@@ -85,6 +89,19 @@ class GraphRun:
         self.tool_calls = ToolCalls(spec.values)
         self.limits = Limits()
         self.callers: Callers | None = None
+        self.halt = Halt(context._steps, self.runs, saver)
+        self.called_hooks: set[str] = set()
+
+    def require_hooks(self) -> None:
+        """Another version of LangGraph may keep a method, but no longer call it."""
+        if self.saver is not None and (bypassed := _HOOKS_BEFORE_NODE - self.called_hooks):
+            raise self.saver.stop(unsupported_version(f"it does not call {', '.join(sorted(bypassed))}"))
+
+    def before_effect(self, node: Node | None, effect: str) -> None:
+        """Raises if the node must not begin it."""
+        self.halt.require_running(node)
+        if node and self.saver and self.saver.delivery:
+            self.saver.delivery.before_effect(node, effect)
 
     @classmethod
     async def run(cls, spec: Spec, context: Context, input: Any) -> Any:
@@ -108,7 +125,7 @@ class GraphRun:
 
     async def _run_task(self, saver: TaskSaver, input: Any) -> Any:
         steps = self.context._steps
-        questions = Questions(steps, saver, self.spec.approval_timeout)
+        questions = Questions(self.context, saver, self.spec.approval_timeout)
 
         def is_working() -> bool:
             """A suspension cancels the running nodes, so all of them must be waiting."""
@@ -161,6 +178,8 @@ class GraphRun:
         current_graph.set(self)
         current_meter.set(Meter(self.attempt, self))
         node_name.set(lambda: node.name if (node := self.runs.current_node) else None)
+        graph_halt.set(self.halt)
+        before_effect.set(lambda effect: self.before_effect(self.runs.current_node, effect))
         # Steps that are numbered in the order of their calls would get the results of nodes that do not run again.
         current.set(None)
         # A copy, because the same graph may run for several tasks concurrently.

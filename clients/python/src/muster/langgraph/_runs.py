@@ -28,6 +28,8 @@ class Node:
     name: str
     output: OutputRun = field(init=False)
     model_calls: int = 0
+    effects: Counter[str] = field(default_factory=Counter)
+    """The tools, tasks and calls of once() and ask() that it has begun."""
     asks: Counter[str] = field(default_factory=Counter)
     called: list[tuple[str, str]] = field(default_factory=list)
     """The capability and the step of each call of ask(), in order."""
@@ -63,12 +65,12 @@ class Runs:
     def begin(self, id: UUID, parent_id: UUID | None, metadata: Mapping[str, Any] | None = None) -> Run:
         parent = self._open.get(parent_id) if parent_id else None
         outer = parent.node if parent else None
-        node = self._node_of(metadata or {}, outer)
+        node = self._node_for(metadata or {}, outer)
         blocks_loop = threading.get_ident() == self._loop_thread or (parent is not None and parent.blocks_loop)
         self._open[id] = Run(parent_id, node, node is not outer, blocks_loop)
         return self._open[id]
 
-    def _node_of(self, metadata: Mapping[str, Any], outer: Node | None) -> Node | None:
+    def _node_for(self, metadata: Mapping[str, Any], outer: Node | None) -> Node | None:
         namespace = metadata.get("langgraph_checkpoint_ns")
         if not isinstance(namespace, str) or (outer is not None and namespace == outer.namespace):
             return outer
@@ -81,6 +83,9 @@ class Runs:
 
     def get(self, id: UUID) -> Run | None:
         return self._open.get(id)
+
+    def node_of(self, id: UUID | None) -> Node | None:
+        return run.node if id and (run := self._open.get(id)) else None
 
     def end(self, id: UUID) -> None:
         """Also forgets the runs within it, since a cancelled run may not report its end."""
@@ -103,10 +108,11 @@ class Runs:
         id = _run_id_of(var_child_runnable_config.get())
         return self._open.get(id) if id else None
 
-    def are_all_in(self, waits: Collection[Context]) -> bool:
-        """Whether there are runs, and each waits for an inner run or has begun one of these waits."""
+    def are_all_in(self, waits: Collection[Context], stopped: Collection[str] = ()) -> bool:
+        """Whether there are runs, and each waits for an inner run, has begun one of these waits, or is stopped."""
         runs = self._open.copy()
         waiting = {_run_id_of(variables.get(var_child_runnable_config)) for variables in waits}
+        waiting |= {id for id, run in runs.items() if run.node and run.node.namespace in stopped}
         return bool(runs) and runs.keys() <= waiting | {run.parent for run in runs.values()}
 
 

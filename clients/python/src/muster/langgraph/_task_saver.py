@@ -40,6 +40,8 @@ class TaskSaver(Saver):
         """Those of the graph, and of its subgraphs that use this checkpointer."""
         self.returned: set[tuple[str, str]] = set()
         """The checkpoints and positions at which tasks of the functional API have finished in earlier runs."""
+        self.unsaved: set[str] = set()
+        """The namespaces of the nodes that have returned, and whose writes are not stored yet."""
         self.notes: dict[str, Any] = {}
         """Muster's own data about the current step of the root graph. LangGraph does not see it."""
         self.before_next_question: Callable[[], Coroutine[Any, Any, None]] | None = None
@@ -187,12 +189,13 @@ class TaskSaver(Saver):
         except Exception as error:
             self._attempt.abort(Failed(error))
             raise
-        return self._after_question(saving) if {INTERRUPT, RESUME} <= {name for name, _ in writes} else saving
+        return self._save_node(task, saving, asks_again={INTERRUPT, RESUME} <= {name for name, _ in writes})
 
-    async def _after_question(self, saving: Coroutine[Any, Any, None]) -> None:
+    async def _save_node(self, task: str, saving: Coroutine[Any, Any, None], *, asks_again: bool) -> None:
         try:
-            if self.before_next_question is not None:
+            if asks_again and self.before_next_question is not None:
                 await self.before_next_question()
             await saving
+            self.unsaved.difference_update([each for each in self.unsaved.copy() if task in each])
         finally:
             saving.close()

@@ -26,9 +26,7 @@ from langgraph.types import Command
 
 from .._step_code import idempotency_key
 from ..errors import MusterError
-from ._conversation import TurnSaver
 from ._limits import is_from_release_0_2
-from ._link import start
 from ._runs import TOOL_CALL
 from ._unfinished import listed
 from ._values import Values
@@ -171,36 +169,3 @@ def _restored(output: Any) -> Any:
 
 def _combined(node: ToolNode, calls: Sequence[_Call]) -> Any:
     return node._combine_tool_outputs([call.outputs[0] for call in calls], calls[0].arguments[1])
-
-
-def run_one(run: GraphRun, call_tool: Any, node: ToolNode, call: Any, kind: Any, runtime: Any) -> Any:
-    output = call_tool(node, call, kind, runtime)
-    if (kept := _keep_in_thread(run, node, runtime, output)) is not None:
-        kept.result()
-    return output
-
-
-async def arun_one(run: GraphRun, call_tool: Any, node: ToolNode, call: Any, kind: Any, runtime: Any) -> Any:
-    async def finish() -> Any:
-        output = await call_tool(node, call, kind, runtime)
-        if (kept := _keep_in_thread(run, node, runtime, output)) is not None:
-            await asyncio.shield(asyncio.wrap_future(kept))
-        return output
-
-    # A cancellation cannot stop a tool in a thread, so the conversation must learn its result.
-    is_in_thread = getattr(node.tools_by_name.get(call["name"]), "coroutine", False) is None
-    return await (asyncio.shield(finish()) if is_in_thread and isinstance(run.saver, TurnSaver) else finish())
-
-
-def _keep_in_thread(run: GraphRun, node: ToolNode, runtime: Any, output: Any) -> Future[None] | None:
-    if not isinstance(run.saver, TurnSaver) or runtime.execution_info is None:
-        return None
-    checkpoints = runtime.config["configurable"].get("checkpoint_map", {})
-    id = runtime.execution_info.checkpoint_id
-    namespace = next((name for name, each in checkpoints.items() if each == id), None)
-    if namespace is None or not run.tool_calls.record_of(output):
-        return None
-    writes: list[tuple[str, Any]] = []
-    for each in listed(output):
-        writes += each._update_as_tuples() if isinstance(each, Command) else [(node._messages_key, [each])]
-    return start(run.saver.keep(namespace, id, writes))

@@ -10,9 +10,17 @@ from typing import Any
 from langchain_core.messages import AIMessage, ToolMessage
 from langgraph.channels import BaseChannel, BinaryOperatorAggregate
 from langgraph.channels.delta import DeltaChannel
+from langgraph.checkpoint.base import CheckpointTuple
 
 Writes = Sequence[tuple[str, Any]]
 
+TOOL = "#tool"
+"""The channel of the pending writes that hold the writes of a finished tool call."""
+INNER = "#inner"
+"""The channel of those that hold the id of a call, and the description of a finished call within it."""
+
+_MAX_TEXT = 500
+_NOT_CALLED = "The turn ended before this call was made. It has had no effect."
 _NO_RESULT = "The turn ended before this call returned a result. It may or may not have taken effect."
 
 
@@ -21,8 +29,9 @@ def answered_by(writes: Writes) -> set[str]:
     return {id for _, value in writes for each in listed(value) if (id := _answered(each))}
 
 
-def closing_writes(channels: Mapping[str, BaseChannel[Any, Any, Any]], finished: Sequence[Writes]) -> Writes:
-    """`finished`: the writes of each call that has a result."""
+def closing_writes(channels: Mapping[str, BaseChannel[Any, Any, Any]], earlier: CheckpointTuple) -> Writes:
+    """`earlier`: the last checkpoint of the turn."""
+    finished = [value for _, channel, value in earlier.pending_writes or () if channel == TOOL]
     writes = [(name, value) for each in finished for name, value in each if name in channels]
     reduced = {name for name, it in channels.items() if isinstance(it, BinaryOperatorAggregate | DeltaChannel)}
     answered = answered_by(writes)
@@ -30,12 +39,29 @@ def closing_writes(channels: Mapping[str, BaseChannel[Any, Any, Any]], finished:
         calls = _open_calls(channels[name].get()) if channels[name].is_available() else []
         if unanswered := [call for call in calls if call["id"] not in answered]:
             errors = [
-                ToolMessage(_NO_RESULT, tool_call_id=it["id"], name=it["name"], status="error") for it in unanswered
+                ToolMessage(_outcome(it["id"], earlier), tool_call_id=it["id"], name=it["name"], status="error")
+                for it in unanswered
             ]
             writes.append((name, errors))
     # A channel without a reducer accepts one value in a step.
     single = {name: value for name, value in writes if name not in reduced}
     return [*(write for write in writes if write[0] in reduced), *single.items()]
+
+
+def described(call: Mapping[str, Any], writes: Writes) -> str:
+    messages = [each for _, value in writes for each in listed(value) if isinstance(each, ToolMessage)]
+    result = " ".join(message.text for message in messages if message.tool_call_id == call["id"])
+    return f"{call['name']}({str(call['args'])[:_MAX_TEXT]}) returned: {result[:_MAX_TEXT]}"
+
+
+def _outcome(call: str, earlier: CheckpointTuple) -> str:
+    # In create_agent(), the nodes of these hooks, such as a review, precede the tools.
+    if any(
+        name.startswith("branch:to:") and name.endswith(".after_model") for name in earlier.checkpoint["channel_values"]
+    ):
+        return _NOT_CALLED
+    inner = [value[1] for _, channel, value in earlier.pending_writes or () if channel == INNER and value[0] == call]
+    return "\n".join([f"{_NO_RESULT} These calls within it have finished:", *inner]) if inner else _NO_RESULT
 
 
 def _open_calls(messages: object) -> list[Any]:

@@ -1,0 +1,317 @@
+"""A graph neither repeats an effect nor runs a refused one, and pays once for each model call."""
+
+import asyncio
+import operator
+import subprocess
+import sys
+import threading
+from contextlib import suppress
+from typing import Annotated, Any, TypedDict
+
+import httpx
+import pytest
+from langchain.agents import AgentState, create_agent
+from langchain.agents.middleware import HumanInTheLoopMiddleware
+from langchain_core.language_models import BaseChatModel
+from langchain_core.messages import AIMessage, AIMessageChunk
+from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
+from langchain_core.tools import tool
+from langgraph import func
+from langgraph.config import get_config
+from langgraph.graph import START, StateGraph
+from langgraph.pregel import _runner
+from langgraph.types import interrupt
+
+from muster import Agent, NonRetryable, TaskFailed
+from muster.langgraph import ask_sync, graph_capability, sync_task_context, task_context
+from muster.testing import World
+
+USAGE: Any = {"input_tokens": 80, "output_tokens": 20, "total_tokens": 100}
+LARGER_BUDGET = {"limits": {"tokens": 100_000}, "replay": True}
+did: list[str] = []
+
+
+@pytest.fixture(autouse=True)
+def forget() -> None:
+    did.clear()
+
+
+class Log(TypedDict):
+    log: Annotated[list[Any], operator.add]
+
+
+def parallel(**nodes: Any) -> Any:
+    graph = StateGraph(Log)
+    for name, node in nodes.items():
+        graph.add_node(name, node).add_edge(START, name)
+    return graph.compile()
+
+
+def pay() -> None:
+    """Pays."""
+    did.append("pay")
+
+
+def deployed(graph: Any, defaults: Any = "0.2", **options: Any) -> Agent:
+    agent = Agent("shop", defaults=defaults, concurrency=4)
+    agent.capability(pay)
+    graph_capability(agent, "graph", graph, **options)
+    return agent
+
+
+def error_of(world: World, task: str) -> Any:
+    with pytest.raises(TaskFailed):
+        world.result(task)
+    return world.client.task(task)["error"]["code"]
+
+
+def key_of(world: World, question: str) -> str:
+    def keys() -> list[str]:
+        return [each.key for each in world.client.approvals() if each.question == question]
+
+    world.until(keys)
+    return keys()[0]
+
+
+def refused_below_new_limit(world: World, limits: list[int]) -> str:
+    task = world.client.submit("graph", {"log": []})
+    key = key_of(world, "Pay?")
+    limits.append(100)
+    world.client.refuse(task, "Fraud", key=key)
+    return task
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_a_refusal_ends_the_task_and_nothing_runs_until_it_is_approved(muster_world: World, is_nested: bool) -> None:
+    limits = [50]
+
+    def refund(state: Any) -> None:
+        if max(limits) < 80:
+            interrupt("Pay?")
+        pay()
+
+    graph = parallel(refund=refund, mail=lambda state: {"log": [interrupt("Mail?", response_schema=bool)]})
+    with deployed(parallel(inner=graph) if is_nested else graph, "0.3"):
+        task = refused_below_new_limit(muster_world, limits)
+        assert (error_of(muster_world, task), did) == ("QUESTION_REFUSED", [])
+        muster_world.client.retry(task)
+        muster_world.client.refuse(task, "No", key=key_of(muster_world, "Mail?"))
+        muster_world.client.refuse(task, "Fraud", key=key_of(muster_world, "Pay?"))
+        assert (error_of(muster_world, task), did) == ("QUESTION_REFUSED", [])
+        muster_world.client.retry(task)
+        muster_world.client.approve(task, key=key_of(muster_world, "Pay?"))
+        assert (muster_world.result(task), did) == ({"log": [False]}, ["pay"])
+
+
+EFFECTS: dict[str, Any] = {
+    "once": lambda key: sync_task_context().once(key, pay),
+    "ask": lambda key: ask_sync("pay", {}),
+    "tool": lambda key: tool(pay).invoke({}),
+    "task": lambda key: func.task(pay)().result(),
+}
+
+
+@pytest.mark.parametrize("kind", EFFECTS)
+def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: World, kind: str) -> None:
+    limits = [50]
+
+    def refund(state: Any) -> None:
+        EFFECTS[kind]("fee")
+        did.clear()
+        if max(limits) >= 80 or interrupt("Pay?"):
+            EFFECTS[kind]("refund")
+
+    with deployed(parallel(refund=refund)):
+        task = refused_below_new_limit(muster_world, limits)
+        assert (error_of(muster_world, task), did) == ("GRAPH_CHANGED", [])
+        limits.pop()
+        muster_world.client.retry(task)
+        assert (muster_world.result(task), did) == ({"log": []}, [])
+
+
+def test_a_node_that_has_skipped_its_refusal_is_not_replayed(muster_world: World) -> None:
+    limits = [50]
+
+    def check(state: Any) -> None:
+        did.append("check")
+        if max(limits) < 80:
+            interrupt("Pay?")
+
+    with deployed(parallel(check=check)):
+        task = refused_below_new_limit(muster_world, limits)
+        assert error_of(muster_world, task) == "GRAPH_CHANGED"
+        muster_world.client.retry(task)
+        assert (error_of(muster_world, task), did) == ("GRAPH_CHANGED", ["check", "check"])
+
+
+def test_a_retry_within_a_node_may_leave_an_answer_unread(muster_world: World) -> None:
+    def retries(state: Any) -> Any:
+        while len(did) < 2:
+            did.append(interrupt("Which?"))
+
+    with deployed(parallel(retries=retries)):
+        task = muster_world.client.submit("graph", {"log": []})
+        for _ in range(2):
+            muster_world.approval(task)
+            muster_world.client.approve(task, note="a")
+        assert muster_world.result(task) == {"log": []}
+
+
+class Provider(BaseChatModel):
+    """Calls the tool `refund` until it has succeeded."""
+
+    @property
+    def _llm_type(self) -> str:
+        return "provider"
+
+    def bind_tools(self, *_: Any, **__: Any) -> Any:
+        return self
+
+    def _generate(self, messages: Any, *_: Any, **__: Any) -> ChatResult:
+        is_done = any(each.type == "tool" and each.status == "success" for each in messages)
+        calls = [] if is_done else [{"name": "refund", "args": {}, "id": str(len(messages))}]
+        return ChatResult(generations=[ChatGeneration(message=AIMessage("Hi", tool_calls=calls, usage_metadata=USAGE))])
+
+    def _stream(self, messages: Any, *_: Any, **__: Any) -> Any:
+        yield ChatGenerationChunk(message=AIMessageChunk("Hi", usage_metadata=USAGE, chunk_position="last"))
+
+
+@pytest.mark.parametrize(
+    ("style", "when_spent"),
+    [("sync", "fail"), ("async", "fail"), ("blocking", "fail"), ("nested", "fail"), ("sync", "ask"), ("async", "ask")],
+)
+def test_nodes_finish_beside_a_spent_budget(muster_world: World, style: str, when_spent: Any) -> None:
+    has_paid = threading.Event()
+
+    async def pays(state: Any) -> None:
+        pay()
+        has_paid.set()
+        # Round trips, during which the budget refuses the other node.
+        for _ in range(30):
+            await task_context().client.task(task_context().id)
+
+    def calls(state: Any) -> Any:
+        assert has_paid.wait(30)
+        with suppress(Exception):
+            return {"log": [Provider().invoke("Hello").text]}
+        return sync_task_context().once("fallback", pay)
+
+    async def awaits(state: Any) -> Any:
+        await asyncio.to_thread(has_paid.wait, 30)
+        answer = await Provider().ainvoke("Hello") if style == "async" else Provider().invoke("Hello")
+        return {"log": [answer.text]}
+
+    node = {"sync": calls, "nested": parallel(calls=calls)}.get(style, awaits)
+    with deployed(parallel(pays=pays, first=node, second=node)):
+        client = muster_world.client
+        task = client.submit("graph", {"log": []}, budget={"tokens": 1}, on_budget_spent=when_spent)
+        muster_world.until(lambda: client.task(task)["status"] in ("dead", "suspended"))
+        httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=LARGER_BUDGET).raise_for_status()
+        assert (muster_world.result(task), did) == ({"log": ["Hi", "Hi"]}, ["pay"])
+
+
+class Router(Provider):
+    inner: Any
+    keeps_usage: bool = True
+
+    def _generate(self, messages: Any, *_: Any, **__: Any) -> ChatResult:
+        answer = self.inner.invoke(messages)
+        return ChatResult(generations=[ChatGeneration(message=answer if self.keeps_usage else AIMessage(answer.text))])
+
+    def _stream(self, messages: Any, *_: Any, **__: Any) -> Any:
+        return (ChatGenerationChunk(message=chunk) for chunk in self.inner.stream(messages))
+
+
+def test_each_request_to_a_provider_is_charged_once(muster_world: World) -> None:
+    router = Router(inner=Provider())
+    models = [Provider(), router, Router(inner=router), Router(inner=Provider(), keeps_usage=False)]
+
+    async def calls(state: Any) -> None:
+        model = models[state["log"][0]]
+        model.invoke("1")
+        await model.ainvoke("2")
+        await model.abatch(["3", "4"])
+        async for _ in model.astream("5"):
+            await model.ainvoke("6")
+        for _ in model.stream("7"):
+            model.invoke("8")
+
+    with deployed(parallel(calls=calls)):
+        for number in range(len(models)):
+            muster_world.result(task := muster_world.client.submit("graph", {"log": [number]}, budget={"tokens": 1e6}))
+            assert (number, muster_world.client.task(task)["cost"]["tokens"]) == (number, 800)
+
+
+def test_the_next_turn_waits_for_a_tool_that_outlasts_its_turn(muster_world: World) -> None:
+    may_return = threading.Event()
+    client = muster_world.client
+
+    def refund() -> None:
+        """Refunds."""
+        pay()
+        assert may_return.wait(60)
+        # The file system of deepagents updates the state in this way.
+        get_config()["configurable"]["__pregel_send"]([("log", ["receipt"])])
+
+    class State(AgentState[Any]):
+        log: Annotated[list[str], operator.add]
+
+    with deployed(create_agent(Provider(), [refund], state_schema=State), thread=lambda _: "ann"):
+        first = client.submit("graph", {"messages": [["user", "Refund"]]})
+        muster_world.until(lambda: did)
+        client.cancel(first)
+        second = client.submit("graph", {"messages": [["user", "Refund"]]})
+        muster_world.until(lambda: len(did) > 1 or client.task(second)["attempt"] > 2)
+        may_return.set()
+        assert muster_world.result(second)["log"] == ["receipt"]
+    assert did == ["pay"]
+
+
+def test_the_next_turn_learns_what_an_open_call_has_done(muster_world: World) -> None:
+    clerk = create_agent(Provider(), [tool("refund", description="Refunds.")(lambda: "receipt 7")])
+    client = muster_world.client
+
+    def refund() -> None:
+        """Delegates, and fails the first time."""
+        if not did:
+            did.append(clerk.invoke({"messages": [("user", "Refund")]})["messages"][-1].text)
+            raise NonRetryable("broken")
+
+    def turn() -> str:
+        muster_world.approval(task := client.submit("graph", {"messages": [["user", "Refund"]]}))
+        return task
+
+    review: Any = HumanInTheLoopMiddleware({"refund": True})
+    with deployed(create_agent(Provider(), [refund], middleware=[review]), thread=lambda _: "ann"):
+        client.approve(task := turn(), data={"decisions": [{"type": "approve", "args": {"usd": 5}}]})
+        # An edit that the middleware would ignore is asked again.
+        muster_world.approval(task)
+        client.cancel(task)
+        client.approve(task := turn())
+        error_of(muster_world, task)
+        client.approve(task := turn())
+        unapproved, failed, _ = (it["content"] for it in muster_world.result(task)["messages"] if it["type"] == "tool")
+    assert "has had no effect" in unapproved
+    assert "refund({}) returned: receipt 7" in failed
+
+
+def test_no_node_runs_if_langgraph_bypasses_a_hook(muster_world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    with deployed(parallel(pays=lambda state: pay())):
+        monkeypatch.setattr(_runner, "arun_with_retry", vars(_runner)["arun_with_retry"].__wrapped__)
+        assert (error_of(muster_world, muster_world.client.submit("graph", {"log": []})), did) == ("NOT_SUPPORTED", [])
+
+
+OTHER_VERSION = """
+from langgraph.prebuilt import ToolNode
+from langgraph.func import entrypoint
+del ToolNode._combine_tool_outputs
+ToolNode._run_one = lambda self, request: None
+from muster import Agent
+from muster.langgraph import graph_capability
+graph_capability(Agent("shop"), "graph", entrypoint()(lambda input: input))
+"""
+
+
+def test_a_langgraph_with_other_internals_is_refused() -> None:
+    ended = subprocess.run([sys.executable, "-c", OTHER_VERSION], capture_output=True, text=True, check=False)
+    assert "ToolNode._run_one, ToolNode._combine_tool_outputs" in ended.stderr
