@@ -68,6 +68,8 @@ export interface ModelRecord extends CallResult {
   readonly rejected?: Rejected;
   /** Set if the call emitted its answer to the task's stream. */
   readonly emitted?: true;
+  /** Set in the turn of a chat if the call is not streamed. */
+  readonly aside?: true;
 }
 
 // Unlike Pick, this keeps a union of versions a union.
@@ -128,18 +130,21 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     feed?.place(position);
     const live = pipe?.isLive ? feed : undefined;
     const emits = context.kind === 'task' && pipe === undefined && (options.emit ?? isStreamed);
+    const isAside = calls.earlier !== undefined && !isStreamed && steps.pass() === undefined;
+    const kept = isAside ? calls.earlier!.takeResponse(digests.request) : undefined;
     let receipts: Receipts | undefined;
     const act = async (guard: Guard): Promise<ModelRecord> => {
       receipts = Receipts.of(context);
       try {
         const output = emits ? new AnswerChunks(steps, position) : live;
-        const result = await guard(() => run(request, isStreamed, output, receipts));
+        const result = kept ?? (await guard(() => run(request, isStreamed, output, receipts)));
         return toExact({
           ...result,
           prompt: turn.prompt,
           messages: newMessages(request.prompt, digests.instructions !== session.instructions),
           ...(rejected && { rejected }),
           ...(emits && { emitted: true }),
+          ...(isAside && { aside: true }),
         });
       } catch (error) {
         throw withDigests(error, turn.prompt);

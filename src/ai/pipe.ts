@@ -164,6 +164,10 @@ export class Pipe implements RunWatcher {
     return this.#steps.holding(reached);
   }
 
+  hasShown(streamId: string): boolean {
+    return this.#complete.has(streamId);
+  }
+
   /** Calls must not overlap. The types 'start metadata' and 'finish metadata' stand for the metadata of those chunks. */
   async write(chunk: Part): Promise<void> {
     this.#emitting = this.#route(chunk);

@@ -13,6 +13,8 @@ export class Offer {
   readonly providerOptions: object | undefined;
   /** The copy that the SDK passes on in its request, by which the model recognizes the tool. */
   readonly mark: object;
+  /** The page of a chat runs the tool. */
+  isForPage = false;
   readonly #schema: unknown;
   #jsonSchema: unknown;
   /** The finished calls that the SDK is about to parse. */

@@ -22,7 +22,8 @@ export function durableApproval(steps: Steps, calls: ToolCalls, policy: unknown)
     const offer = offerOf(asked.tools?.[toolName]);
     const call = calls.find(toolName, input, { toolCallId, messages: asked.messages }, offer, 'cleared');
     // Muster does not execute this call, so the SDK's own approval applies.
-    if (call === undefined || offer === undefined) return (await statusOf(policy, asked)) ?? ownStatusOf(policy, asked);
+    if (call === undefined || offer === undefined || offer.isForPage)
+      return (await statusOf(policy, asked)) ?? ownStatusOf(policy, asked);
     call.stages.add('cleared');
     const run = calls.run(toolName, call);
     const step = run.step('policy');

@@ -2,15 +2,18 @@
 //
 // Invariant: the model is told what happened. The SDK derives a replayed call again from today's tools, and may reject
 // a call that has finished, or accept one that it had rejected. The history overrules it.
+
 import { propertyOf } from '../base/errors/record.js';
 import { canonical } from '../base/json/digest.js';
 import { CLOSING_TEXTS } from '../features/output/web/closing.js';
 import { parsedInput, streamIdOf } from '../features/workflows/tool-calls.js';
 import { Chunks, reportRejected, toolError } from './chunks.js';
 import { Corrections } from './corrections.js';
+import type { EarlierWork } from './earlier-work.js';
 import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
 import type { ModelRecord } from './model.js';
+import { PageWait } from './page-wait.js';
 import type { Pipe } from './pipe.js';
 import { type Message, type ModelRequest, type Part, type ToolCallPart, toolCallsIn } from './protocol.js';
 import type { Records } from './records.js';
@@ -64,6 +67,9 @@ export interface Received {
 export class ToolCalls {
   readonly standIns = new StandIns();
   readonly corrections = new Corrections();
+  /** Set in the turn of a chat. */
+  earlier: EarlierWork | undefined;
+  waitsForPage = false;
   readonly #steps: Steps;
   readonly #records: Records;
   readonly #open = new Set<Open>();
@@ -78,7 +84,12 @@ export class ToolCalls {
   }
 
   /** `request`: as the SDK sent it. `pipe`: set if the application's stream shows the answer. */
-  answered(turn: Turn, request: ModelRequest, { answer, prompt: digests, emitted }: ModelRecord, pipe?: Pipe): void {
+  answered(
+    turn: Turn,
+    request: ModelRequest,
+    { answer, prompt: digests, emitted, aside }: ModelRecord,
+    pipe?: Pipe,
+  ): void {
     const parts = toolCallsIn(answer.content);
     if (parts.length === 0) return;
     const { prompt, abortSignal } = request;
@@ -100,12 +111,25 @@ export class ToolCalls {
         stages: new Set(),
       }),
     );
+    if (this.waitsForPage && pipe?.isLive && !aside) this.#addPageWait(positionOf(turn), calls, pipe);
     const runs = calls.map((call) => this.run(call.part.toolName, call));
     for (const [i, run] of runs.entries())
       if (run.hasEnded) this.standIns.expect(request, parts[i]!, run.recordedInput());
     for (const call of calls) this.#pending.add(call);
     const isPast = runs.every((run) => run.hasEnded);
     this.#open.add({ turn, calls, promptLength: prompt.length, scope: this.#steps.scope(), isPast });
+  }
+
+  #addPageWait(position: string, calls: readonly Pending[], pipe: Pipe): void {
+    const streamed = calls.map(({ streamId, offer }) => ({ id: streamId!, isForPage: offer?.isForPage === true }));
+    const wait = new PageWait(this.#steps, pipe, position, streamed);
+    for (const call of calls) if (wait.includes(call.streamId!)) call.page = wait;
+    wait.replayIfClosed().catch(this.#steps.abort);
+  }
+
+  /** Whether the SDK is about to process a call of this tool that waits for the page. */
+  hasPageCall(offer: Offer): boolean {
+    return [...this.#pending].some((call) => call.offer === offer && call.page !== undefined);
   }
 
   /** Finds the answer that a request continues, and corrects its prompt. Call it after Steps.recorded(). */
@@ -141,13 +165,14 @@ export class ToolCalls {
   }
 
   run(name: string, call: Requested): ToolRun {
-    return new ToolRun(this.#steps, this.corrections, name, call);
+    return new ToolRun(this.#steps, this, name, call);
   }
 
   /** The tool of a call that `toolApproval` has kept from running, and of which the model was not told. */
   withheldTool(): string | undefined {
     return [...this.#pending].find(
-      ({ stages, round }) => stages.has('parsed') && !stages.has('cleared') && !round?.signal?.aborted,
+      ({ stages, round, offer }) =>
+        !offer?.isForPage && stages.has('parsed') && !stages.has('cleared') && !round?.signal?.aborted,
     )?.part.toolName;
   }
 

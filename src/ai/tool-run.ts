@@ -2,6 +2,7 @@
 //
 // Invariant: each stage reads the history first, since the code may have changed while the call waited. A call that has
 // ended needs no tool at all.
+
 import { inspect } from 'node:util';
 import type { Attempt } from '../agent/attempt/attempt.js';
 import { STEP } from '../agent/durable/code-runner.js';
@@ -23,16 +24,17 @@ import { effectsText, toolFailureOf } from '../features/workflows/tool-failures.
 import { afterWait, inRound, type Round } from './aborts.js';
 import { Chunks, linkSubtask, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
-import type { Corrections } from './corrections.js';
 import { enclosingCall, inCall } from './enclosing.js';
 import { copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
 import { conversationOf, turnOf } from './in-chat.js';
+import { waitInsideTool } from './nested-wait.js';
+import type { PageWait } from './page-wait.js';
 import type { Pipe } from './pipe.js';
 import { outsidePipes } from './pipes.js';
 import type { Part, ToolCallPart } from './protocol.js';
 import type { Recorded } from './stand-ins.js';
 import type { Steps } from './steps.js';
-import type { Caller } from './tool-calls.js';
+import type { Caller, ToolCalls } from './tool-calls.js';
 
 /** Leaves room for the position in the 90 characters of a step's name. */
 const NAME_IN_STEP = 32;
@@ -69,6 +71,7 @@ export interface CallOptions extends Caller {
 /** The parts of the SDK's tools that Muster uses. */
 export interface Tool {
   readonly [RETRY]?: RetryPolicy;
+  readonly type?: string;
   readonly inputSchema?: unknown;
   readonly providerOptions?: object;
   readonly execute?: (input: unknown, options: CallOptions) => unknown;
@@ -106,6 +109,8 @@ export interface Requested {
   readonly recordsInput?: boolean;
   /** The setting `toolApproval` asks for a person. */
   readonly needsApproval?: boolean;
+  /** Set if the page of a chat runs the call. */
+  page?: PageWait;
 }
 
 export type Outcome = Pick<ToolRecord, 'output' | 'told'>;
@@ -124,25 +129,26 @@ class NotApproved extends Error {
   }
 }
 
-/** The fields of an approver's data that contradict the input, as JSON. Undefined if there are none. */
+/** What an approver's data has that the input does not, as JSON. An unknown field may be a misspelled correction. */
 function editsOf(input: unknown, data: unknown): string | undefined {
-  if (!isPlain(input) || !isPlain(data)) return undefined;
-  const given = new Map(Object.entries(input).map(([name, value]) => [name, fingerprintOf(value)]));
-  const edits = Object.entries(data).filter(
-    ([name, value]) => given.has(name) && given.get(name) !== fingerprintOf(value),
-  );
+  if (data === undefined || data === null) return undefined;
+  if (!isPlain(data)) return fingerprintOf(data) === fingerprintOf(input) ? undefined : JSON.stringify(data);
+  const given = new Map(Object.entries(Object(input)).map(([name, value]) => [name, fingerprintOf(value)]));
+  const edits = Object.entries(data).filter(([name, value]) => given.get(name) !== fingerprintOf(value));
   return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
+type Shared = Pick<ToolCalls, 'corrections' | 'earlier'>;
+
 export class ToolRun {
   readonly #steps: Steps;
-  readonly #corrections: Corrections;
+  readonly #shared: Shared;
   readonly #name: string;
   readonly #call: Requested;
 
-  constructor(steps: Steps, corrections: Corrections, name: string, call: Requested) {
+  constructor(steps: Steps, shared: Shared, name: string, call: Requested) {
     this.#steps = steps;
-    this.#corrections = corrections;
+    this.#shared = shared;
     this.#name = name;
     this.#call = call;
   }
@@ -183,10 +189,20 @@ export class ToolRun {
     return inRound(steps, this.#call.round, this.step('abort'), async () => {
       try {
         const input = await this.#input(definition.tool, parsed);
+        const { round, page, streamId } = this.#call;
         let { abortSignal } = options;
-        if (await this.#needsApproval(definition, input, options))
-          abortSignal = await afterWait(steps, this.#call.round, abortSignal, () => this.#approve(definition, input));
-        return await this.#execute(definition, input, { ...options, abortSignal });
+        let replacement = this.#earlierCall();
+        if (page !== undefined)
+          abortSignal = await afterWait(steps, round, abortSignal, async () => {
+            const result = await page.resultOf(streamId!);
+            replacement = () => ('errorText' in result ? Promise.reject(new Error(result.errorText)) : result.output);
+          });
+        else if (replacement === undefined && (await this.#needsApproval(definition, input, options)))
+          abortSignal = await afterWait(steps, round, abortSignal, () => this.#approve(definition, input));
+        const chosen = replacement
+          ? { tool: { execute: replacement, toModelOutput: definition.tool.toModelOutput } }
+          : definition;
+        return await this.#execute(chosen, input, { ...options, abortSignal });
       } catch (error) {
         // The SDK would pass any error on to the model, and continue the loop.
         if (steps.context.signal.aborted || isControlError(error)) return steps.abort(error);
@@ -195,6 +211,13 @@ export class ToolRun {
         throw error;
       }
     });
+  }
+
+  /** The code that replaces the tool, if an earlier turn of a chat has made this call. */
+  #earlierCall(): (() => unknown) | undefined {
+    const { part, round } = this.#call;
+    const called = part ? { name: this.#name, input: parsedInput(part) } : { name: this.step('tool') };
+    return this.#shared.earlier?.takeCall(called, round);
   }
 
   /** What the model was told about a call that has ended. */
@@ -247,7 +270,7 @@ export class ToolRun {
         await this.#showRepaired(tool, part, input);
         return toExact({ input, code });
       });
-    if (input !== parsed) this.#corrections.addInput(part.toolCallId, parsed, input);
+    if (input !== parsed) this.#shared.corrections.addInput(part.toolCallId, parsed, input);
     return input;
   }
 
@@ -281,7 +304,7 @@ export class ToolRun {
     const isPast = steps.ended(key) !== undefined && (this.hasEnded || steps.hasBegun(this.step('tool')));
     const decision = isPast
       ? decisionStep(key, key).read(await steps.recall(key))
-      : await steps.decision(key, {
+      : await this.#decision(key, {
           ...approval,
           question: `Call ${this.#name} with ${shown(input, this.#call.part)}?`,
         });
@@ -289,6 +312,13 @@ export class ToolRun {
     if (!decision.approved) throw new NotApproved(decision, await this.#reasonFor(decision));
     const edits = isPast ? undefined : editsOf(input, decision.data);
     if (edits !== undefined) throw new NotApproved(decision, edits);
+  }
+
+  #decision(key: string, options: ApprovalStepOptions): Promise<Decision> {
+    const steps = this.#steps;
+    const isNested = conversationOf(steps.context) && enclosingCall(steps.context) && steps.ended(key) === undefined;
+    const decision = steps.decision(key, options);
+    return isNested ? waitInsideTool(steps, decision) : decision;
   }
 
   /** In a chat, the model would repeat a staff member's reason to the user. */

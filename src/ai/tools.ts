@@ -5,7 +5,7 @@ import { InvalidInput } from '../base/errors/errors.js';
 import { checkOptions } from '../base/validation/options.js';
 import { capabilityTool } from './capability-tool.js';
 import { withPreliminary } from './preliminary.js';
-import { Offer, type ToolSet } from './stand-ins.js';
+import { Offer, offerOf, type ToolSet } from './stand-ins.js';
 import type { Steps } from './steps.js';
 import type { ToolCalls } from './tool-calls.js';
 import {
@@ -41,7 +41,11 @@ export function durableTools(
     set.tools[name] = wrap(steps, calls, set, name, { ...definition, approval: approvals.get(name) });
     approvals.delete(name);
   };
-  for (const [name, tool] of Object.entries<Tool>(tools)) if (tool.execute !== undefined) add(name, { tool });
+  for (const [name, tool] of Object.entries<Tool>(tools)) {
+    if (tool.execute !== undefined) add(name, { tool });
+    else if (calls.waitsForPage && tool.type !== 'provider' && !tool.needsApproval)
+      set.tools[name] = forPage(calls, wrap(steps, calls, set, name, { tool }));
+  }
   for (const capability of capabilities.map(namedBy)) {
     const { name } = capability;
     const { definition, inputOf } = capabilityTool(capability);
@@ -56,6 +60,14 @@ export function durableTools(
     );
   calls.standIns.latest = set;
   return set.tools;
+}
+
+/** The tool has `execute` only for calls that wait for the page. At any other call, the SDK ends its loop as usual. */
+function forPage(calls: ToolCalls, wrapped: Tool): Tool {
+  const { execute } = wrapped;
+  const offer = offerOf(wrapped)!;
+  offer.isForPage = true;
+  return Object.defineProperty(wrapped, 'execute', { get: () => (calls.hasPageCall(offer) ? execute : undefined) });
 }
 
 /** Without a definition, the tool has been removed, and only its finished calls succeed. */

@@ -33,8 +33,9 @@ const SINCE = {
   cancelledKeepsSlots: '0.3',
   keepsSupersededTasks: '0.3',
   hidesToolErrors: '0.3',
-  regeneratesWithSteps: '0.3',
-  runsPageToolsOnce: '0.3',
+  guardsRewordedCalls: '0.3',
+  runsStepsOncePerMessage: '0.3',
+  waitsForPageTools: '0.3',
 } as const satisfies Record<string, DefaultsLevel>;
 
 export type Defaults = Readonly<Record<keyof typeof SINCE, boolean>>;

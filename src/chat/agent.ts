@@ -5,9 +5,8 @@ import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { capability } from '../agent/capability.js';
 import type { Flow } from '../agent/workflow/flow.js';
-import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
-import { type Durable, durable, streamAnswer, withholdResults } from '../ai/durable.js';
+import { continueWork, type Durable, durable, streamAnswer, withholdResults } from '../ai/durable.js';
 import { turnOf } from '../ai/in-chat.js';
 import { errorMessage } from '../base/errors/record.js';
 import { checkOptions } from '../base/validation/options.js';
@@ -15,7 +14,7 @@ import { validate } from '../base/validation/validate.js';
 import type { CapabilityOptions } from '../client/contract.js';
 import type { Turn } from '../features/conversations/contract.js';
 import { MessagesRefused, TurnClosed } from '../features/conversations/errors.js';
-import { HISTORY_STEP, SAVE_STEP } from '../features/conversations/memory.js';
+import { HISTORY_STEP, SAVE_STEP } from '../features/conversations/kept-work.js';
 import { keptOf, progressOf, remember, submissionOf } from '../features/conversations/turns.js';
 import type { Instance } from '../features/instance.js';
 import { isFinal } from '../features/tasks/contract.js';
@@ -91,9 +90,14 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const { instance } = flow.context.client;
     const turn = await admit(instance, conversation, flow.id);
     const read = (): unknown => recall(instance, conversation, turn!, window, flow.context.signal);
-    const { modelOutputs = [], steps = [], ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
-    (flow as RunningFlow).inherit(steps);
+    const {
+      modelOutputs = [],
+      work = {},
+      running = [],
+      ...recalled
+    } = (await flow.step(HISTORY_STEP, read)) as Recalled;
     const ai = durable(flow);
+    continueWork(flow, work, running);
     withholdResults(flow, recalled.messages, modelOutputs);
     const seen = recalled as unknown as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
     const text = await streamAnswer(flow, () =>

@@ -12,12 +12,13 @@ export const withoutOpenCalls = (answer: ChatMessage): ChatMessage => ({
   parts: closedParts(answer.parts, NO_RESULT),
 });
 
+export const resultFor = (toolCallId: string, results: readonly ToolResult[]): ToolResult =>
+  results.findLast((result) => result.toolCallId === toolCallId) ?? { toolCallId, errorText: NO_RESULT };
+
 /** Ends the calls that a completed answer has left to the page. A page can give results to no others. */
 export function withResults(answer: ChatMessage, results: readonly ToolResult[]): ChatMessage {
-  const given = new Map(results.map((result) => [result.toolCallId, result]));
   const chunks = answer.parts.filter(isForPage).map((part) => {
-    const toolCallId = String(part.toolCallId);
-    const result = given.get(toolCallId) ?? { toolCallId, errorText: NO_RESULT };
+    const result = resultFor(String(part.toolCallId), results);
     return { type: 'errorText' in result ? 'tool-output-error' : 'tool-output-available', ...result };
   });
   return { ...answer, ...messageOf(chunks, answer) };

@@ -5,12 +5,13 @@
 //   GET  ?id=ID&before=N       a Snapshot of earlier turns
 //   GET  ?id=ID&turn=TASK      the TurnEvents of that turn, from its beginning. 'latest': of the open turn, of one that
 //                              waits for the page's tools, or 204
+//   GET  ?id=ID&turn=TASK:CALL the same after the step of that tool call
 //   &tab=TAB                   in any request of a page that follows the conversation: a random id of that page
 //   POST a Command             for 'send', the TurnEvents of the new turn, or 204 if there is nothing to answer
 import type { ChatMessage, MessagePart } from '../features/conversations/contract.js';
 import type { UiChunk } from '../features/output/web/parts.js';
 
-/** The header of TurnEvents that names their turn. */
+/** The header of TurnEvents that has the value of `turn` with which to read them again. */
 export const TURN_HEADER = 'muster-turn';
 
 export interface Snapshot {
@@ -19,7 +20,7 @@ export interface Snapshot {
   readonly messages: readonly ChatMessage[];
   /** The value of `before` for the turns that precede these messages, if there are any. */
   readonly before?: number;
-  /** Whether the latest turn is open. */
+  /** Whether the latest turn is open, and does not wait for the page. */
   readonly isOpen: boolean;
   /** A tool of a turn that has ended is still running. Its result changes no revision until the turn is read again. */
   readonly hasRunningTools?: true;
@@ -35,9 +36,15 @@ export type TurnEvent =
   /** Changes of data parts while no agent writes to the stream. Another connection need not repeat them. */
   | { readonly type: 'status'; readonly chunks: readonly UiChunk[] }
   /** Precedes the chunks of calls that another tab has received first, and may run. */
-  | { readonly type: 'taken'; readonly calls: readonly unknown[] }
+  | ({ readonly type: 'taken' } & Taken)
   /** Some of the chunks so far were discarded. */
   | { readonly type: 'reset' };
+
+export interface Taken {
+  readonly calls: readonly unknown[];
+  /** A page still runs those that were open when it was loaded, since it may replace the tab that had them. */
+  readonly runAfterLoad?: boolean;
+}
 
 /** The result of a tool that the page has run. */
 export type ToolResult =

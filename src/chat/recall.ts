@@ -1,7 +1,7 @@
 // The first step of a turn: ends the work of earlier turns, and reads what they have left for this one.
 import type { ModelOutput } from '../ai/durable.js';
 import { sleep } from '../base/time/clock.js';
-import type { ChatMessage, KeptStep, Turn } from '../features/conversations/contract.js';
+import type { CalledTool, ChatMessage, KeptWork, Turn } from '../features/conversations/contract.js';
 import { TurnClosed } from '../features/conversations/errors.js';
 import {
   memoryOf,
@@ -17,7 +17,7 @@ import { historyOf } from './history.js';
 import { isForPage, type ToolResult } from './protocol.js';
 import { cutOf, nextSearch } from './refusals.js';
 
-/** How long after the end of a turn the next one waits for its running tools. */
+/** How long after the end of a turn the next one waits for its running tools. It cannot call those that run longer. */
 const LATE_RESULTS_MS = 30_000;
 const POLL_MS = 200;
 
@@ -27,7 +27,9 @@ export interface Recalled {
   /** Absent in the histories of earlier releases. */
   readonly modelOutputs?: readonly ModelOutput[];
   /** From the turn whose answer this one continues or repeats. */
-  readonly steps?: readonly KeptStep[] | undefined;
+  readonly work?: KeptWork;
+  /** The calls of earlier turns that still have no result. */
+  readonly running?: readonly CalledTool[];
 }
 
 export async function recall(instance: Instance, id: string, given: Turn, window: number, signal: AbortSignal) {
@@ -39,7 +41,13 @@ export async function recall(instance: Instance, id: string, given: Turn, window
   if (earlier.some(({ state }) => state === 'open')) throw TurnClosed(id, 'an earlier turn has not ended');
   const replaced = await replacedTurns(instance, id, given, earlier.at(-1));
   for (const turn of [...earlier.slice(-1), ...replaced]) await closeTree(instance, turn);
-  const settled = await Promise.all([...earlier, given].map((turn) => withAllResults(instance, id, turn, signal)));
+  const settle = (turns: readonly Turn[]) =>
+    Promise.all(turns.map((turn) => withAllResults(instance, id, turn, signal)));
+  const dropped = await settle(replaced);
+  const settled = await settle([...earlier, given]);
+  const running = [...dropped, ...settled]
+    .flatMap((each) => memoryOf(each).running ?? [])
+    .flatMap(({ calls = [] }) => calls);
   const turn = settled.pop()!;
   if (settled.length > 0) settled.push(await withPageResults(instance, id, settled.pop()!, turn));
 
@@ -53,12 +61,13 @@ export async function recall(instance: Instance, id: string, given: Turn, window
       modelOutput === undefined ? [] : { id, modelOutput },
     ),
   );
-  const steps = submissionOf(turn).memory?.steps;
+  const { work } = memoryOf(turn);
   const recalled: Recalled = {
     messages: historyOf(sent, turn, cut),
     isTruncated: sent.length < settled.length,
     ...(modelOutputs.length > 0 && { modelOutputs }),
-    ...(steps && { steps }),
+    ...(work && { work }),
+    ...(running.length > 0 && { running }),
   };
   return recalled;
 }

@@ -85,8 +85,10 @@ describe.each([
   });
 
   it.each([
-    [{ usd: 1, ticket: 7 }, 0, 'a person approved it only with other input: {"usd":1}'],
-    [{ ticket: 7 }, 1, 'paid 1'],
+    [{ usd: 1 }, 0, 'a person approved it only with other input: {"usd":1}'],
+    [{ uds: 1 }, 0, 'a person approved it only with other input: {"uds":1}'],
+    [1, 0, 'a person approved it only with other input: 1'],
+    [{ usd: 5 }, 1, 'paid 1'],
   ])('never runs a call with input that the data %j of its approver contradicts', async (data, payments, told) => {
     const paid: unknown[] = [];
     const { id } = await run({ tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });

@@ -27,6 +27,7 @@ import type { Fit } from './fit.js';
 import { HandOver } from './hand-over.js';
 import { type History, lose } from './history.js';
 import type { EarlyEnd, Host } from './host.js';
+import { type Inheritance, inherited } from './inheritance.js';
 import { reopenForLateMessage } from './late-message.js';
 import type { LibraryRules } from './library-rules.js';
 import { LogicalTime } from './logical-time.js';
@@ -81,6 +82,7 @@ export class Execution implements Engine {
   /** Rejects when the attempt ends, or the engine cannot continue. The steps of a workflow then never return. */
   readonly interrupted: Promise<never>;
   rules: LibraryRules | undefined;
+  inheritance: Inheritance | undefined;
   readonly probation: Probation;
   readonly roles = new Roles();
   readonly #host: Host;
@@ -274,7 +276,8 @@ export class Execution implements Engine {
     return this.#view.now();
   }
 
-  begin<T>(step: Step<T>): Promise<T> {
+  begin<T>(given: Step<T>): Promise<T> {
+    const step = this.inheritance === undefined ? given : inherited(given, this.#host.id, this.inheritance);
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#disturb(this.#interruption.error);
     if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of);

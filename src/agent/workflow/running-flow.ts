@@ -47,7 +47,6 @@ export class RunningFlow implements Flow {
   /** The inboxes with a pending receive(). */
   readonly #receiving = new Set<string>();
   #undoable = 0;
-  #inherited: ReadonlyMap<string, EncodedValue> = new Map();
   /** The step whose code is being called. */
   #calling: string | undefined;
 
@@ -101,18 +100,6 @@ export class RunningFlow implements Flow {
       },
       read: (entry) => decodeValue(entry) as Stored<T>,
     };
-  }
-
-  /** Steps and tasks with these names record the given results instead of running. Every replay must pass the same. */
-  inherit(results: readonly (EncodedValue & { readonly name: string })[]): void {
-    this.#inherited = new Map(results.map((result) => [result.name, result]));
-  }
-
-  #orInherited<T>(step: Step<T>): Step<T> {
-    const result = this.#inherited.get(step.name);
-    if (result === undefined || (step.kind !== 'step' && step.kind !== 'task')) return step;
-    const { name, undo, read } = step;
-    return { kind: 'step', name, undo, read, act: () => decodeValue(result) };
   }
 
   /** Replays a step that has ended. */
@@ -224,7 +211,7 @@ export class RunningFlow implements Flow {
   };
 
   #begin<T>(make: () => Step<T>): Promise<T> {
-    return beginExposed(this.#engine, () => this.#own(this.#checked(this.#orInherited(make()))));
+    return beginExposed(this.#engine, () => this.#own(this.#checked(make())));
   }
 
   /** Gives a step another name if a workflow that held the task earlier has used its own. */

@@ -3,7 +3,7 @@
 // The route sends a turn from its beginning on every connection. What the page has already received is compared and
 // skipped, since the protocol of the AI SDK cannot take a chunk back.
 import type { UiChunk } from '../../features/output/web/parts.js';
-import { TURN_HEADER, type TurnEvent } from '../protocol.js';
+import { type Taken, TURN_HEADER, type TurnEvent } from '../protocol.js';
 import { eventsOf, isTransient, pause, type Route } from './route.js';
 
 const LAST_TYPES = ['finish', 'abort', 'error'];
@@ -14,7 +14,7 @@ export interface Receiver {
   readonly signal: AbortSignal;
   onChunk(chunk: UiChunk): void;
   /** Another tab runs these calls. */
-  onTaken(calls: readonly unknown[]): void;
+  onTaken(taken: Taken): void;
   onMessages(event: Extract<TurnEvent, { type: 'messages' }>): void;
 }
 
@@ -49,7 +49,7 @@ async function receive(response: Response, delivered: string[], receiver: Receiv
   for await (const event of eventsOf(response, receiver.signal)) {
     if (event.type === 'reset') return false;
     if (event.type === 'messages') receiver.onMessages(event);
-    if (event.type === 'taken') receiver.onTaken(event.calls);
+    if (event.type === 'taken') receiver.onTaken(event);
     if (event.type === 'start')
       opening = [{ type: 'start', messageId: event.id }, ...(receiver.continues ? [] : event.kept)];
     if (event.type !== 'chunks' && event.type !== 'status') continue;

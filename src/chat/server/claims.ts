@@ -2,11 +2,13 @@
 //
 // Invariant: of the tabs that follow a conversation, at most one may run the calls of a step. The route cannot tell which
 // tools are the page's, so the first tab that is about to receive any call of the step claims them all.
+
 import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
 import { digestOf } from '../../base/json/digest.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Turn } from '../../features/conversations/contract.js';
 import type { UiChunk } from '../../features/output/web/parts.js';
+import type { Taken } from '../protocol.js';
 import type { Visit } from './visit.js';
 
 /** Other tabs give the one that has sent the message this long to claim a step. */
@@ -25,8 +27,8 @@ export class Claims {
     this.#isSender = isSender;
   }
 
-  /** The ids of the calls that this tab must not run. Pass all chunks of the turn, in order. */
-  async takenAmong(chunks: readonly UiChunk[]): Promise<unknown[]> {
+  /** The calls that this tab must not run. Pass all chunks of the turn, in order. */
+  async takenAmong(chunks: readonly UiChunk[]): Promise<Taken> {
     const taken: unknown[] = [];
     for (const { type, toolCallId, providerExecuted } of this.#visit.tab === undefined ? [] : chunks) {
       if (type === 'start-step') this.#mayRun = undefined;
@@ -34,7 +36,9 @@ export class Claims {
       this.#mayRun ??= await this.#claim(toolCallId);
       if (!this.#mayRun) taken.push(toolCallId);
     }
-    return taken;
+    if (taken.length === 0) return { calls: taken };
+    const level = (await this.#visit.instance.ports.workflows.find(this.#turn.task))?.defaults ?? BASE_LEVEL;
+    return { calls: taken, runAfterLoad: !defaultsAt(level).waitsForPageTools };
   }
 
   /** The history accepts each `once` key one time. The second key lets the tab recognize its own claim. */
@@ -42,7 +46,6 @@ export class Claims {
     const { instance, access, tab } = this.#visit;
     const { workflows, clock } = instance.ports;
     const { task, user } = this.#turn;
-    if (!defaultsAt((await workflows.find(task))?.defaults ?? BASE_LEVEL).runsPageToolsOnce) return true;
     if (access.user !== user) return false;
     const [claim, own] = [digestOf(['claim', firstCall]), digestOf(['claim', firstCall, tab])];
     // No state has this version, so nothing is written.

@@ -113,17 +113,18 @@ async function serve(visit: Visit, asked: Reading | Command, { signal }: Request
   return empty();
 }
 
-async function read(visit: Visit, { turn: task, revision, before }: Reading, signal: AbortSignal): Promise<Response> {
+async function read(visit: Visit, { turn: cursor, revision, before }: Reading, signal: AbortSignal): Promise<Response> {
   const { instance, conversation } = visit;
-  if (task === undefined) {
+  if (cursor === undefined) {
     if (revision !== undefined && !(await waitForChange(visit, revision, signal))) return empty();
     return Response.json(await snapshot(visit, before), { headers: NOT_CACHED });
   }
+  const [task, after] = cursor.split(':') as [string, string?];
   const turn =
     task === 'latest'
       ? (await readTurns(instance, conversation.id, { limit: 1 })).find(isUnfinished)
       : await instance.ports.conversations.turnOf(conversation.id, task);
-  return turn ? events(visit, { turn, isFirst: false }, true) : empty();
+  return turn ? events(visit, { turn, isFirst: false, after }, true) : empty();
 }
 
 const isUnfinished = ({ state, answer }: Turn): boolean =>
@@ -141,7 +142,8 @@ function events(visit: Visit, sent: Sent, isCurrent: boolean): Response {
       if (!signal.aborted) reportFailure(emitter, `serve chat ${visit.conversation.chat}`, error);
     }
   }
-  const headers = { 'content-type': SSE_TYPE, ...NOT_CACHED, ...UNBUFFERED, [TURN_HEADER]: sent.turn.task };
+  const cursor = sent.after === undefined ? sent.turn.task : `${sent.turn.task}:${sent.after}`;
+  const headers = { 'content-type': SSE_TYPE, ...NOT_CACHED, ...UNBUFFERED, [TURN_HEADER]: cursor };
   return new Response(toWebStream(sseBody(ports.clock, source, { signal: ending })), { headers });
 }
 

@@ -9,7 +9,6 @@ import {
 import { ConversationBusy } from '../../features/conversations/errors.js';
 import {
   memoryOf,
-  readTurns,
   type Submission,
   settleConversation,
   stopTurns,
@@ -19,11 +18,11 @@ import {
 import { toSpec } from '../../features/tasks/client.js';
 import type { TurnInput } from '../agent.js';
 import { finishedSteps, withResults } from '../calls.js';
-import { isForPage } from '../protocol.js';
 import { isRefused } from '../refusals.js';
 import { idOf } from './access.js';
 import { refuseWaiting } from './approvals.js';
 import type { Sending } from './requests.js';
+import { deliverResults } from './results.js';
 import type { Visit } from './visit.js';
 
 const MAX_OPEN_TURNS = 10;
@@ -42,22 +41,34 @@ export interface Sent {
   readonly turn: Turn;
   /** Whether it is known that no earlier turn is open. */
   readonly isFirst: boolean;
+  /** The page has the answer up to the step of this tool call. */
+  readonly after?: string | undefined;
 }
 
 /** Safe to repeat. Undefined if there is nothing to answer. */
 export async function send(visit: Visit, sending: Sending): Promise<Sent | undefined> {
+  const { instance, conversation } = visit;
+  if (sending.kind === 'results') {
+    const delivery = await deliverResults(visit, sending);
+    if (delivery.outcome === 'unwanted') return undefined;
+    const { turn } = delivery;
+    if (delivery.outcome === 'delivered') return { turn, isFirst: true, after: delivery.after };
+    // Two tabs that send results continue the answer once.
+    return addTurn(
+      visit,
+      repeating(turn, idOf(conversation.id, 'results', turn.task), withResults(turn.answer, sending.results)),
+    );
+  }
+  const task = idOf(conversation.id, sending.request);
+  const repeated = await instance.ports.conversations.turnOf(conversation.id, task);
+  return repeated ? { turn: repeated, isFirst: false } : addTurn(visit, await planOf(visit, sending, task));
+}
+
+async function addTurn(visit: Visit, plan: Plan): Promise<Sent> {
   const { instance, conversation, access, retentionMs } = visit;
   const { conversations } = instance.ports;
-  const task = idOf(conversation.id, sending.request);
-  const [repeated, open] = await Promise.all([
-    conversations.turnOf(conversation.id, task),
-    conversations.openTurns(conversation.id),
-  ]);
-  if (repeated !== undefined) return { turn: repeated, isFirst: false };
-  const plan = sending.kind === 'results' ? await continuation(visit, sending) : await planOf(visit, sending, task);
-  if (plan === undefined) return undefined;
   const submission = submissionFor(visit, plan);
-  if (open.length > 0 && plan.replaces === undefined) {
+  if (plan.replaces === undefined) {
     const waiting = await settleConversation(instance, conversation.id);
     if (waiting.length >= MAX_OPEN_TURNS) throw ConversationBusy(waiting.length);
     if (waiting[0] !== undefined) await refuseWaiting(visit, waiting[0]);
@@ -100,21 +111,8 @@ async function findQuestion({ instance, conversation }: Visit, id: string): Prom
   }
 }
 
-/** Continues the latest answer with the results of the page's tools. */
-async function continuation(
-  { instance, conversation }: Visit,
-  { answer: id, results }: Extract<Sending, { kind: 'results' }>,
-): Promise<Plan | undefined> {
-  const [turn] = await readTurns(instance, conversation.id, { limit: 1 });
-  if (turn?.state !== 'completed' || turn.answer.id !== id) return undefined;
-  const waiting = new Set(turn.answer.parts.filter(isForPage).map(({ toolCallId }) => toolCallId));
-  if (!results.some(({ toolCallId }) => waiting.has(toolCallId))) return undefined;
-  // Two tabs that run the same tool continue the answer once.
-  return repeating(turn, idOf(conversation.id, 'results', turn.task), withResults(turn.answer, results));
-}
-
 function repeating(turn: Turn, task: string, answer: Pick<ChatMessage, 'parts'>): Plan {
-  const { calls, running, steps } = memoryOf(turn);
+  const { calls, running, work } = memoryOf(turn);
   const { kept, isRefused: wasRefused } = submissionOf(turn);
   return {
     task,
@@ -122,7 +120,7 @@ function repeating(turn: Turn, task: string, answer: Pick<ChatMessage, 'parts'>)
     answer,
     replaces: turn.number,
     ...((isRefused(turn) || (wasRefused && answer.parts.length === kept)) && { isRefused: true }),
-    memory: { calls, running, steps },
+    memory: { calls, running, work },
   };
 }
 

@@ -1,12 +1,13 @@
 // A conversation as its page shows it.
 import { onAbort } from '../../base/async/on-abort.js';
-import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
+import type { ChatMessage, MessagePart, Turn } from '../../features/conversations/contract.js';
 import { memoryOf, readTurns } from '../../features/conversations/turns.js';
 import type { Instance } from '../../features/instance.js';
 import { messageForUser } from '../../features/output/projections.js';
 import { Wakeups } from '../../features/output/wakeups.js';
 import { hiddenParts } from '../../features/output/web/parts.js';
-import type { ChatEnding, Snapshot } from '../protocol.js';
+import { type ChatEnding, isForPage, type Snapshot } from '../protocol.js';
+import { waitsForPage } from './page-stream.js';
 import type { Visit } from './visit.js';
 
 export const PAGE_TURNS = 50;
@@ -27,8 +28,15 @@ export async function snapshot(visit: Visit, before?: number): Promise<Snapshot>
   const { turns, ...earlier } = await readPage(visit, before);
   const messages = turns.flatMap((turn) => messagesOf(visit, turn));
   const hasRunningTools = turns.some((turn) => memoryOf(turn).running !== undefined);
-  const isOpen = turns.at(-1)?.state === 'open';
+  const isOpen = await isAnswering(visit, turns.at(-1));
   return { revision, messages, ...earlier, isOpen, ...(hasRunningTools && { hasRunningTools }) };
+}
+
+async function isAnswering({ instance }: Visit, turn: Turn | undefined): Promise<boolean> {
+  if (turn?.state !== 'open') return false;
+  const idsOf = (parts: readonly MessagePart[]) => new Set(parts.map(({ toolCallId }) => toolCallId));
+  const { parts } = turn.answer;
+  return !(await waitsForPage(instance, turn.task, { seen: idsOf(parts), open: idsOf(parts.filter(isForPage)) }));
 }
 
 export const revisionOf = async ({ instance, conversation }: Visit): Promise<number> =>

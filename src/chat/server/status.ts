@@ -1,15 +1,13 @@
 // Adds to the stream of an open turn what no agent can write to it: that the turn is delayed, and decisions that wait.
-import type { Cancel } from '../../base/time/clock.js';
+
 import { delayPart, isDelayed, withDecision } from '../../features/conversations/delays.js';
 import type { Instance } from '../../features/instance.js';
 import type { UiChunk } from '../../features/output/web/parts.js';
 import type { TurnEvent } from '../protocol.js';
+import { type Pages, withSilences } from './silence.js';
 
-/** The status is read only while the stream is silent, and less often the longer that lasts. */
 const FIRST_CHECK_MS = 500;
-const MAX_CHECK_MS = 4000;
 
-type Pages = AsyncGenerator<readonly UiChunk[], void>;
 type Event = Extract<TurnEvent, { type: 'chunks' | 'status' }>;
 
 export async function* withStatus(instance: Instance, task: string, pages: Pages): AsyncGenerator<Event> {
@@ -24,31 +22,16 @@ export async function* withStatus(instance: Instance, task: string, pages: Pages
     wasDelayed = !wasDelayed;
     return [...chunks, delayPart(wasDelayed)];
   }
-  try {
-    for (;;) {
-      const next = pages.next();
-      for (let ms = FIRST_CHECK_MS; !(await settlesWithin(instance, next, ms)); ms = Math.min(MAX_CHECK_MS, 2 * ms)) {
-        const chunks = await changes();
-        if (chunks.length > 0) yield { type: 'status', chunks };
-      }
-      const { done, value: chunks } = await next;
-      if (done) return;
-      const hasResumed: boolean = wasDelayed && !(await isDelayed(instance, task));
-      if (hasResumed) yield { type: 'status', chunks: [delayPart(false)] };
-      wasDelayed &&= !hasResumed;
-      for (const chunk of chunks) if (chunk.type === 'data-approval') approvals.set(chunk.id, chunk);
-      yield { type: 'chunks', chunks };
+  for await (const chunks of withSilences(instance, pages, FIRST_CHECK_MS)) {
+    if (chunks === undefined) {
+      const changed = await changes();
+      if (changed.length > 0) yield { type: 'status', chunks: changed };
+      continue;
     }
-  } finally {
-    // It waits for a pending read, which ends with the request's signal.
-    void pages.return();
+    const hasResumed: boolean = wasDelayed && !(await isDelayed(instance, task));
+    if (hasResumed) yield { type: 'status', chunks: [delayPart(false)] };
+    wasDelayed &&= !hasResumed;
+    for (const chunk of chunks) if (chunk.type === 'data-approval') approvals.set(chunk.id, chunk);
+    yield { type: 'chunks', chunks };
   }
-}
-
-function settlesWithin({ ports }: Instance, promise: Promise<unknown>, ms: number): Promise<boolean> {
-  let cancel: Cancel;
-  return new Promise<boolean>((resolve) => {
-    cancel = ports.clock.after(ms, () => resolve(false), 'poll');
-    void Promise.allSettled([promise]).then(() => resolve(true));
-  }).finally(() => cancel());
 }

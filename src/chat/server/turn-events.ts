@@ -1,11 +1,15 @@
 // Streams one turn to a page: the answers that it waits for, and then its own.
+
 import { sleep } from '../../base/time/clock.js';
 import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
+import { pageWaitsOf } from '../../features/conversations/page-waits.js';
 import { ANSWER, keptOf, settleConversation } from '../../features/conversations/turns.js';
 import { chunksOf, hiddenParts, type UiChunk } from '../../features/output/web/parts.js';
 import { uiChunks } from '../../features/output/web/read.js';
+import { isResult } from '../../features/output/web/ui-chunk.js';
 import type { TurnEvent } from '../protocol.js';
 import { Claims } from './claims.js';
+import { afterCall, callsOf, untilPageWait, withoutRunning } from './page-stream.js';
 import type { Sent } from './send.js';
 import { endingOf, messagesOf, PAGE_TURNS, readPage } from './snapshot.js';
 import { withStatus } from './status.js';
@@ -17,7 +21,7 @@ const UPDATE_MS = 200;
 /** `isCurrent`: the page has all earlier messages. Ends without a last chunk if the page should connect again. */
 export async function* turnEvents(
   visit: Visit,
-  { turn: given, isFirst }: Sent,
+  { turn: given, isFirst, after }: Sent,
   isCurrent: boolean,
   signal: AbortSignal,
 ): AsyncGenerator<TurnEvent> {
@@ -31,19 +35,26 @@ export async function* turnEvents(
   yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept) };
   // The task's stream lets a page that reconnects continue, but the stored answer outlives it.
   if (turn.state !== 'open' && (await instance.ports.tasks.missing([turn.task])).length > 0) {
+    if (after !== undefined) return yield { type: 'reset' };
     const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
     return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
   }
   const claims = new Claims(visit, turn, isFirst);
-  const pages = uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal });
-  for await (const event of withStatus(instance, turn.task, pages)) {
+  const waits = isFirst ? [] : await pageWaitsOf(instance, turn.task);
+  const answered = callsOf(waits.filter(({ state }) => state === 'answered'));
+  const whole = untilPageWait(
+    instance,
+    turn.task,
+    uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal }),
+  );
+  for await (const event of withStatus(instance, turn.task, after === undefined ? whole : afterCall(after, whole))) {
     if (event.type === 'status') {
       yield event;
       continue;
     }
-    const { chunks } = event;
-    const calls = await claims.takenAmong(chunks);
-    if (calls.length > 0) yield { type: 'taken', calls };
+    const chunks = withoutRunning(event.chunks, answered);
+    const taken = await claims.takenAmong(chunks);
+    if (taken.calls.length > 0) yield { type: 'taken', ...taken };
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
     if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
       yield { type: 'chunks', chunks };
@@ -64,7 +75,7 @@ async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): A
     signal.throwIfAborted();
     const [first] = await settleConversation(instance, conversation.id);
     if (first === undefined || first.number >= turn.number) break;
-    for await (const _ of uiChunks(instance, first.task, { ...ANSWER, signal })) {
+    for await (const _ of untilPageWait(instance, first.task, uiChunks(instance, first.task, { ...ANSWER, signal }))) {
       yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
       await sleep(instance.ports.clock, UPDATE_MS);
     }
@@ -78,15 +89,9 @@ async function messagesUpTo(visit: Visit, { number }: Turn, limit: number): Prom
   return { type: 'messages', messages, ...earlier };
 }
 
-/** The page passes each call to `onToolCall`, unless it is marked as the provider's until its result arrives. */
 function finishedChunks({ hide }: Visit, { parts, metadata }: ChatMessage): UiChunk[] {
   const chunks = chunksOf({ parts: hiddenParts(parts, hide), metadata });
-  const isResult = ({ type }: UiChunk): boolean => type === 'tool-output-available' || type === 'tool-output-error';
-  const finished = new Set(chunks.filter(isResult).map(({ toolCallId }) => toolCallId));
-  return chunks.map((chunk) => {
-    if (!finished.has(chunk.toolCallId)) return chunk;
-    return { ...chunk, providerExecuted: !isResult(chunk) || chunk.providerExecuted === true };
-  });
+  return withoutRunning(chunks, new Set(chunks.filter(isResult).map(({ toolCallId }) => toolCallId)));
 }
 
 function lastChunks(turn: Turn): UiChunk[] {

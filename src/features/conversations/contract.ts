@@ -70,15 +70,45 @@ export interface KeptStep {
   readonly undo?: true | undefined;
 }
 
+export interface CalledTool {
+  /** The tool, or the step if no model has asked for the call. */
+  readonly name: string;
+  /** What the model wrote. */
+  readonly input?: unknown;
+}
+
+export interface KeptCall extends KeptStep, CalledTool {
+  readonly isTask: boolean;
+}
+
+/** What a turn that continues or repeats an answer does not do again. See kept-work.ts. */
+export interface KeptWork {
+  readonly steps?: readonly KeptStep[] | undefined;
+  /** The tool calls that the answer does not show. */
+  readonly calls?: readonly KeptCall[] | undefined;
+  /** Of models. The name is the digest of the request. */
+  readonly responses?: readonly KeptStep[] | undefined;
+  /** The task whose idempotency keys the other steps get. */
+  readonly keysOf?: string | undefined;
+}
+
+/** A task whose tools were running when its turn ended. */
+export interface RunningTools {
+  readonly task: string;
+  /** How and when the turn ended. */
+  readonly state: TurnState;
+  readonly since: number;
+  /** The answer lacks no call that it should have. */
+  readonly isWhole: boolean;
+  /** Those that still run, and the calls around them. */
+  readonly calls?: readonly CalledTool[];
+}
+
 /** What later turns need from the history of a turn's task, which expires long before the conversation. */
 export interface TurnMemory {
   readonly calls?: readonly ToldCall[] | undefined;
-  /** The tasks whose tools were running when their turn ended. `isWhole`: the answer lacks no call that it should have. */
-  readonly running?:
-    | readonly { readonly task: string; readonly since: number; readonly isWhole: boolean }[]
-    | undefined;
-  /** The steps that preceded the answer. A turn that continues or repeats the answer does not run them again. */
-  readonly steps?: readonly KeptStep[] | undefined;
+  readonly running?: readonly RunningTools[] | undefined;
+  readonly work?: KeptWork | undefined;
   readonly search?: CutSearch | undefined;
   /** The model has refused the request for its length. */
   readonly isTooLong?: boolean | undefined;

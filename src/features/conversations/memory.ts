@@ -2,14 +2,13 @@
 //
 // Invariant: the history decides what became of each tool call. The answer holds only values that have passed the
 // application's stream, whose transforms may mask them. What only a model may see is in the turn's memory.
-import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
+
 import { redactText } from '../../base/telemetry/redact.js';
 import type { Instance } from '../instance.js';
 import { compact, isToolPart } from '../output/web/builder.js';
 import { CLOSING_TEXTS, isClosingText, isOpenCall } from '../output/web/closing.js';
-import { isInternal, type Progress } from '../workflows/history.js';
+import type { Progress } from '../workflows/history.js';
 import {
-  loadedEntry,
   progressOfCancelled,
   progressOfTask,
   type RecordedCall,
@@ -17,15 +16,13 @@ import {
   withInner,
 } from '../workflows/tool-calls.js';
 import { effectsText, toolFailureOf } from '../workflows/tool-failures.js';
-import type { ChatMessage, KeptStep, MessagePart, ToldCall, TurnMemory, TurnState } from './contract.js';
+import type { ChatMessage, MessagePart, RunningTools, ToldCall, TurnMemory, TurnState } from './contract.js';
+import { keptWork } from './kept-work.js';
 
-/** The first and the last step of every turn. */
-export const HISTORY_STEP = 'history';
-export const SAVE_STEP = 'save answer';
 /** Replaces a result that the stream of the answer did not receive. */
 const UNSHOWN = '[The tool finished after the answer had ended.]';
-/** A call that has no result after this time has probably lost its agent. */
-const MAX_RUNNING_MS = 10 * 60_000;
+/** A call that has no result after this time counts as interrupted, so that a tool which hangs can be used again. */
+const MAX_RUNNING_MS = 3_600_000;
 
 export interface Remembered {
   readonly answer: ChatMessage;
@@ -37,37 +34,23 @@ export async function withHistory(instance: Instance, task: string, state: TurnS
   const before = await withLateResults(instance, given);
   const progress = await (state === 'stopped' ? progressOfCancelled : progressOfTask)(instance, task);
   if (progress === undefined) return before;
-  const calls = await recordedCalls(instance, task, progress);
   // In a whole answer, a call is missing only if the application has removed it.
   const isWhole = state === 'completed' && !before.answer.parts.some(({ type }) => type === 'data-omitted');
   const since = instance.ports.clock.now();
-  const { answer, memory } = withCalls(before, calls, { task, since, isWhole });
-  const level = (await instance.ports.workflows.find(task))?.defaults ?? BASE_LEVEL;
-  const keepsSteps = defaultsAt(level).regeneratesWithSteps || answer.parts.some(isOpenCall);
-  const own = keepsSteps ? await stepsBeforeAnswer(instance, progress, answer, calls) : [];
-  const steps = [...new Map([...(memory.steps ?? []), ...own].map((step) => [step.name, step])).values()];
-  // A turn that does not complete is compensated.
-  const lasting = steps.filter(({ name, undo }) => !undo || state === 'completed' || !progress.knows(name));
-  return { answer, memory: compact({ ...memory, steps: keepsSteps ? unlessEmpty(lasting) : undefined }) };
+  return withProgress(instance, before, { task, state, since, isWhole }, progress);
 }
 
-/** A later step may depend on the text of the answer, so it runs again for another one. */
-async function stepsBeforeAnswer(instance: Instance, progress: Progress, answer: ChatMessage, calls: RecordedCall[]) {
-  const ends = [...progress.steps.values()].filter(({ within, error }) => within === undefined && error === undefined);
-  const firstCall = calls.find(({ id }) => answer.parts.some(({ toolCallId }) => toolCallId === id));
-  const hasAnswered = progress.unfinished().every((name) => progress.roleOf(name) !== 'model');
-  const lastModel = hasAnswered ? ends.findLast(({ name }) => progress.roleOf(name) === 'model') : undefined;
-  const answeredAt = firstCall?.askedAt ?? lastModel?.number ?? Number.POSITIVE_INFINITY;
-  const steps: KeptStep[] = [];
-  for (const entry of ends) {
-    const { name, kind, number, undo } = entry;
-    if (number > answeredAt || (kind !== 'step' && kind !== 'task') || progress.roleOf(name) !== 'application')
-      continue;
-    if (isInternal(name) || name === HISTORY_STEP || name === SAVE_STEP) continue;
-    const { output, types, output_blob } = await loadedEntry(instance, entry);
-    if (output_blob === undefined) steps.push(compact({ name, output, types, undo }));
-  }
-  return steps;
+async function withProgress(
+  instance: Instance,
+  given: Remembered,
+  source: RunningTools,
+  progress: Progress,
+): Promise<Remembered> {
+  const { task, state, since } = source;
+  const calls = await recordedCalls(instance, task, progress);
+  const { answer, memory } = withCalls(given, calls, source, instance.ports.clock.now() - since > MAX_RUNNING_MS);
+  const work = await keptWork(instance, { task, state, answer, progress, calls }, memory.work);
+  return { answer, memory: compact({ ...memory, work }) };
 }
 
 /** Reads the histories again in which calls were running when their turn ended. */
@@ -75,27 +58,37 @@ export async function withLateResults(instance: Instance, given: Remembered): Pr
   let current = given;
   for (const running of given.memory.running ?? []) {
     const progress = await progressOfTask(instance, running.task);
-    const calls = progress === undefined ? [] : await recordedCalls(instance, running.task, progress);
-    current = withCalls(current, calls, running, instance.ports.clock.now() - running.since > MAX_RUNNING_MS);
+    current =
+      progress === undefined
+        ? withCalls(current, [], running)
+        : await withProgress(instance, current, running, progress);
   }
   return current;
 }
 
-type Source = NonNullable<TurnMemory['running']>[number];
-
-function withCalls({ answer, memory }: Remembered, calls: readonly RecordedCall[], source: Source, isLast = false) {
+function withCalls(
+  { answer, memory }: Remembered,
+  calls: readonly RecordedCall[],
+  source: RunningTools,
+  isLast = false,
+) {
   const parts = corrected(answer.parts, calls);
   const shown = new Map(parts.filter(isToolPart).map((part) => [part.toolCallId, part]));
   const told = calls.flatMap((call) => toldCall(call, shown.get(call.id), source.isWhole) ?? []);
   const ids = new Set(calls.map(({ id }) => id));
-  const isRunning = !isLast && withInner(calls).some(({ state }) => state === 'running');
+  const isRunning = (call: RecordedCall): boolean => call.state === 'running' || call.inner.some(isRunning);
+  const running = isLast
+    ? []
+    : withInner(calls)
+        .filter(isRunning)
+        .map(({ name, input }) => ({ name, input }));
   const others = memory.running?.filter(({ task }) => task !== source.task) ?? [];
   return {
     answer: { ...answer, parts },
     memory: compact({
       ...memory,
       calls: unlessEmpty([...(memory.calls?.filter(({ id }) => !ids.has(id)) ?? []), ...told]),
-      running: unlessEmpty(isRunning ? [...others, source] : others),
+      running: unlessEmpty(running.length > 0 ? [...others, { ...source, calls: running }] : others),
     }),
   };
 }

@@ -2,6 +2,7 @@
 //
 // Invariant: every stored turn ends, with the message of its task's stream as the history corrects it (memory.ts). A turn
 // is stored before its task is submitted, and a cancelled or dead task runs no code, so any process may do what remains.
+
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import type { Instance } from '../instance.js';
 import { LOST } from '../output/markers.js';
@@ -13,6 +14,7 @@ import type { ChatMessage, Turn, TurnMemory } from './contract.js';
 import { delayPart, isDelayed, withDecision } from './delays.js';
 import { TurnLost } from './errors.js';
 import { withHistory, withLateResults } from './memory.js';
+import { endPageWait, openPageWaits } from './page-waits.js';
 import type { TurnChange, TurnQuery } from './store.js';
 
 /** After this time, a turn without a task fails: its user has given up, or the task has run and expired. */
@@ -53,6 +55,10 @@ export async function settleConversation(instance: Instance, id: string): Promis
     const settled = await settleTurn(instance, id, turn);
     if (settled?.state === 'open') open.push(settled);
   }
+  // The user has written instead of sending results.
+  if (open.length > 1)
+    for (const wait of await openPageWaits(instance, open[0]!.task))
+      await endPageWait(instance, open[0]!.task, wait, null);
   return open;
 }
 
@@ -149,7 +155,7 @@ async function withDelays(instance: Instance, task: string, answer: ChatMessage)
   return { ...answer, parts: (await isDelayed(instance, task)) ? [...parts, delayPart(true)] : parts };
 }
 
-/** Adds to the memory of an open turn. Only its own task may call it. */
+/** Adds to the memory of an open turn. Only its own task may add fields. */
 export async function remember({ ports }: Instance, id: string, task: string, added: TurnMemory): Promise<void> {
   const turn = await ports.conversations.turnOf(id, task);
   if (turn === undefined) return;

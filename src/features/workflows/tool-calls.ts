@@ -1,10 +1,12 @@
 // Reads from the histories of a task and its subtasks what became of each tool call that a model has asked for.
+
 import { type ErrorRecord, propertyOf } from '../../base/errors/record.js';
+import { agentOf } from '../../base/instances.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Instance } from '../instance.js';
 import { isFinal } from '../tasks/contract.js';
 import type { RecordedDecision } from './contract.js';
-import { isInternal, type Progress, type StepEntry } from './history.js';
+import { isInternal, type Progress, type StepEntry, type WaitEntry } from './history.js';
 import { modelResultOf, parseAiStep } from './model-steps.js';
 import { recordEnd } from './outside.js';
 import { readProgress } from './read-progress.js';
@@ -40,8 +42,6 @@ export interface RecordedCall extends Outcome {
   readonly input: unknown;
   /** The step of its code or task. */
   readonly step?: string | undefined;
-  /** The position in the history of the answer that asked for it. */
-  readonly askedAt: number;
   readonly decision?: RecordedDecision['outcome'] | undefined;
 }
 
@@ -98,7 +98,7 @@ class CallReader {
     const { steps } = this.#progress;
     const calls: RecordedCall[] = [];
     for (const entry of steps.values()) {
-      const { name, number } = entry;
+      const { name } = entry;
       const round = this.#progress.roleOf(name) === 'model' ? parseAiStep(name) : undefined;
       if (round === undefined || this.#toolAround(entry) !== tool) continue;
       const { output } = await loadedEntry(this.#instance, entry);
@@ -111,7 +111,6 @@ class CallReader {
           name: String(part.toolName),
           input: parsedInput(part),
           step,
-          askedAt: number,
           decision: steps.get(stepOf('approve') ?? '')?.decision?.outcome,
           ...(step === undefined ? { state: 'unstarted', inner: [] } : await this.outcomeOf(step)),
         });
@@ -133,7 +132,14 @@ class CallReader {
     if (subtask !== undefined) return this.#outcomeOfTask(subtask, entry?.error);
     const inner = await this.callsIn(step);
     if (entry !== undefined) return { state: 'failed', error: entry.error, inner };
-    return { state: wait === undefined || halted.has(step) ? 'interrupted' : 'running', inner };
+    const isRunning = wait !== undefined && !halted.has(step) && (await this.#mayReport(wait));
+    return { state: isRunning ? 'running' : 'interrupted', inner };
+  }
+
+  /** Whether the process that has started a step is alive. */
+  async #mayReport({ target }: WaitEntry): Promise<boolean> {
+    const agent = await this.#instance.ports.agents.find(agentOf(target!), target);
+    return agent !== undefined && agent.instance === target && agent.status !== 'offline';
   }
 
   /** `failure`: what the caller has recorded. */
@@ -165,7 +171,7 @@ class CallReader {
       if (this.#progress.roleOf(name) !== 'application' || (entry ?? wait)?.undo || entry?.within) continue;
       if (kind !== 'task' && (kind !== 'step' || isInternal(name))) continue;
       const { state, subtask, inner } = await this.outcomeOf(name);
-      work.push({ id: '', name, input: undefined, askedAt: 0, state, subtask, inner });
+      work.push({ id: '', name, input: undefined, state, subtask, inner });
     }
     return work;
   }

@@ -1,0 +1,147 @@
+// Invariant: neither Regenerate nor a message after Stop repeats an effect.
+import { convertToModelMessages, generateText, stepCountIs, streamText, tool } from 'ai';
+import fc from 'fast-check';
+import { capability } from 'muster';
+import { type ChatTurn, chat } from 'muster/chat';
+import { scriptedModel } from 'muster/testing';
+import { z } from 'zod';
+import { withChat } from './manual.js';
+
+const KINDS = ['step', 'task', 'all', 'once', 'subtask', 'loop', 'sub-agent', 'direct call', 'checked draft'] as const;
+type Kind = (typeof KINDS)[number];
+
+const inputSchema = z.object({ what: z.string() });
+const stopWhen = stepCountIs(3);
+
+/** Like a real model, it never writes the same input twice. */
+function caller() {
+  const model = scriptedModel(({ text, tools, toolResults }) => {
+    const what = `${text}#${++requests}`;
+    return tools.length === 0 || toolResults.length > 0 ? what : { toolCalls: [{ name: tools[0]!, input: { what } }] };
+  });
+  let requests = 0;
+  return model;
+}
+
+function office() {
+  const effects: string[] = [];
+  const act = ({ what }: { what: string }): Date => new Date(effects.push(what.split('#')[0]!));
+  const clerk = capability('clerk', { input: inputSchema }, (input) => void act(input));
+  const book = tool({ inputSchema, execute: act });
+  const model = caller();
+  async function work({ ai, flow }: ChatTurn, kind: Kind, what: string): Promise<unknown> {
+    const ask = (tools = {}) => generateText({ model: ai.model(model), tools, prompt: what, stopWhen });
+    if (kind === 'step') return flow.step(what, () => act({ what }));
+    if (kind === 'task') return flow.task(what, clerk, { what });
+    if (kind === 'all') return flow.all(what, [[clerk, { what }]]);
+    if (kind === 'once') return flow.context.once(what, () => act({ what }));
+    if (kind === 'subtask') return flow.context.subtask(what, clerk, { what });
+    if (kind === 'loop') return ask(ai.tools({ book }));
+    if (kind === 'sub-agent') return ask(ai.tools({}, { capabilities: [clerk] }));
+    if (kind === 'direct call')
+      return ((await ai.tools({ book }).book.execute!({ what }, { toolCallId: what, messages: [] })) as Date).getTime();
+    const { text } = await ask();
+    return expect(await flow.step(what, () => act({ what }) && text)).toBe(text);
+  }
+  return { effects, clerk, book, work };
+}
+
+it.each(['0.2', '0.3'] as const)('regenerates only the answer with defaults %s', async (defaults) => {
+  const kinds = fc.array(fc.constantFrom(...KINDS), { maxLength: 4 });
+  const property = fc.asyncProperty(kinds, kinds, async (before, after) => {
+    const { effects, clerk, work } = office();
+    const model = caller();
+    const desk = chat('desk', async (turn) => {
+      for (const [n, kind] of before.entries()) await work(turn, kind, `before ${n}`);
+      return streamText({
+        model: turn.ai.model(model),
+        messages: await convertToModelMessages(turn.messages),
+        async onFinish() {
+          for (const [n, kind] of after.entries()) await work(turn, kind, `after ${n}`);
+        },
+      });
+    });
+    await withChat([desk, clerk], defaults, async ({ world, page }) => {
+      await world.until(page.say('hi'));
+      for (const _ of [1, 2]) await world.until(page.chat.regenerate());
+      expect(page.lines()).toEqual(['hi', 'hi#3']);
+    });
+    // A program of release 0.2 may copy each answer to its own database.
+    const later = Array(defaults === '0.2' ? 3 : 1).fill(after.map((_, n) => `after ${n}`));
+    expect(effects).toEqual([...before.map((_, n) => `before ${n}`), ...later.flat()]);
+  });
+  await fc.assert(property, { numRuns: 6, endOnFailure: true, examples: [[[...KINDS], [...KINDS]]] });
+});
+
+it('tells a loop whose request has changed what its tool has already done', async () => {
+  const { effects, book } = office();
+  const model = caller();
+  const desk = chat('desk', async ({ ai, flow }) => {
+    await generateText({ model: ai.model(model), tools: ai.tools({ book }), prompt: `room#${flow.id}`, stopWhen });
+    return streamText({ model: ai.model(caller()), prompt: 'hi' });
+  });
+  await withChat([desk], '0.3', async ({ world, page }) => {
+    await world.until(page.say('hi'));
+    await world.until(page.chat.regenerate());
+  });
+  expect(effects).toEqual(['room']);
+  expect(JSON.stringify(model.requests.at(-1)!.toolResults)).toMatch(/already run.*1970/);
+});
+
+describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults) => {
+  it('gives an interrupted step the same idempotency key', async () => {
+    const keys: string[] = [];
+    const desk = chat('desk', async ({ ai, flow }) => {
+      await flow.step('charge', (key) => keys.push(key) === 1 && aborted(flow.context.signal));
+      return streamText({ model: ai.model(caller()), prompt: 'hi' });
+    });
+    await withChat([desk], defaults, async ({ world, page, until }) => {
+      const answered = page.say('hi');
+      await until(() => keys.length > 0);
+      await world.until(Promise.all([page.transport.stop(), answered]));
+      await world.until(page.chat.regenerate());
+    });
+    expect(keys).toEqual([keys[0], keys[0]]);
+  });
+
+  it.each(['write', 'regenerate', 'edit'])('does not call a tool that still runs when users %s', async (retry) => {
+    const payments: ((receipt: string) => void)[] = [];
+    const pay = tool({
+      inputSchema,
+      execute: () => new Promise<string>((resolve) => payments.push(resolve) > 1 && resolve('again')),
+    });
+    const model = scriptedModel(({ prompt }) => {
+      if (JSON.stringify(prompt).includes('RECEIPT')) return 'Paid.';
+      if (JSON.stringify(prompt.at(-1)).includes('still running')) return 'Please wait.';
+      return { toolCalls: [{ name: 'pay', input: { what: 'room' } }] };
+    });
+    const desk = chat('desk', async ({ ai, messages }) =>
+      streamText({
+        model: ai.model(model),
+        tools: ai.tools({ pay }),
+        messages: await convertToModelMessages(messages),
+        stopWhen,
+      }),
+    );
+    await withChat([desk], defaults, async ({ world, page, until }) => {
+      const answered = page.say('pay');
+      await until(() => payments.length > 0);
+      await world.until(Promise.all([page.transport.stop(), answered]));
+      await world.advance(15 * 60_000);
+      const messageId = retry === 'edit' ? page.chat.messages[0]!.id : undefined;
+      await world.until(
+        retry === 'regenerate' ? page.chat.regenerate() : page.chat.sendMessage({ text: 'pay', messageId }),
+      );
+      payments[0]!('RECEIPT');
+      expect([payments.length, page.lines().at(-1)]).toEqual([1, expect.stringMatching(/Please wait.$/)]);
+      // An edit removes the call from the conversation.
+      if (retry === 'edit') return;
+      await world.advance(1000);
+      await world.until(page.say('pay'));
+      expect(page.lines().at(-1)).toBe('Paid.');
+    });
+  });
+});
+
+const aborted = (signal: AbortSignal): Promise<never> =>
+  new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
