@@ -1,5 +1,5 @@
-// `npm run test:model`: tests muster/ai against the server at MUSTER_TEST_MODEL_URL, or else against llama.cpp with a
-// small model. Arguments go to Jest.
+// `npm run test:model`: tests muster/ai and the chat template against the server at MUSTER_TEST_MODEL_URL, or else
+// against llama.cpp with a small model. Arguments go to Jest.
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');
 const { existsSync, mkdirSync } = require('node:fs');

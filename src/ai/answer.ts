@@ -1,6 +1,8 @@
 // Gets a complete answer from a model, and converts between an answer and a stream.
+
 import { BROKEN_STREAM } from '../base/errors/failed-response.js';
 import { errorMessage, propertyOf } from '../base/errors/record.js';
+import { distinctIds } from './distinct-ids.js';
 import type { Answer, Model, ModelRequest, Part } from './protocol.js';
 
 /** The SDK's reasons for an answer that the model has ended. Servers have many names for that, which become 'other'. */
@@ -28,7 +30,8 @@ export class BrokenStream extends Error {
 
 export async function generate(model: Model, request: ModelRequest): Promise<Answer> {
   const result = (await model.doGenerate(request as never)) as Answer;
-  const { content, finishReason, usage, warnings = [], providerMetadata, response } = result;
+  const content = result.content.map(distinctIds());
+  const { finishReason, usage, warnings = [], providerMetadata, response } = result;
   const { id, modelId, timestamp } = response ?? {};
   const answer = { content, finishReason, usage, warnings, providerMetadata, response: { id, modelId, timestamp } };
   return finished(answer, true);
@@ -71,9 +74,11 @@ export async function collect(
     else if (!/^(tool-input-.*|raw|ping)$/.test(type)) content.push(part);
     if (type === 'tool-call') inputs.delete(part.toolCallId);
   };
+  const withOwnId = distinctIds();
   let hadOutput = false;
   try {
-    for await (const part of stream) {
+    for await (const received of stream) {
+      const part = withOwnId(received);
       add(part);
       hadOutput ||= part.delta === undefined ? content.at(-1) === part : part.delta !== '';
       await onPart(part);

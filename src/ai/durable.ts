@@ -3,11 +3,12 @@
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import type { Flow } from '../agent/workflow/flow.js';
+import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import { InvalidInput } from '../base/errors/errors.js';
-import type { CalledTool, ChatMessage, KeptWork } from '../features/conversations/contract.js';
+import type { ChatMessage } from '../features/conversations/contract.js';
 import { AnswerKey } from './answer-key.js';
 import type { Models } from './call.js';
-import { EarlierWork } from './earlier-work.js';
+import { type Earlier, EarlierWork } from './earlier-work.js';
 import { type DurableEmbeddingModel, durableEmbeddingModel, type EmbeddingOptions } from './embedding.js';
 import { explain } from './explain.js';
 import { type McpOptions, mcpTools } from './mcp.js';
@@ -103,15 +104,14 @@ export function withholdResults(flow: Flow, messages: readonly ChatMessage[], ou
 }
 
 /** Makes the flow the turn of a chat, which repeats none of this work. Call it after durable(). */
-export function continueWork({ context }: Flow, work: KeptWork, running: readonly CalledTool[]): void {
+export function continueWork(flow: Flow, earlier: Earlier): void {
+  const { context } = flow;
   const { calls } = byContext.get(context)!;
   const { guardsRewordedCalls, waitsForPageTools } = context.client.marks.defaults;
-  calls.earlier = new EarlierWork(work, running, guardsRewordedCalls);
+  calls.earlier = new EarlierWork(earlier, guardsRewordedCalls);
   calls.waitsForPage = waitsForPageTools;
-  // Compensation has no execution, and only reads the history.
-  const execution = (context as Attempt).steps.workflow?.execution;
-  const results = new Map(work.steps?.map((step) => [step.name, step]));
-  if (execution !== undefined) execution.inheritance = { results, keysOf: work.keysOf };
+  const { steps = [], keysOf } = earlier.work ?? {};
+  (flow as RunningFlow).inherit({ results: new Map(steps.map((step) => [step.name, step])), keysOf });
 }
 
 /** Durable.stream() for the turn of a chat. With defaults 0.3, the conversation that `make` returns has a key. */

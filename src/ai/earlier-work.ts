@@ -1,5 +1,4 @@
-// Keeps the turn of a chat from repeating the calls of earlier turns whose results its models cannot see: those outside
-// the answer that it replaces, and those that are still running.
+// Keeps the turn of a chat from repeating the calls of the turn that it replaces, and calls that are still running.
 import { decodeValue } from '../agent/durable/values.js';
 import { canonical } from '../base/json/digest.js';
 import type { CalledTool, KeptCall, KeptStep, KeptWork } from '../features/conversations/contract.js';
@@ -13,16 +12,27 @@ const STILL_RUNNING =
 const ALREADY_RUN =
   'The tool was not called, because it has already run for this message. Call it again only for additional work.';
 
+export interface Earlier {
+  readonly work?: KeptWork | undefined;
+  /** The finished calls of a regenerated answer. The model sees them, but `prepareStep` may force it to call again. */
+  readonly shown?: readonly CalledTool[] | undefined;
+  /** The calls of earlier turns that still have no result. */
+  readonly running?: readonly CalledTool[] | undefined;
+}
+
 export class EarlierWork {
   readonly #responses: KeptStep[];
   readonly #calls: KeptCall[];
+  readonly #shown: readonly CalledTool[];
   readonly #running: readonly CalledTool[];
   readonly #coversOtherInput: boolean;
   /** By tool: the round in which a model was told about its earlier calls. */
   readonly #toldIn = new Map<string, unknown>();
 
   /** `coversOtherInput`: a call with other input may be the same request in other words. */
-  constructor({ responses = [], calls = [] }: KeptWork, running: readonly CalledTool[], coversOtherInput: boolean) {
+  constructor({ work = {}, shown = [], running = [] }: Earlier, coversOtherInput: boolean) {
+    const { responses = [], calls = [] } = work;
+    this.#shown = shown;
     this.#responses = [...responses];
     this.#calls = [...calls];
     this.#running = running;
@@ -45,7 +55,8 @@ export class EarlierWork {
     if (kept !== undefined) return () => outcomeOf(kept).output;
     if (this.#running.some(mayBeSame)) return () => Promise.reject(new Error(STILL_RUNNING));
     const similar = this.#calls.filter(mayBeSame);
-    if (similar.length === 0 || (this.#toldIn.get(name) ?? round) !== round) return undefined;
+    if (similar.length === 0 && !this.#shown.some(mayBeSame)) return undefined;
+    if ((this.#toldIn.get(name) ?? round) !== round) return undefined;
     this.#toldIn.set(name, round);
     const done = similar.map(
       (call) => ({ ...outcomeOf(call), id: '', name, input: call.input, state: 'returned', inner: [] }) as const,

@@ -147,6 +147,7 @@ export class ToolCalls {
     return best(
       [...this.#pending].filter(({ part, stages }) => part.toolCallId === toolCallId && !(stage && stages.has(stage))),
       (call) => call.offer === offer,
+      ({ page }) => page !== undefined,
       ({ part }) => part.toolName === name,
       ({ part }) => hasInput(part, input),
       ({ asked }) => asked === userTextDigest(messages),

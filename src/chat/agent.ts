@@ -90,14 +90,9 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const { instance } = flow.context.client;
     const turn = await admit(instance, conversation, flow.id);
     const read = (): unknown => recall(instance, conversation, turn!, window, flow.context.signal);
-    const {
-      modelOutputs = [],
-      work = {},
-      running = [],
-      ...recalled
-    } = (await flow.step(HISTORY_STEP, read)) as Recalled;
+    const { modelOutputs = [], work, shown, running, ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
     const ai = durable(flow);
-    continueWork(flow, work, running);
+    continueWork(flow, { work, shown, running });
     withholdResults(flow, recalled.messages, modelOutputs);
     const seen = recalled as unknown as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
     const text = await streamAnswer(flow, () =>

@@ -1,11 +1,18 @@
 // The tool calls of a stored answer: those that the page runs, and those that a new answer must not repeat.
-import type { ChatMessage, MessagePart } from '../features/conversations/contract.js';
+
+import type { CalledTool, ChatMessage, MessagePart } from '../features/conversations/contract.js';
+import { toolNameOf } from '../features/output/web/builder.js';
 import { closedParts, messageOf } from '../features/output/web/parts.js';
 import { isForPage, type ToolResult } from './protocol.js';
 
 const NO_RESULT = 'The conversation continued before this call had a result. The call may have taken effect.';
 
 export const isCall = ({ type }: MessagePart): boolean => type === 'dynamic-tool' || type.startsWith('tool-');
+
+export const finishedCalls = ({ parts }: ChatMessage): CalledTool[] =>
+  parts
+    .filter((part) => isCall(part) && part.state === 'output-available')
+    .map((part) => ({ name: String(toolNameOf(part)), input: part.input }));
 
 export const withoutOpenCalls = (answer: ChatMessage): ChatMessage => ({
   ...answer,

@@ -9,6 +9,8 @@ import { isRefused } from './refusals.js';
 /** These parts are for the page. A sub-agent's result is that of its tool call. */
 const FOR_THE_PAGE = ['data-approval', 'data-agent', 'data-budget'];
 const REFUSED_RESULT = 'The tool has run, but its result is omitted, because the model refused the request with it.';
+const REFUSED_ERROR =
+  'The tool failed, and may have taken effect. Its error is omitted, because the model refused the request with it.';
 
 /** `earlier`: the turns of the window, without those before `cut.from`. */
 export function historyOf(earlier: readonly Turn[], turn: Turn, cut: Cut): ChatMessage[] {
@@ -33,6 +35,7 @@ function answerOf(turn: Turn, shown: ChatMessage, isRefusedNow: boolean): ChatMe
   const parts = answer.parts.flatMap((part) => {
     if (part.type === 'data-omitted') return note('A part of this answer is missing.');
     if (part.state === 'output-available' && refused.has(part.toolCallId)) return withError(part, REFUSED_RESULT);
+    if (part.state === 'output-error' && refused.has(part.toolCallId)) return withError(part, REFUSED_ERROR);
     return FOR_THE_PAGE.includes(part.type) ? [] : part;
   });
   return parts.some(isContent) ? [{ ...answer, parts }] : [];

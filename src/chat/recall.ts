@@ -1,9 +1,13 @@
 // The first step of a turn: ends the work of earlier turns, and reads what they have left for this one.
+
 import type { ModelOutput } from '../ai/durable.js';
+import type { Earlier } from '../ai/earlier-work.js';
 import { sleep } from '../base/time/clock.js';
-import type { CalledTool, ChatMessage, KeptWork, Turn } from '../features/conversations/contract.js';
+import type { ChatMessage, Turn } from '../features/conversations/contract.js';
 import { TurnClosed } from '../features/conversations/errors.js';
+import { answerForModel } from '../features/conversations/memory.js';
 import {
+  keptOf,
   memoryOf,
   remember,
   saveLateResults,
@@ -12,7 +16,7 @@ import {
 } from '../features/conversations/turns.js';
 import type { Instance } from '../features/instance.js';
 import { countContinuing } from '../features/tasks/cancellation/members.js';
-import { withResults } from './calls.js';
+import { finishedCalls, withResults } from './calls.js';
 import { historyOf } from './history.js';
 import { isForPage, type ToolResult } from './protocol.js';
 import { cutOf, nextSearch } from './refusals.js';
@@ -21,15 +25,11 @@ import { cutOf, nextSearch } from './refusals.js';
 const LATE_RESULTS_MS = 30_000;
 const POLL_MS = 200;
 
-export interface Recalled {
+export interface Recalled extends Earlier {
   readonly messages: ChatMessage[];
   readonly isTruncated: boolean;
   /** Absent in the histories of earlier releases. */
   readonly modelOutputs?: readonly ModelOutput[];
-  /** From the turn whose answer this one continues or repeats. */
-  readonly work?: KeptWork;
-  /** The calls of earlier turns that still have no result. */
-  readonly running?: readonly CalledTool[];
 }
 
 export async function recall(instance: Instance, id: string, given: Turn, window: number, signal: AbortSignal) {
@@ -52,7 +52,7 @@ export async function recall(instance: Instance, id: string, given: Turn, window
   if (settled.length > 0) settled.push(await withPageResults(instance, id, settled.pop()!, turn));
 
   const inWindow = settled.slice(settled.length > window ? 1 : 0);
-  const search = nextSearch(inWindow, [...settled, ...replaced]);
+  const search = nextSearch(inWindow, [...settled, ...replaced], turn);
   if (search !== undefined) await remember(instance, id, turn.task, { search });
   const cut = cutOf(search);
   const sent = inWindow.filter(({ number }) => number >= cut.from);
@@ -67,6 +67,7 @@ export async function recall(instance: Instance, id: string, given: Turn, window
     isTruncated: sent.length < settled.length,
     ...(modelOutputs.length > 0 && { modelOutputs }),
     ...(work && { work }),
+    ...(submissionOf(turn).isRegenerated && { shown: finishedCalls(answerForModel(keptOf(turn), memoryOf(turn))) }),
     ...(running.length > 0 && { running }),
   };
   return recalled;

@@ -229,6 +229,16 @@ describe('approvals', () => {
     expect(effects).toEqual([]);
   });
 
+  it('are refused by that message too if the answer asks again', async () => {
+    const { tab, effects } = await open();
+    const page = tab();
+    void page.say('twice A1');
+    await page.asked();
+    await page.say('never mind');
+    await page.shows('twice A1', /approval refused.*approval refused/, 'never mind', 'You said: never mind');
+    expect(effects).toEqual([]);
+  });
+
   it('are withdrawn if a deployment makes their call invalid', async () => {
     const { tab, client, running, effects, handler } = await open();
     const page = tab({ follows: false });

@@ -1,7 +1,7 @@
 // Invariant: neither Regenerate nor a message after Stop repeats an effect.
 import { convertToModelMessages, generateText, stepCountIs, streamText, tool } from 'ai';
 import fc from 'fast-check';
-import { capability } from 'muster';
+import { capability, workflow } from 'muster';
 import { type ChatTurn, chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
@@ -26,7 +26,7 @@ function caller() {
 function office() {
   const effects: string[] = [];
   const act = ({ what }: { what: string }): Date => new Date(effects.push(what.split('#')[0]!));
-  const clerk = capability('clerk', { input: inputSchema }, (input) => void act(input));
+  const clerk = capability('clerk', { input: inputSchema });
   const book = tool({ inputSchema, execute: act });
   const model = caller();
   async function work({ ai, flow }: ChatTurn, kind: Kind, what: string): Promise<unknown> {
@@ -43,7 +43,7 @@ function office() {
     const { text } = await ask();
     return expect(await flow.step(what, () => act({ what }) && text)).toBe(text);
   }
-  return { effects, clerk, book, work };
+  return { effects, clerk: workflow(clerk, (input, flow) => flow.step('act', () => void act(input))), book, work };
 }
 
 it.each(['0.2', '0.3'] as const)('regenerates only the answer with defaults %s', async (defaults) => {
@@ -87,6 +87,50 @@ it('tells a loop whose request has changed what its tool has already done', asyn
   expect(effects).toEqual(['room']);
   expect(JSON.stringify(model.requests.at(-1)!.toolResults)).toMatch(/already run.*1970/);
 });
+
+it('does not repeat a call that the first step of an answer forces', async () => {
+  const { effects, book } = office();
+  const model = caller();
+  const desk = chat('desk', ({ ai }) =>
+    streamText({ model: ai.model(model), tools: ai.tools({ book }), prompt: 'room', stopWhen }),
+  );
+  await withChat([desk], '0.3', async ({ world, page }) => {
+    await world.until(page.say('hi'));
+    for (const _ of [1, 2]) await world.until(page.chat.regenerate());
+  });
+  expect(effects).toEqual(['room']);
+});
+
+it.each(['Stop', 'Stop in a loop', 'a timeout'])(
+  'calls a tool again without delay once %s has ended it',
+  async (end) => {
+    let runs = 0;
+    const slow = tool({ inputSchema, execute: (_, { abortSignal }) => (++runs > 1 ? 'done' : aborted(abortSignal!)) });
+    const desk = chat(
+      'desk',
+      ({ ai }) => {
+        const loop = (tools: object) => ({
+          model: ai.model(caller()),
+          tools: ai.tools({ ...tools }),
+          prompt: 'hi',
+          stopWhen,
+        });
+        const inline = tool({ inputSchema, execute: async () => (await generateText(loop({ slow }))).text });
+        return streamText(loop(end === 'Stop in a loop' ? { inline } : { slow }));
+      },
+      { timeoutMs: 60_000, retry: { max_attempts: 1 } },
+    );
+    await withChat([desk], '0.3', async ({ world, page, until }) => {
+      const answered = page.say('hi');
+      await until(() => runs === 1);
+      await (end === 'a timeout' ? world.advance(61_000) : world.until(page.transport.stop()));
+      await world.until(answered);
+      void page.say('again');
+      await world.advance(10_000);
+      expect(runs).toBe(2);
+    });
+  },
+);
 
 describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults) => {
   it('gives an interrupted step the same idempotency key', async () => {

@@ -25,10 +25,13 @@ function reply({ text, toolResults, prompt }: ScriptedRequest): ScriptedReply {
     return { error: Object.assign(new Error('Invalid content.'), { statusCode: 400, isRetryable: false }) };
   const [verb = '', order = ''] = text.split(' ');
   const [result] = toolResults;
+  if (verb === 'twice' && toolResults.length < 2) return { toolCalls: [{ name: 'refund', input: { order } }] };
   if (result !== undefined) return `${result.name} ${result.isError ? 'failed' : 'gave'}: ${result.output}`;
   if (verb in TOOLS)
     return { reasoning: 'A secret thought.', text: 'One moment.', toolCalls: [{ name: verb, input: { order } }] };
-  if (verb === 'refunds') return { toolCalls: order.split(',').map((order) => ({ name: 'refund', input: { order } })) };
+  // Some servers give all calls one id.
+  if (verb === 'refunds')
+    return { toolCalls: order.split(',').map((order) => ({ id: 'call_0', name: 'refund', input: { order } })) };
   if (verb === 'fail') return { error: Object.assign(new Error('The key sk-1 is invalid.'), { statusCode: 401 }) };
   if (verb === 'hold') return { text: LONG, hold: 3 };
   return verb === 'long' ? LONG : `You said: ${text}`;

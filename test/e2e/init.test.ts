@@ -1,6 +1,6 @@
 // A new user's first hour: installs Muster from a tarball, creates each project with `muster init`, and runs it. The
 // chat is built for production, and used in Chromium with real servers.
-import { spawn } from 'node:child_process';
+
 import { once } from 'node:events';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
@@ -13,62 +13,12 @@ import { eventually } from '../support/eventually.js';
 import { aFolder, root } from '../support/muster-program.js';
 import { tarEntries } from '../support/tar-entries.js';
 import { type World, world } from '../support/world.js';
+import { button, endsWith, messagesOn, say, shows } from './chat-page.js';
+import { INSTALL, killAll, run, start, type Terminal } from './terminals.js';
 
 jest.setTimeout(600_000);
 
 const folder = aFolder();
-const INSTALL = 'npm install --prefer-offline --no-audit --no-fund';
-const { AMQP_URL: _, REDIS_URL: __, NODE_ENV: ___, ...inherited } = process.env;
-const ENVIRONMENT = { ...inherited, ANTHROPIC_API_KEY: '', NEXT_TELEMETRY_DISABLED: '1', NO_COLOR: '1', PORT: '0' };
-
-interface Terminal {
-  readonly exited: Promise<number>;
-  output(): string;
-  /** Waits for the pattern, and resolves to the text that matches it. */
-  printed(pattern: RegExp): Promise<string>;
-  kill(): Promise<void>;
-}
-
-const terminals = new Set<Terminal>();
-const killAll = () => Promise.all([...terminals].map(({ kill }) => kill()));
-
-function start(cwd: string, script: string, settings: object = {}): Terminal {
-  const shell = spawn('bash', ['-ec', `exec 2>&1\n${script}`], {
-    cwd,
-    env: { ...ENVIRONMENT, ...settings },
-    detached: true,
-    stdio: ['ignore', 'pipe', 'ignore'],
-  });
-  let output = '';
-  shell.stdout.setEncoding('utf8').on('data', (chunk: string) => {
-    output += chunk;
-  });
-  const exited = once(shell, 'close').then(([code]): number => {
-    terminals.delete(terminal);
-    return code;
-  });
-  const terminal: Terminal = {
-    exited,
-    output: () => output,
-    async printed(pattern: RegExp): Promise<string> {
-      const isOver = (text: string): boolean => pattern.test(text) || !terminals.has(terminal);
-      expect(await eventually(() => output, isOver, { withinMs: 120_000 })).toMatch(pattern);
-      return pattern.exec(output)![0];
-    },
-    async kill(): Promise<void> {
-      if (terminals.has(terminal)) process.kill(-shell.pid!, 'SIGKILL');
-      await exited;
-    },
-  };
-  terminals.add(terminal);
-  return terminal;
-}
-
-async function run(cwd: string, script: string): Promise<void> {
-  const { exited, output } = start(cwd, script);
-  if ((await exited) !== 0) throw new Error(`'${script}' failed:\n${output()}`);
-}
-
 const create = (template: string): Promise<void> =>
   run(folder, `node_modules/.bin/muster init ${template} 'My ${template}' && cd 'My ${template}' && ${INSTALL}`);
 
@@ -166,36 +116,6 @@ const RETURNS = 'How do returns work?';
 const BEGINNING = 'You can return any item within 30 days of its delivery, and';
 const WHOLE = /^You can return (?!.*You can return).* just ask me for a refund\.$/s;
 const HELP = /^I am a script.* about returns\.$/;
-
-const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
-const messagesOn = async (page: Page) => (await page.getByRole('article').allInnerTexts()).map((text) => text.trim());
-
-async function say(page: Page, text: string): Promise<void> {
-  // Text that is typed before React has hydrated the page is lost.
-  await eventually(async () => {
-    await page.getByLabel('Message').clear();
-    await page.getByLabel('Message').fill(text);
-    return button(page, 'Send').isEnabled();
-  }, Boolean);
-  await button(page, 'Send').click();
-}
-
-/** Waits until the page shows exactly these messages. */
-async function shows(page: Page, ...expected: (string | RegExp)[]): Promise<string[]> {
-  const fits = (text: string, i: number) => text === expected[i] || (expected[i] as RegExp).test?.(text);
-  const isShown = (shown: string[]) => shown.length === expected.length && shown.every(fits);
-  return eventually(() => messagesOn(page), isShown, { withinMs: 90_000 });
-}
-
-/** The same once the last answer has ended, and again after a reload. */
-async function endsWith(page: Page, ...expected: (string | RegExp)[]): Promise<void> {
-  await shows(page, ...expected);
-  await button(page, 'Regenerate').waitFor();
-  const shown = await shows(page, ...expected);
-  expect(await page.getByRole('main').getByRole('alert').allInnerTexts()).toEqual([]);
-  await page.reload();
-  await shows(page, ...shown);
-}
 
 async function checkLayout(page: Page): Promise<void> {
   for (const width of [360, 1280]) {

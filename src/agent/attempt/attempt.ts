@@ -296,7 +296,7 @@ export class Attempt implements Context, Host {
     this.#resources.chunks?.discardStep(run);
     for (const watcher of this.#watchers ?? []) watcher.onBegun(run);
     try {
-      const value = await this.#lifetime.track(this.calls.withRun(run, code));
+      const value = await this.#lifetime.track(this.calls.withRun(run, code), run.abandoned);
       run.hasEnded = true;
       run.returned = { value };
       if (run.verify !== undefined) await run.verify();

@@ -154,13 +154,14 @@ export class Lifetime {
   }
 
   /** Counts the code of a step as part of the handler, for the grace period. */
-  track<T>(step: T | Promise<T>): T | Promise<T> {
+  track<T>(step: T | Promise<T>, abandoned?: Promise<void>): T | Promise<T> {
     if (!this.#hasLockGrace || !(step instanceof Promise)) return step;
     this.#steps ??= new Set();
     const steps = this.#steps;
-    const forget = (): boolean => steps.delete(step);
-    steps.add(step);
-    step.then(forget, forget);
+    const running = abandoned === undefined ? step : Promise.race([step, abandoned]);
+    const forget = (): boolean => steps.delete(running);
+    steps.add(running);
+    running.then(forget, forget);
     return step;
   }
 

@@ -1,6 +1,7 @@
 // Runs the code of steps, and retries it by the policy of its step. Retries are recorded, so that they count across
 // attempts and the task can be suspended between them.
 
+import { propertyOf } from '../../base/errors/record.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { StepRun } from '../../features/output/segments.js';
 import { isFinalState } from '../../features/tasks/rules/states.js';
@@ -92,8 +93,9 @@ export class CodeRunner {
     }
     const run = (): Promise<void> =>
       new Promise<void>((resolve, reject) => {
-        this.#abandons.set(name, resolve);
-        this.#run(step, at, interrupted).then(resolve, reject);
+        const abandoned = new Promise<void>((abandon) => this.#abandons.set(name, abandon));
+        void abandoned.then(resolve);
+        this.#run(step, at, interrupted, abandoned).then(resolve, reject);
       })
         .finally(() => this.#abandons.delete(name))
         .then(() => (host.signal.aborted ? this.#recordHalt(name) : undefined));
@@ -121,7 +123,12 @@ export class CodeRunner {
     cancel?.();
   }
 
-  async #run(step: CodeStep<unknown>, beganAt: number, interrupted: WaitEntry | undefined): Promise<void> {
+  async #run(
+    step: CodeStep<unknown>,
+    beganAt: number,
+    interrupted: WaitEntry | undefined,
+    abandoned: Promise<void>,
+  ): Promise<void> {
     const { host, history, now } = this.#deps;
     const { instance } = host.client;
     const { name, retry } = step;
@@ -137,7 +144,7 @@ export class CodeRunner {
       const act = isInternal(name)
         ? () => host.calls.within(key, () => step.act(key))
         : () => {
-            run = { scope: STEP + name, step: name };
+            run = { scope: STEP + name, step: name, abandoned };
             return host.calls.within(key, () => host.emitting(run!, () => step.act(key)), name);
           };
       const traced = () => traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
@@ -196,11 +203,15 @@ export class CodeRunner {
 
   /** The next turn of a chat waits for running tools. A step without a result also stops the code around it. */
   async #recordHalt(name: string): Promise<void> {
-    const { history, around } = this.#deps;
+    const { host, history, around } = this.#deps;
     const { progress } = history;
     if (progress.steps.has(name)) return;
     const halted = [name, ...around(name)].filter((each) => progress.roleOf(each) === 'tool');
-    if (halted.length > 0 && (await this.#hasTaskEnded())) await history.append([{ kind: 'final', steps: [], halted }]);
+    if (halted.length === 0) return;
+    for (const each of halted) this.abandon(each);
+    // A timeout may end the task only after this code has stopped.
+    const hasTimedOut = propertyOf(host.signal.reason, 'code') === 'TIMED_OUT';
+    if (hasTimedOut || (await this.#hasTaskEnded())) await history.append([{ kind: 'final', steps: [], halted }]);
   }
 
   async #hasTaskEnded(): Promise<boolean> {

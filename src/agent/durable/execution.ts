@@ -27,7 +27,7 @@ import type { Fit } from './fit.js';
 import { HandOver } from './hand-over.js';
 import { type History, lose } from './history.js';
 import type { EarlyEnd, Host } from './host.js';
-import { type Inheritance, inherited } from './inheritance.js';
+import { inherited } from './inheritance.js';
 import { reopenForLateMessage } from './late-message.js';
 import type { LibraryRules } from './library-rules.js';
 import { LogicalTime } from './logical-time.js';
@@ -44,6 +44,7 @@ import { Roles } from './roles.js';
 import { Sequencer } from './sequencer.js';
 import {
   type Engine,
+  type Inheritance,
   isWork,
   KIND_NAMES,
   runningSince,
@@ -277,7 +278,7 @@ export class Execution implements Engine {
   }
 
   begin<T>(given: Step<T>): Promise<T> {
-    const step = this.inheritance === undefined ? given : inherited(given, this.#host.id, this.inheritance);
+    const step = inherited(given, this.#host.id, this.inheritance);
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#disturb(this.#interruption.error);
     if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of);

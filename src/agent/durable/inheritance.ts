@@ -1,18 +1,11 @@
 // Lets a workflow take over the work of another one, as a regenerated answer of a chat does.
-import type { EncodedValue } from '../../features/workflows/history.js';
-import type { Step } from './step.js';
+import type { Inheritance, Step } from './step.js';
 import { decodeValue } from './values.js';
 
-/** Every replay must have the same. */
-export interface Inheritance {
-  /** Steps and tasks with these names record the given results instead of running. */
-  readonly results: ReadonlyMap<string, EncodedValue>;
-  /** An interrupted task. Its steps may have taken effect without a record, so they keep their idempotency keys. */
-  readonly keysOf: string | undefined;
-}
-
 /** `task`: the workflow that begins the step. */
-export function inherited<T>(step: Step<T>, task: string, { results, keysOf }: Inheritance): Step<T> {
+export function inherited<T>(step: Step<T>, task: string, inheritance: Inheritance | undefined): Step<T> {
+  if (inheritance === undefined) return step;
+  const { results, keysOf } = inheritance;
   if (step.kind !== 'task' && (step.kind !== 'step' || step.role !== undefined)) return step;
   const { name, undo, read } = step;
   const result = results.get(name);

@@ -5,7 +5,14 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { TaskOutcome } from '../../features/tasks/contract.js';
 import type { StateData, StepKind } from '../../features/workflows/contract.js';
-import type { Asked, CallerQuestion, Progress, StepEntry, WaitEntry } from '../../features/workflows/history.js';
+import type {
+  Asked,
+  CallerQuestion,
+  EncodedValue,
+  Progress,
+  StepEntry,
+  WaitEntry,
+} from '../../features/workflows/history.js';
 import type { StepRole } from '../../features/workflows/model-steps.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
@@ -122,7 +129,16 @@ export type WaitStep<T = unknown> =
   | VoteStep<T>;
 export type Step<T = unknown> = CodeStep<T> | UpdateStep<T> | WaitStep<T>;
 
+/** The work that a workflow takes over from another one. Every replay must have the same. */
+export interface Inheritance {
+  /** Steps and tasks with these names record the given results instead of running. */
+  readonly results: ReadonlyMap<string, EncodedValue>;
+  /** An interrupted task. Its steps may have taken effect without a record, so they keep their idempotency keys. */
+  readonly keysOf: string | undefined;
+}
+
 export interface Engine {
+  inheritance?: Inheritance | undefined;
   /** What the history holds so far. */
   readonly progress: Progress;
   /** Resolves when the end of the step is in the history and all earlier ends have been delivered. */

@@ -19,7 +19,15 @@ import type { Context } from '../attempt/context.js';
 import type { Pass } from '../attempt/recorded-calls.js';
 import { submission, withStep } from '../durable/context-steps.js';
 import { snapshotOf } from '../durable/snapshot.js';
-import { beginExposed, type CodeStep, type Engine, pastStep, type Step, type TaskStep } from '../durable/step.js';
+import {
+  beginExposed,
+  type CodeStep,
+  type Engine,
+  type Inheritance,
+  pastStep,
+  type Step,
+  type TaskStep,
+} from '../durable/step.js';
 import { decodeValue, type Stored } from '../durable/values.js';
 import {
   approvalStep,
@@ -100,6 +108,10 @@ export class RunningFlow implements Flow {
       },
       read: (entry) => decodeValue(entry) as Stored<T>,
     };
+  }
+
+  inherit(inheritance: Inheritance): void {
+    this.#engine.inheritance = inheritance;
   }
 
   /** Replays a step that has ended. */

@@ -13,9 +13,10 @@ import { ContextSteps } from '../durable/context-steps.js';
 import { Deliveries } from '../durable/deliveries.js';
 import { errorOf, Failures } from '../durable/failures.js';
 import { landmarksOf, recordedPauseMs } from '../durable/frontier.js';
+import { inherited } from '../durable/inheritance.js';
 import { LockSections } from '../durable/lock-sections.js';
 import { Patches } from '../durable/patches.js';
-import type { Engine, Step } from '../durable/step.js';
+import type { Engine, Inheritance, Step } from '../durable/step.js';
 import { RunningFlow } from './running-flow.js';
 import type { WorkflowCode } from './workflow.js';
 
@@ -55,6 +56,7 @@ export async function findSteps(replay: UndoReplay, wanted: readonly string[]): 
 
 class Replayer implements Engine {
   hasSkipped = false;
+  inheritance: Inheritance | undefined;
   readonly #replay: UndoReplay;
   readonly #clock: Clock;
   readonly #found: Map<string, Step>;
@@ -91,7 +93,8 @@ class Replayer implements Engine {
     return this.#replay.progress;
   }
 
-  begin<T>(step: Step<T>): Promise<T> {
+  begin<T>(given: Step<T>): Promise<T> {
+    const step = inherited(given, this.#replay.id, this.inheritance);
     if (this.#isOver) return this.#block();
     const { progress, code } = this.#replay;
     const { name, kind } = step;

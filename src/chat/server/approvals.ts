@@ -45,10 +45,13 @@ export async function decide(visit: Visit, { task, key, approved, reason }: Omit
   throw ApprovalClosed();
 }
 
-/** A user who writes instead of deciding has declined. Otherwise the message would wait until the approval expires. */
-export async function refuseWaiting(visit: Visit, turn: Turn): Promise<void> {
-  const refuse = async (approval: ChatApproval): Promise<void> => {
-    if (approval.state !== 'waiting' || !(await mayDecide(visit, approval))) return;
+/**
+ * A user who writes instead of deciding has declined. Otherwise the message would wait until the approval expires.
+ * Resolves to whether an approval was waiting for this user.
+ */
+export async function refuseWaiting(visit: Visit, turn: Turn): Promise<boolean> {
+  const refuse = async (approval: ChatApproval): Promise<boolean> => {
+    if (approval.state !== 'waiting' || !(await mayDecide(visit, approval))) return false;
     const { task, key } = approval;
     await decide(visit, { task, key, approved: false, reason: 'the user wrote a new message instead' }).catch(
       (error) => {
@@ -56,6 +59,7 @@ export async function refuseWaiting(visit: Visit, turn: Turn): Promise<void> {
         if (error?.code !== ApprovalClosed.code) throw error;
       },
     );
+    return true;
   };
-  await Promise.all((await approvalsOf(visit, turn)).map(refuse));
+  return (await Promise.all((await approvalsOf(visit, turn)).map(refuse))).includes(true);
 }

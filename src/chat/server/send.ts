@@ -29,7 +29,7 @@ const MAX_OPEN_TURNS = 10;
 const MAX_TITLE_CHARS = 120;
 const SEARCH_PAGE = 50;
 
-interface Plan extends Pick<Submission, 'isRefused' | 'results' | 'memory'> {
+interface Plan extends Pick<Submission, 'isRefused' | 'isRegenerated' | 'results' | 'memory'> {
   readonly task: string;
   readonly question: ChatMessage;
   /** What the answer begins with. */
@@ -67,11 +67,12 @@ export async function send(visit: Visit, sending: Sending): Promise<Sent | undef
 async function addTurn(visit: Visit, plan: Plan): Promise<Sent> {
   const { instance, conversation, access, retentionMs } = visit;
   const { conversations } = instance.ports;
-  const submission = submissionFor(visit, plan);
+  let submission = submissionFor(visit, plan);
   if (plan.replaces === undefined) {
     const waiting = await settleConversation(instance, conversation.id);
     if (waiting.length >= MAX_OPEN_TURNS) throw ConversationBusy(waiting.length);
-    if (waiting[0] !== undefined) await refuseWaiting(visit, waiting[0]);
+    if (waiting[0] !== undefined && (await refuseWaiting(visit, waiting[0])))
+      submission = { ...submission, declines: true };
   }
   const { question, replaces } = plan;
   const answer: ChatMessage = { id: plan.task, role: 'assistant', parts: [], ...plan.answer };
@@ -99,7 +100,7 @@ async function planOf(
   await stopTurns(instance, conversation.id, access.user, found.number);
   if (kind === 'edit') return { task, question: message, replaces: found.number };
   const stopped = (await instance.ports.conversations.turnOf(conversation.id, found.task)) ?? found;
-  return repeating(stopped, task, { parts: finishedSteps(stopped.answer) });
+  return { ...repeating(stopped, task, { parts: finishedSteps(stopped.answer) }), isRegenerated: true };
 }
 
 async function findQuestion({ instance, conversation }: Visit, id: string): Promise<Turn | undefined> {
@@ -125,7 +126,7 @@ function repeating(turn: Turn, task: string, answer: Pick<ChatMessage, 'parts'>)
 }
 
 function submissionFor({ conversation, access }: Visit, plan: Plan): Submission {
-  const { question, answer, isRefused, results, memory } = plan;
+  const { question, answer, isRefused, isRegenerated, results, memory } = plan;
   const { user, tenant, data, labels, budget, priority, limits } = access;
   const input: TurnInput = {
     conversation: conversation.id,
@@ -142,6 +143,7 @@ function submissionFor({ conversation, access }: Visit, plan: Plan): Submission 
     }),
     kept: answer?.parts?.length ?? 0,
     isRefused,
+    isRegenerated,
     results,
     memory,
   };

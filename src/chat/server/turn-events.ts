@@ -3,11 +3,12 @@
 import { sleep } from '../../base/time/clock.js';
 import type { ChatMessage, Turn } from '../../features/conversations/contract.js';
 import { pageWaitsOf } from '../../features/conversations/page-waits.js';
-import { ANSWER, keptOf, settleConversation } from '../../features/conversations/turns.js';
+import { ANSWER, keptOf, settleConversation, submissionOf } from '../../features/conversations/turns.js';
 import { chunksOf, hiddenParts, type UiChunk } from '../../features/output/web/parts.js';
 import { uiChunks } from '../../features/output/web/read.js';
 import { isResult } from '../../features/output/web/ui-chunk.js';
 import type { TurnEvent } from '../protocol.js';
+import { refuseWaiting } from './approvals.js';
 import { Claims } from './claims.js';
 import { afterCall, callsOf, untilPageWait, withoutRunning } from './page-stream.js';
 import type { Sent } from './send.js';
@@ -75,7 +76,10 @@ async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): A
     signal.throwIfAborted();
     const [first] = await settleConversation(instance, conversation.id);
     if (first === undefined || first.number >= turn.number) break;
-    for await (const _ of untilPageWait(instance, first.task, uiChunks(instance, first.task, { ...ANSWER, signal }))) {
+    const declines = submissionOf(turn).declines && first.number === turn.number - 1 && visit.access.user === turn.user;
+    const pages = uiChunks(instance, first.task, { ...ANSWER, signal });
+    for await (const chunks of untilPageWait(instance, first.task, pages)) {
+      if (declines && chunks.some(({ type }) => type === 'data-approval')) await refuseWaiting(visit, first);
       yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
       await sleep(instance.ports.clock, UPDATE_MS);
     }

@@ -59,7 +59,11 @@ export interface CutSearch {
   readonly trial?: Cut | undefined;
   /** The trial of the previous turn, which the model has accepted. */
   readonly accepted?: Cut | undefined;
-  readonly followsRefusal?: true | undefined;
+  /** For how many answers that trial was last repeated, and how many of them remain. */
+  readonly span?: number | undefined;
+  readonly left?: number | undefined;
+  /** The digest of the message with which the latest refusals in a row began. */
+  readonly firstRefused?: string | undefined;
 }
 
 /** The fields of a step's entry in the history. */

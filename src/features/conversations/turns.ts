@@ -30,6 +30,10 @@ export type Submission = {
   readonly kept: number;
   /** A model has refused the messages of that turn. */
   readonly isRefused?: true;
+  /** The user has asked for another answer to that turn. */
+  readonly isRegenerated?: true;
+  /** The message has declined an approval of the open answer, and so declines its later ones too. */
+  readonly declines?: true;
   /** The results that the page had for the tool calls of the previous turn. */
   readonly results?: readonly unknown[];
   /** What belongs to the parts that it has taken over. */

@@ -9,6 +9,8 @@ import type { Change, Segment, SegmentNote } from './store.js';
 
 /** One run of the code of a step. */
 export interface StepRun {
+  /** Resolves if its code awaits something that will not end in this attempt. */
+  readonly abandoned?: Promise<void>;
   /** Identifies the step within its task, in every attempt. */
   readonly scope: string;
   /** The name that readers see. */

@@ -32,13 +32,14 @@ export function toolFailureOf(error: ErrorRecord): ToolFailure {
 
 /** Follows the error of a call, so that the model does not repeat what its sub-agent has done. Empty if that is nothing. */
 export function effectsText(inner: readonly RecordedCall[]): string {
-  const effects = withInner(inner).flatMap(({ name, input, state, output, told }) => {
-    if (state === 'unstarted' || state === 'failed') return [];
+  const effects = withInner(inner).flatMap(({ name, input, state, output, told, decision }) => {
     const call = { name, input: bounded(input) };
+    if (state === 'unstarted') return decision === 'refused' ? { ...call, status: 'refused by a person' } : [];
+    if (state === 'failed') return { ...call, status: 'failed' };
     if (state !== 'returned') return { ...call, status: 'unfinished, and may have taken effect' };
     return { ...call, status: 'done', result: bounded(told === null ? output : Object(told).value) };
   });
-  if (effects.length === 0) return '';
+  if (effects.every(({ status }) => status === 'failed')) return '';
   const earlier = effects.length > MAX_CALLS ? `, after ${effects.length - MAX_CALLS} other calls` : '';
   return `\nIts work so far remains in effect${earlier}: ${JSON.stringify(effects.slice(-MAX_CALLS))}`;
 }
