@@ -1,7 +1,9 @@
 // Keeps the turn of a chat from repeating the calls of the turn that it replaces, and calls that are still running.
+
 import { decodeValue } from '../agent/durable/values.js';
 import { canonical } from '../base/json/digest.js';
 import type { CalledTool, KeptCall, KeptStep, KeptWork } from '../features/conversations/contract.js';
+import { ToolFailed } from '../features/models/errors.js';
 import { effectsText } from '../features/workflows/tool-failures.js';
 import type { CallResult } from './call.js';
 import { type Exact, fromExact } from './exact.js';
@@ -53,7 +55,7 @@ export class EarlierWork {
     const mayBeSame = (call: CalledTool): boolean => (this.#coversOtherInput ? call.name === name : isSame(call));
     const kept = take(this.#calls, isSame);
     if (kept !== undefined) return () => outcomeOf(kept).output;
-    if (this.#running.some(mayBeSame)) return () => Promise.reject(new Error(STILL_RUNNING));
+    if (this.#running.some(mayBeSame)) return () => Promise.reject(ToolFailed(STILL_RUNNING));
     const similar = this.#calls.filter(mayBeSame);
     if (similar.length === 0 && !this.#shown.some(mayBeSame)) return undefined;
     if ((this.#toldIn.get(name) ?? round) !== round) return undefined;
@@ -61,7 +63,7 @@ export class EarlierWork {
     const done = similar.map(
       (call) => ({ ...outcomeOf(call), id: '', name, input: call.input, state: 'returned', inner: [] }) as const,
     );
-    return () => Promise.reject(new Error(ALREADY_RUN + effectsText(done)));
+    return () => Promise.reject(ToolFailed(ALREADY_RUN + effectsText(done)));
   }
 }
 

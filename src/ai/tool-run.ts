@@ -195,7 +195,7 @@ export class ToolRun {
         if (page !== undefined)
           abortSignal = await afterWait(steps, round, abortSignal, async () => {
             const result = await page.resultOf(streamId!);
-            replacement = () => ('errorText' in result ? Promise.reject(new Error(result.errorText)) : result.output);
+            replacement = () => ('errorText' in result ? Promise.reject(ToolFailed(result.errorText)) : result.output);
           });
         else if (replacement === undefined && (await this.#needsApproval(definition, input, options)))
           abortSignal = await afterWait(steps, round, abortSignal, () => this.#approve(definition, input));

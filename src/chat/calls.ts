@@ -38,9 +38,23 @@ export function withResults(answer: ChatMessage, results: readonly ToolResult[])
 export function finishedSteps(answer: ChatMessage): MessagePart[] {
   const { parts } = withoutOpenCalls(answer);
   const isStart = ({ type }: MessagePart): boolean => type === 'step-start';
-  const last = answer.parts.findLastIndex((part) => isCall(part) && !part.providerExecuted);
+  const last = answer.parts.findLastIndex((part) => isCall(part) && (!part.providerExecuted || isHosted(part)));
   if (last === -1) return [];
   const start = parts.slice(0, last).findIndex(isStart);
+  // The old text follows a provider's call in the same step, and no provider continues a step.
+  if (parts[last]!.providerExecuted) {
+    const step = parts.slice(0, last).findLastIndex(isStart);
+    return parts.map((part, index) => (index > step ? asOrdinaryCall(part) : part)).slice(Math.max(0, start), last + 1);
+  }
   const end = parts.findIndex((part, index) => index > last && isStart(part));
   return parts.slice(Math.max(0, start), end === -1 ? undefined : end);
+}
+
+/** A tool of an MCP server that the provider calls. Unlike the provider's own search, it may have effects. */
+const isHosted = ({ type, providerExecuted }: MessagePart): boolean =>
+  type === 'dynamic-tool' && providerExecuted === true;
+
+function asOrdinaryCall(part: MessagePart): MessagePart {
+  const { providerExecuted: _, callProviderMetadata: _call, resultProviderMetadata: _result, ...ordinary } = part;
+  return isHosted(part) ? ordinary : part;
 }

@@ -91,8 +91,8 @@ it('tells a loop whose request has changed what its tool has already done', asyn
 it('does not repeat a call that the first step of an answer forces', async () => {
   const { effects, book } = office();
   const model = caller();
-  const desk = chat('desk', ({ ai }) =>
-    streamText({ model: ai.model(model), tools: ai.tools({ book }), prompt: 'room', stopWhen }),
+  const desk = chat('desk', ({ ai, flow }) =>
+    streamText({ model: ai.model(model), tools: ai.tools({ book }), prompt: `room#${flow.id}`, stopWhen }),
   );
   await withChat([desk], '0.3', async ({ world, page }) => {
     await world.until(page.say('hi'));
@@ -131,6 +131,27 @@ it.each(['Stop', 'Stop in a loop', 'a timeout'])(
     });
   },
 );
+
+it('keeps a call that the provider has made to an MCP server', async () => {
+  const prompts: unknown[] = [];
+  const call = { toolCallId: 'mcp', dynamic: true, providerExecuted: true };
+  const desk = chat('desk', async function* ({ messages }) {
+    yield { type: 'start-step' };
+    if (prompts.push(await convertToModelMessages(messages)) > 1) return;
+    yield { type: 'tool-input-available', ...call, toolName: 'book', input: {} };
+    yield { type: 'tool-output-available', ...call, output: 'booked' };
+    yield* ['start', 'delta', 'end'].map((phase) => ({ type: `text-${phase}`, id: 'text', delta: 'Done' }));
+  });
+  await withChat([desk], '0.2', async ({ world, page }) => {
+    await world.until(page.say('hi'));
+    await world.until(page.chat.regenerate());
+  });
+  expect(prompts[1]).toMatchObject([
+    { role: 'user' },
+    { content: [{ type: 'tool-call' }] },
+    { role: 'tool', content: [{ output: { value: 'booked' } }] },
+  ]);
+});
 
 describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults) => {
   it('gives an interrupted step the same idempotency key', async () => {

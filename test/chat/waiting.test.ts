@@ -1,5 +1,7 @@
 // Turns that wait for a person or for a deployment.
+
 import { stepCountIs, streamText, type ToolSet, tool } from 'ai';
+import { workflow } from 'muster';
 import { chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
@@ -74,3 +76,18 @@ it.each(['0.2', '0.3'] as const)(
     });
   },
 );
+
+// A list is read by the times of its entries, so it would miss one that moves.
+it('keeps an approval at its place in the list while its task is being suspended', async () => {
+  await withChat([workflow('ask', (_, flow) => flow.approval('pay'))], '0.3', async ({ world }) => {
+    const { client } = world;
+    const { id } = await world.until(client.submit('ask', {}));
+    const lists = new Map<unknown, unknown>();
+    for (let n = 0; n < 10; n++) {
+      await world.advance(200);
+      lists.set((await client.task(id))?.status, await client.approvals());
+    }
+    expect(lists.get('running')).toHaveLength(1);
+    expect(lists.get('suspended')).toEqual(lists.get('running'));
+  });
+});

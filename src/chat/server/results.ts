@@ -31,8 +31,11 @@ export async function deliverResults(
   const after = all.flatMap(({ pageCalls }) => pageCalls).findLast((id) => given.has(id));
   if (turn.state === 'completed' && endsAt(turn, given, after)) return { outcome: 'late', turn };
   if (after === undefined) return { outcome: 'unwanted' };
-  // A repeated request sends its event again, since the first may have failed before it woke the task.
-  for (const wait of all.filter(({ pageCalls }) => pageCalls.some((id) => given.has(id)))) {
+  // A repeated request sends its event again, since the first may have failed before it woke the task. The page sends
+  // results only once, even if several loops wait.
+  const named = all.filter(({ pageCalls }) => pageCalls.includes(after));
+  const open = all.filter(({ state }) => state === 'open');
+  for (const wait of open.includes(named[0]!) ? open : named) {
     const ordered = wait.pageCalls.map((id) => resultFor(id, results));
     await endPageWait(instance, turn.task, wait, exceeds(JSON.stringify(ordered), MAX_EVENT_BYTES) ? null : ordered);
   }
