@@ -32,6 +32,10 @@ export class Cache<Value extends object | string> {
     return this.#entries?.get(key);
   }
 
+  values(): Iterable<Value> {
+    return this.#entries?.values() ?? [];
+  }
+
   /** Removes an entry, and returns its value. */
   take(key: string): Value | undefined {
     const value = this.get(key);

@@ -142,6 +142,8 @@ async function carryOut(
       return store.wake(command.id, command.target);
     case 'observe':
       return store.observe(command);
+    case 'follow':
+      return store.follow(command);
     case 'taskTimes':
       return store.taskTimes(command.ids, command.reader);
     case 'forget':
@@ -335,6 +337,7 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     lines: await linesOf(redis, keys),
     held: await collect('held', async (key) => (await redis.smembers(key)).sort()),
     watchers: await collect('watchers', async (key) => (await redis.smembers(key)).sort()),
+    endLogs: await collect('kept:#ends', (key) => redis.lrange(key, 0, -1)),
     dependents: await collect('dependents', (key) => redis.lrange(key, 0, -1)),
     fallen: await collect('fallen', (key) => redis.lrange(key, 0, -1)),
     reviving: await collect('reviving', (key) => redis.lrange(key, 0, -1)),
@@ -388,6 +391,7 @@ function indexesOfModel(model: TaskModel): unknown {
     lines: linesOfModel(model),
     held: sets(model.held),
     watchers: sets(model.watchers),
+    endLogs: sorted([...model.endLogs]),
     dependents: edges(model.dependents),
     fallen: edges(model.fallen),
     reviving: sorted([...model.reviving]),

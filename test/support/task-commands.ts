@@ -626,6 +626,11 @@ function randomWaiting(chance: Chance, model: TaskModel): Command {
   if (chance.hit(0.3)) return { do: 'wake', id, ...maybe(chance, 'target', '#event:paid', 0.6) };
   if (chance.hit(0.3)) {
     const ids = [anyTask(chance, model), anyTask(chance, model)];
+    if (model.tasks.has(id) && chance.hit(0.5)) {
+      const [reader = id, log = []] = [...model.endLogs][0] ?? [];
+      const index = chance.below(log.length + 1);
+      return { do: 'follow', reader, ids, cursor: `${index} ${log[index] ?? 'lost'}` };
+    }
     return { do: 'taskTimes', ids, ...maybe(chance, 'reader', { id, instance: chance.one(HOLDERS) }) };
   }
   const approvals = ['ship', 'legal'].slice(chance.below(3)).map((key) => ({

@@ -30,6 +30,21 @@ export interface Completion {
   readonly end: StepEnd;
 }
 
+/** The place of a completion in the history. */
+export interface Order {
+  /** Its recorded time, which is not before its wait began. */
+  readonly at: number;
+  readonly happenedAt: number;
+  readonly position: number;
+}
+
+export const byOrder = (a: Order, b: Order): number =>
+  a.at - b.at || a.happenedAt - b.happenedAt || a.position - b.position;
+
+export function orderOf({ entry }: OpenWait, { at, position }: Omit<Completion, 'end'>): Order {
+  return { at: Math.max(at, entry.at), happenedAt: at, position: position ?? entry.number };
+}
+
 /** The keys among the effects of a task under which a wait may be answered. */
 export function answerKeys({ step }: OpenWait): string[] {
   if (step.kind === 'approval') return [`${APPROVAL}:${step.key}`, `${REFUSAL}:${step.key}`];
@@ -131,9 +146,12 @@ export function isSameRequest(recorded: Asked | undefined, asked: Asked): boolea
   return recorded === undefined || fields.every((field) => recorded[field] === asked[field]);
 }
 
+/** The task for which the first task of a cycle waits. */
+export const awaitedIn = (cycle: TaskCycle): string => (cycle[1] ?? cycle[0]!)[0];
+
 /** `cycles`: the waits for which the store refused to suspend this task, since they would deadlock. */
 export function ofCycle({ entry }: OpenWait, cycles: readonly TaskCycle[], now: number): Completion | undefined {
-  const circle = entry.until === undefined && cycles.find((each) => (each[1] ?? each[0]!)[0] === entry.target);
+  const circle = entry.until === undefined && cycles.find((each) => awaitedIn(each) === entry.target);
   if (!circle) return undefined;
   return { at: now, end: failedWith(WaitCycle(entry.target!, taskCycleText(circle), { details: { circle } })) };
 }

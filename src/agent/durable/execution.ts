@@ -16,6 +16,7 @@ import { versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import type { Work } from '../attempt/wait-order.js';
 import { Activity } from './activity.js';
+import { Agenda } from './agenda.js';
 import { CodeChanges, type CodeChangesDeps } from './code-changes.js';
 import { CodeRunner } from './code-runner.js';
 import { isSameRequest } from './completions.js';
@@ -24,6 +25,7 @@ import { Deliveries } from './deliveries.js';
 import { endFailedAttempt, type ReportedFailures } from './failed-attempt.js';
 import { errorOf, Failures, failedWith } from './failures.js';
 import type { Fit } from './fit.js';
+import { FollowedTasks } from './followed-tasks.js';
 import { HandOver } from './hand-over.js';
 import { type History, lose } from './history.js';
 import type { EarlyEnd, Host } from './host.js';
@@ -215,11 +217,13 @@ export class Execution implements Engine {
         this.#suspender.update();
       },
     });
+    const followed = FollowedTasks.of(host, history.workflow.owner);
     const observer = new Observer(host, history, view);
     this.#sequencer = new Sequencer({
       host,
       view,
       observer,
+      agenda: new Agenda(followed),
       quiescent: () => this.#quiescent(),
       isRegistering: () => this.#waits.opening.size > 0,
       isPaused: () => this.#pause.isHolding,
@@ -227,7 +231,7 @@ export class Execution implements Engine {
       repair: (wait, problem) => this.#waits.repair(wait, problem),
       onError: this.#interrupt,
     });
-    this.#registrar = new Registrar({ host, history, view, poke: this.#sequencer.poke });
+    this.#registrar = new Registrar({ host, history, view, followed, poke: this.#sequencer.poke });
     this.#waits = new WaitRunner({
       host,
       isWorkflow: workflow !== undefined,
@@ -431,7 +435,7 @@ export class Execution implements Engine {
       this.#asked.delete(name);
       this.#thrown.delete(name);
       this.#failures.delete(name);
-      this.#sequencer.waits.delete(name);
+      this.#sequencer.remove(name);
       this.#deliveries.skip(name);
       this.probation.onReached(name);
       this.#changes?.onDropped(name);

@@ -13,8 +13,10 @@ import { markOfResult } from '../../features/tasks/untrusted/contract.js';
 import { findVote } from '../../features/votes/client.js';
 import { VoteNotFound } from '../../features/votes/errors.js';
 import { type MessageEntry, type Numbered, questionOf } from '../../features/workflows/history.js';
+import type { Agenda, Selection } from './agenda.js';
 import {
   answerKeys,
+  awaitedIn,
   type Completion,
   expiry,
   isInTime,
@@ -39,6 +41,7 @@ export interface Findings {
   readonly findings: ReadonlyMap<OpenWait, NonNullable<Finding>>;
   /** Something has happened since `now`. */
   readonly isOutdated: boolean;
+  readonly horizon: Selection['horizon'];
 }
 
 export class Observer {
@@ -63,16 +66,18 @@ export class Observer {
     return this.#requested !== '';
   }
 
-  /** `waits`: in the order in which they began. */
-  async observe(waits: readonly OpenWait[]): Promise<Findings> {
+  /** `count`: see Agenda.select(). */
+  async observe(agenda: Agenda, count: number): Promise<Findings> {
+    const { unscheduled } = agenda;
+    const approvals = unscheduled.filter(({ step }) => step.kind === 'approval');
+    const hasTasks = agenda.followsTasks || unscheduled.some(({ step }) => step.kind === 'task');
+    const keys = [...unscheduled.flatMap(answerKeys), ...(hasTasks ? [WAIT_CYCLES] : [])];
+    const { now, values } = await this.#readAnswers(keys, approvals);
+    const cycles = JSON.parse(values.get(WAIT_CYCLES) ?? '[]') as TaskCycle[];
+    await this.#view.call(() => agenda.update(unscheduled));
+    const { waits: selected, horizon } = agenda.select(unscheduled, now, count);
+    const waits = [...new Set([...selected, ...cycles.flatMap((cycle) => [...agenda.waitsFor(awaitedIn(cycle))])])];
     const tasks = waits.filter(({ step }) => step.kind === 'task');
-    const keys = [...waits.flatMap(answerKeys), ...(tasks.length > 0 ? [WAIT_CYCLES] : [])];
-    const approvals = waits.filter(({ step }) => step.kind === 'approval');
-    const requested = approvals.map(({ entry }) => entry.number).join();
-    const seen = await this.#view.observe(keys, requested === this.#requested ? undefined : approvals.map(requestOf));
-    this.#requested = requested;
-    const { now } = seen;
-    const values = new Map(keys.map((key, i) => [key, seen.values[i]]));
     const { isPaused, firstOwner } = this.#history.workflow;
     // An approval of a recovered workflow may be answered in its history.
     const hasMessages =
@@ -82,7 +87,6 @@ export class Observer {
       hasMessages ? this.#history.refresh() : undefined,
     ]);
     const timesOf = new Map(tasks.map((wait, i) => [wait, times[i]]));
-    const cycles = JSON.parse(values.get(WAIT_CYCLES) ?? '[]') as TaskCycle[];
     const { progress } = this.#history;
     const inboxes = new Map<string, Inbox>();
 
@@ -114,11 +118,20 @@ export class Observer {
       isOutdated ||= isNewer;
       const finding = isNewer ? undefined : ((isLate ? undefined : found) ?? expiry(wait, now));
       if (finding !== undefined) findings.set(wait, finding);
+      agenda.verify(wait, typeof finding === 'object' ? finding.at : undefined);
     }
     for (const found of findings.values())
       if (typeof found === 'object' && found.end.untrusted !== undefined)
         await this.#host.readUntrusted(found.end.untrusted);
-    return { now, findings, isOutdated };
+    return { now, findings, isOutdated, horizon };
+  }
+
+  /** Also lists `approvals` in the task store, if they have changed. */
+  async #readAnswers(keys: readonly string[], approvals: readonly OpenWait[]) {
+    const requested = approvals.map(({ entry }) => entry.number).join();
+    const seen = await this.#view.observe(keys, requested === this.#requested ? undefined : approvals.map(requestOf));
+    this.#requested = requested;
+    return { now: seen.now, values: new Map(keys.map((key, i) => [key, seen.values[i]])) };
   }
 
   #ofTask(

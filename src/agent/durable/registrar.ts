@@ -16,6 +16,7 @@ import type { Asked, Entry, WaitEntry } from '../../features/workflows/history.j
 import { keyOfStep } from '../../features/workflows/rules.js';
 import { isCancelledWithTree } from './cancelled-subtasks.js';
 import { isSameRequest, MAX_CHANGES, type OpenWait } from './completions.js';
+import type { FollowedTasks } from './followed-tasks.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 import type { ApprovalStep, TaskStep, VoteStep, WaitStep } from './step.js';
@@ -27,6 +28,7 @@ export interface RegistrarDeps {
   readonly host: Host;
   readonly history: History;
   readonly view: TaskView;
+  readonly followed: FollowedTasks;
   /** Called when something may have ended. */
   readonly poke: () => void;
 }
@@ -74,8 +76,10 @@ export class Registrar {
 
   /** Continues a wait that an earlier attempt registered. false: its task or vote does not exist. */
   async resume({ step, entry }: OpenWait): Promise<boolean> {
-    const { host, view } = this.#deps;
-    if (step.kind === 'task') return (await view.reserve(entry.target!)) !== undefined;
+    const { host, view, followed } = this.#deps;
+    // An earlier turn has reserved a task that is followed.
+    if (step.kind === 'task')
+      return (followed.endOf(entry.target!) ?? (await view.reserve(entry.target!))) !== undefined;
     if (step.kind !== 'vote') return true;
     return (await view.call(() => host.client.instance.ports.votes.find(entry.target!))) !== undefined;
   }

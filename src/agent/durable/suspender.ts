@@ -14,7 +14,11 @@ const SOON_MS = 1000;
 const IMMEDIATELY_MS = 10;
 /** A wait in memory may take this many times as long as the code needed to get back to it. */
 const REPLAYS = 50;
+/** Suspending and resuming read every open wait, so many waits do that less often. */
+const SOON_MS_PER_WAIT = 50;
 const MAX_SOON_MS = 60_000;
+/** Shorter than the long poll of an HTTP agent, since each turn begins the time again. */
+const MAX_SOON_IN_TURN_MS = 15_000;
 
 /** A wait that is not a step: for the end of a pause, the answer to a handoff, or the retry of a step. */
 export interface OutsideWait {
@@ -155,10 +159,17 @@ export class Suspender {
     if ([...outside].some(({ isReplay }) => isReplay)) return IMMEDIATELY_MS;
     const soon = now() + SOON_MS;
     const isShort = ({ step, entry }: OpenWait): boolean => step.kind === 'sleep' && entry.until! <= soon;
-    if (this.#waitsForWork() || [...waits.values()].some(isShort))
-      return isWorkflow ? Math.min(MAX_SOON_MS, Math.max(SOON_MS, (this.#replayMs ?? 0) * REPLAYS)) : SOON_MS;
+    if (this.#waitsForWork() || [...waits.values()].some(isShort)) return isWorkflow ? this.#workflowSoonMs() : SOON_MS;
     // Another branch may be awaiting something that is not a step. But the wait must not use up the attempt's time.
     return isWorkflow && host.timeoutMs === undefined ? SOON_MS : IMMEDIATELY_MS;
+  }
+
+  #workflowSoonMs(): number {
+    const { host, waits } = this.#deps;
+    // The wait must not use up the attempt's time.
+    const forWaits = host.timeoutMs === undefined ? waits.size * SOON_MS_PER_WAIT : 0;
+    const maxMs = host.turn === undefined ? MAX_SOON_MS : MAX_SOON_IN_TURN_MS;
+    return Math.min(maxMs, Math.max(SOON_MS, forWaits, (this.#replayMs ?? 0) * REPLAYS));
   }
 
   #suspendIn(ms: number): void {

@@ -79,7 +79,7 @@ export class WaitRunner {
       track(() => this.#create(wait));
       return;
     }
-    sequencer.waits.delete(step.name);
+    sequencer.remove(step.name);
     // A void decision does not extend the time limit.
     const { until } = wait.entry;
     const limit = problem === 'void' && until !== undefined ? new Date(until) : step.limit;

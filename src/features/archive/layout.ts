@@ -56,7 +56,7 @@ export function layoutsOf(keys: Keys): Readonly<Record<'tree' | 'run' | 'task', 
         ['logs_state', 'hash', (id) => keys.outputState('logs', id)],
         ['logs', 'zset', (id) => keys.outputRecords('logs', id)],
       ],
-      dropped: [keys.dependents, keys.watchers, keys.waiters],
+      dropped: [keys.dependents, keys.watchers, keys.endLog, keys.waiters],
     },
   };
 }

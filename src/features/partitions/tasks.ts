@@ -105,6 +105,22 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
         for (const [i, times] of (await store.taskTimes(some, reader)).entries()) found.set(some[i]!, times);
       return ids.map((id) => found.get(id));
     },
+    // Each partition logs the ends of its own tasks, so the cursor lists theirs.
+    async follow({ reader, ids, cursor = '[]' }) {
+      const cursors = JSON.parse(cursor) as (string | null)[];
+      const pages = await Promise.all(
+        stores.map((store, i) => {
+          const own = ids.filter((id) => router.of(id) === store);
+          const from = cursors[i] ?? undefined;
+          return own.length === 0 && from === undefined ? undefined : store.follow({ reader, ids: own, cursor: from });
+        }),
+      );
+      return {
+        cursor: JSON.stringify(pages.map((page) => page?.cursor ?? null)),
+        isComplete: pages.every((page) => page?.isComplete !== false),
+        ends: pages.flatMap((page) => page?.ends ?? []),
+      };
+    },
     copyMarks: async (root, marks) => void (await router.all((store) => store.copyMarks(root, marks))),
     marks: async (root) => (await router.all((store) => store.marks(root))).flat(),
     async covered(root, ids) {

@@ -95,7 +95,12 @@ export const taskKeys = {
     'hash; status, counters, digest and labels of a run of several tasks; until retention ends',
   ),
   members: key((run: string) => `members:{${run}}`, 'list; task keys of a run in order of submission; with the run'),
-  watchers: key(ofTask('watchers'), 'set; instances to notify when the task ends; until then'),
+  watchers: key(ofTask('watchers'), 'set; instances and logs of ends to notify when the task ends; until then'),
+  // Named like `kept`, so that existing Redis users may access it.
+  endLog: key(
+    (reader: string) => `kept:#ends:${reader}`,
+    'list; the ends of the tasks for which a task with many open waits is waiting; 10 minutes',
+  ),
   runs: key('runs', 'zset; run id -> ms submitted; every run stored'),
   tree: key(
     (root: string) => `tree:{${root}}`,

@@ -38,7 +38,7 @@ export interface OutcomesDeps {
   readonly clock: Clock;
   readonly instance: string;
   readonly emitter: Emitter;
-  /** Called for every ended task that this instance is notified of. */
+  /** See onAnyEnd(). */
   readonly onEnded: (id: string) => void;
   readonly values: Values;
   readonly backup?: Pick<TaskBackup, 'recover'> | undefined;
@@ -49,7 +49,7 @@ export class Outcomes {
   readonly #clock: Clock;
   readonly #instance: string;
   readonly #emitter: Emitter;
-  readonly #onEnded: (id: string) => void;
+  readonly #onEnded: ((id: string) => void)[];
   readonly #values: Values;
   readonly #backup: OutcomesDeps['backup'];
   /**
@@ -71,7 +71,7 @@ export class Outcomes {
     this.#clock = deps.clock;
     this.#instance = deps.instance;
     this.#emitter = deps.emitter;
-    this.#onEnded = deps.onEnded;
+    this.#onEnded = [deps.onEnded];
     this.#backup = deps.backup;
     this.#values = deps.values;
     this.#recent = new Cache(deps.clock, RECENT);
@@ -85,6 +85,11 @@ export class Outcomes {
   async start(): Promise<void> {
     this.#unsubscribe = await this.#tasks.onNotice(this.#instance, (notice) => this.#handle(notice));
     await this.#poll.start();
+  }
+
+  /** Calls `listener` for every ended task that this instance is notified of. */
+  onAnyEnd(listener: (id: string) => void): void {
+    this.#onEnded.push(listener);
   }
 
   /** Calls `listener` when a task that runs in this instance is cancelled. */
@@ -204,6 +209,7 @@ export class Outcomes {
   }
 
   #handle(notice: StoreNotice): void {
+    if (notice.kind === 'ended') for (const listener of this.#onEnded) listener(notice.id);
     if (notice.kind === 'ended' || notice.kind === 'wake')
       for (const listener of this.#listeners.get(notice.id) ?? []) listener();
     if (notice.kind === 'wake') return;
@@ -213,12 +219,10 @@ export class Outcomes {
       const { run, status } = notice;
       settle(this.#runWaiters, run, { run, status });
     } else if (notice.fetch === true) {
-      this.#onEnded(notice.id);
       if (this.#waiters.has(notice.id)) this.#ask(notice.id);
       if (this.#runWaiters.has(notice.id)) this.#askOfRun(notice.id);
       this.#own.delete(notice.id);
     } else {
-      this.#onEnded(notice.id);
       const { kind: _kind, ...outcome } = notice;
       this.#settle(notice.id, outcome);
       if (this.#runWaiters.has(notice.id)) this.#askOfRun(notice.id);

@@ -449,6 +449,23 @@ export interface TaskTimes {
   readonly finishedAt?: number;
 }
 
+export interface FollowRequest {
+  /** The id of the task that waits. */
+  readonly reader: string;
+  readonly ids: readonly string[];
+  /** From the previous call. */
+  readonly cursor?: string | undefined;
+}
+/** The end is in Unix ms on the store's clock. */
+export type FollowedEnd = readonly [id: string, end: number | 'pending' | 'unknown'];
+export interface FollowedEnds {
+  readonly cursor: string;
+  /** false: ends since the given cursor may be missing, so the unfinished tasks of earlier calls must be passed again. */
+  readonly isComplete: boolean;
+  /** The tasks that have ended since the given cursor, and those of `ids`. The last item for a task is current. */
+  readonly ends: readonly FollowedEnd[];
+}
+
 /** The request and answer are JSON text. */
 export interface StoredHandoff {
   readonly request: string;

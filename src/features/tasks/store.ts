@@ -16,6 +16,8 @@ import type {
   ClosedGates,
   ConfirmedMessage,
   EndedRun,
+  FollowedEnds,
+  FollowRequest,
   HandoffAnswer,
   HandoffAnswered,
   HandoffRecorded,
@@ -119,6 +121,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
    * long as the reader, even if they are submitted later, and the reader's instance is notified when one finishes.
    */
   taskTimes(ids: readonly string[], reader?: TaskReader): Promise<readonly (TaskTimes | undefined)[]>;
+  /** Reads the ends of these tasks, and of those from the reader's earlier calls that have ended since its cursor. */
+  follow(request: FollowRequest): Promise<FollowedEnds>;
   /**
    * Hands off a running task, or records a handoff request. The attempt must then end with the verdict 'suspend' for
    * `#handoff:<number>`.

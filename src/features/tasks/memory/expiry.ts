@@ -129,6 +129,7 @@ function deleteRun(model: TaskModel, id: string, limit: number): number {
 }
 
 function forget(model: TaskModel, id: string): void {
-  const { tasks, watchers, waiters, kept, dependents, fallen, deadlines, releasing } = model;
-  for (const index of [tasks, watchers, waiters, kept, dependents, fallen, deadlines, releasing]) index.delete(id);
+  const { tasks, watchers, endLogs, waiters, kept, dependents, fallen, deadlines, releasing } = model;
+  for (const index of [tasks, watchers, endLogs, waiters, kept, dependents, fallen, deadlines, releasing])
+    index.delete(id);
 }

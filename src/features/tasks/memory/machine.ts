@@ -34,6 +34,7 @@ import { claim, overdue, rescue, settle } from './attempts.js';
 import { copyMarks, covered, dueSweeps, finishSweep, markCancelled, postponeSweep } from './cancel-marks.js';
 import { release, releaseDependents } from './dependents.js';
 import { expire, review } from './expiry.js';
+import { follow } from './follow.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
@@ -80,6 +81,7 @@ const commands = {
   wake,
   observe,
   taskTimes,
+  follow,
   forget: (model: TaskModel, c: { id: string; keys: readonly string[] }) => forgetEffects(model, c.id, c.keys),
   handOff: (model: TaskModel, c: HandoffRequest) => handOff(model, c),
   answerHandoff: (model: TaskModel, c: HandoffAnswer) => answerHandoff(model, c),

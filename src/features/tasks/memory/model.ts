@@ -281,8 +281,10 @@ export interface TaskModel {
   readonly reviving: Map<string, string[]>;
   /** Dead tasks whose dead letter is not published yet, and when to publish it. */
   readonly burying: Index;
-  /** By task or run: the instances to notify when it ends. */
+  /** By task or run: the instances to notify when it ends, and `#<reader>` for each log of ends. */
   readonly watchers: Map<string, Set<string>>;
+  /** By reader: see follow.ts. */
+  readonly endLogs: Map<string, string[]>;
   /** The ready tasks of each priority, and when to dispatch or check them: see rules/outbox.ts. */
   readonly ready: readonly [Index, Index, Index, Index];
   /** By capability: the number of finished tasks whose messages are still in its queues. */
@@ -380,6 +382,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     reviving: new Map(),
     burying: new Map(),
     watchers: new Map(),
+    endLogs: new Map(),
     ready: [new Map(), new Map(), new Map(), new Map()],
     leftovers: new Map(),
     timers: new Map(),

@@ -265,9 +265,11 @@ export function finishRun(model: TaskModel, id: string, run: RunRecord): void {
 }
 
 function notifyWatchers(model: TaskModel, id: string, owner: string, notice: StoreNotice): void {
-  const instances = new Set([owner, ...(model.watchers.get(id) ?? [])]);
+  const watchers = new Set([owner, ...(model.watchers.get(id) ?? [])]);
   model.watchers.delete(id);
-  for (const instance of instances) notify(model, instance, notice);
+  for (const watcher of watchers)
+    if (watcher.startsWith('#')) model.endLogs.get(watcher.slice(1))?.push(`${model.now} ${id}`);
+    else notify(model, watcher, notice);
 }
 
 export function notify(model: TaskModel, instance: string, notice: StoreNotice): void {

@@ -270,6 +270,10 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.carryOut({ do: 'observe', ...observation });
   }
 
+  async follow(request: Parameters<TaskStore['follow']>[0]): ReturnType<TaskStore['follow']> {
+    return this.#world.carryOut({ do: 'follow', ...request });
+  }
+
   async taskTimes(...[ids, reader]: Parameters<TaskStore['taskTimes']>): ReturnType<TaskStore['taskTimes']> {
     return this.#world.carryOut({ do: 'taskTimes', ids, reader });
   }

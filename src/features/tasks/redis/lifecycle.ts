@@ -24,6 +24,7 @@ import type {
   ClaimAnswer,
   ClaimRequest,
   EndedRun,
+  FollowRequest,
   HandoffAnswer,
   HandoffAnswered,
   HandoffRecorded,
@@ -55,6 +56,7 @@ import type { TaskConnection } from './connection.js';
 import {
   approvalAnswered,
   claimAnswer,
+  followedEnds,
   fullAnswer,
   observed,
   priorityAnswer,
@@ -89,6 +91,7 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
   // The calls that every step of a workflow makes.
   const [once, forget, observe] = [batchedCall('once'), batchedCall('forget'), batchedCall('observe')];
   const [readTimes, watch] = [batchedCall('taskTimes'), batchedCall('watch')];
+  const follow = batchedCall('follow');
 
   function call(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
     return execute(scripts[name], args);
@@ -265,6 +268,10 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
         replies.push(...((await readTimes(args)) as Reply[]));
       }
       return replies.map(taskTimes);
+    },
+
+    async follow({ reader, ids, cursor = '' }: FollowRequest): ReturnType<TaskStore['follow']> {
+      return followedEnds(await follow([reader, cursor, ...ids]), ids);
     },
 
     async handOff({ id, token, maxHandoffs, request, transfer }: HandoffRequest): Promise<HandoffRecorded> {

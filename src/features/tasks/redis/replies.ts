@@ -4,10 +4,12 @@ import { levelAt } from '../../../base/defaults.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
 import type { TaskReason } from '../contract.js';
+import { loggedEnds } from '../rules/end-log.js';
 import type {
   AboveWatermark,
   ApprovalAnswered,
   ClaimAnswer,
+  FollowedEnds,
   Grant,
   NewTask,
   Observed,
@@ -276,4 +278,12 @@ export function taskTimes(reply: Reply): TaskTimes | undefined {
   if (reply === 0) return undefined;
   const [submittedAt, finishedAt] = reply as [string, string];
   return { submittedAt: Number(submittedAt), ...(finishedAt !== '' && { finishedAt: Number(finishedAt) }) };
+}
+
+export function followedEnds(reply: Reply, ids: readonly string[]): FollowedEnds {
+  const [cursor, isComplete, entries, ofIds] = reply as [string, number, string[], (string | 0)[]];
+  const ends = loggedEnds(entries);
+  for (const [i, end] of ofIds.entries())
+    ends.push([ids[i]!, end === 0 ? 'unknown' : end === '' ? 'pending' : Number(end)]);
+  return { cursor, isComplete: isComplete === 1, ends };
 }

@@ -90,6 +90,7 @@ export const scripts = {
   resumeFor: taskScript('resume', SUSPENDED),
   wake: taskScript('wake', SUSPENDED),
   observe: taskScript('observe', 'calls'),
+  follow: taskScript('follow', SUSPENDED, 'calls'),
   taskTimes: taskScript('task-times', SUSPENDED, 'calls'),
   handOff: taskScript('hand-off', SUSPENDED, 'transfer'),
   answerHandoff: taskScript('answer-handoff', SUSPENDED, 'transfer'),

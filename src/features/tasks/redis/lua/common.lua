@@ -124,15 +124,23 @@ local function flush_notices()
   end
 end
 
--- Sends the outcome of a task or run to its owner and, if it is `watched`, to its watchers.
+local END_LOG = PREFIX .. ':kept:#ends:'
+
+-- Sends the outcome of a task or run to its owner and, if it is `watched`, to its watchers. The watcher '#<task id>'
+-- stands for that task's log of ends (follow.lua).
 local function notify_watchers(id, owner, watched, json)
   notify(owner, json)
   if not watched then return end
   local key = key_of('watchers', id)
   local others = redis.call('SMEMBERS', key)
   if #others > 0 then
-    for _, instance in ipairs(others) do
-      if instance ~= owner then notify(instance, json) end
+    for _, watcher in ipairs(others) do
+      local reader = string.match(watcher, '^#(.+)$')
+      if reader then
+        if redis.call('EXISTS', END_LOG .. reader) == 1 then redis.call('RPUSH', END_LOG .. reader, NOW .. ' ' .. id) end
+      elseif watcher ~= owner then
+        notify(watcher, json)
+      end
     end
     redis.call('DEL', key)
   end

@@ -85,7 +85,7 @@ local KINDS = { 'task', 'body', 'outcome', 'open', 'after', 'dependents', 'watch
 local function delete(id)
   for _, kind in ipairs(KINDS) do redis.call('UNLINK', key_of(kind, id)) end
   -- Tasks that are still waiting for this one resume at a manager's next check.
-  redis.call('UNLINK', PREFIX .. ':waiters:' .. id, PREFIX .. ':kept:' .. id)
+  redis.call('UNLINK', PREFIX .. ':waiters:' .. id, PREFIX .. ':kept:' .. id, END_LOG .. id)
   redis.call('ZREM', PREFIX .. ':deadlines', id)
   redis.call('ZREM', PREFIX .. ':releasing', id)
   deleted = deleted + 1

@@ -1,0 +1,38 @@
+#!lua flags=allow-oom
+-- Reads the log of a reader's ended tasks from a cursor, and adds tasks to those that it logs. notify_watchers
+-- (common.lua) appends to the log.
+--
+-- An entry is '<ms> <task id>', or just '<ms>' where tasks were added. A cursor is '<index> <entry>', so it no longer
+-- matches if the log has expired, or if Redis has lost a write that the reader has seen.
+--
+-- The arguments of each call (calls.lua): reader, cursor | '', ids
+-- Its reply: {cursor, 1 if the given cursor matches | 0, {entries since}, {per id: finished_at | '' | 0: not stored}}
+local LOG_TTL_MS = 600000
+
+return each_call(function(given)
+  local reader, cursor = unpack(given, 1, 2)
+  local log = END_LOG .. reader
+  local index, expected = string.match(cursor, '^(%d+) (.*)$')
+  local entries = index and redis.call('LRANGE', log, index, -1) or {}
+  local matches = index and table.remove(entries, 1) == expected
+  if not matches then entries = {} end
+  if #entries > 0 then cursor = digits(index + #entries) .. ' ' .. entries[#entries] end
+
+  local ends, has_added = {}, false
+  for i = 3, #given do
+    local key = key_of('task', given[i])
+    local task = HMGET(key, TASK.state, TASK.finished_at, TASK.watched)
+    if suspended().is_final(task.state) then
+      ends[#ends + 1] = task.finished_at or 0
+    else
+      redis.call('SADD', key_of('watchers', given[i]), '#' .. reader)
+      if not task.watched then redis.call('HSET', key, TASK.watched, 1) end
+      ends[#ends + 1], has_added = '', true
+    end
+  end
+  if has_added or not matches then
+    cursor = digits(redis.call('RPUSH', log, NOW) - 1) .. ' ' .. NOW
+    redis.call('PEXPIRE', log, LOG_TTL_MS)
+  end
+  return { cursor, matches and 1 or 0, entries, ends }
+end)
