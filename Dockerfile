@@ -1,7 +1,7 @@
 # Builds three images: `muster` (the default; managers, the API server, and the base for your agents), `agents` (the
 # reference agents, which need git) and `python` (an agent in Python).
 # Usage: docker build --target muster -t muster .
-ARG NODE=node:22-bookworm-slim
+ARG NODE=node:24-bookworm-slim
 ARG PYTHON=python:3.13-slim-bookworm
 
 FROM ${NODE} AS build

@@ -67,7 +67,9 @@ const readers = (open) => ({
       await pause((n / count) * (TOKENS / CALLS) * tokenMs);
       const began = now();
       let tokens = 0;
-      for await (const { type } of open(tokenMs)) if (type === 'text-delta') tokens += 1;
+      // A delta may have several tokens, each of which ends with a space.
+      for await (const { type, text, delta = text } of open(tokenMs))
+        if (type === 'text-delta') tokens += delta.split(' ').length - 1;
       if (tokens !== TOKENS) throw new Error(`The client received ${tokens} of ${TOKENS} tokens.`);
       return now() - began;
     };

@@ -4,13 +4,15 @@ const { setTimeout: pause } = require('node:timers/promises');
 const { DBOS } = require('@dbos-inc/dbos-sdk');
 const { actor } = require('../actor.cjs');
 const { check, readers, readTool, scriptedModel, subtasks, toolLoop } = require('../agent-request.cjs');
+const { DeltaJoiner } = require('../../dist/ai/delta-joiner.js');
+const { systemClock } = require('../../dist/base/time/clock.js');
 
 /** The time before each write, as in Muster's writer. One transaction for each token would cost DBOS more. */
 const roundMs = (writes) => (writes < 3 ? 20 : 60);
 const POLL_MS = 100;
 const QUEUE = 'requests';
 
-/** Writes the parts to the workflow's stream in batches, and resolves to all of them. */
+/** Joins deltas as Muster does, writes the parts to the workflow's stream in batches, and resolves to all of them. */
 async function relay(stream, onPart) {
   const parts = [];
   let isOver = false;
@@ -25,10 +27,11 @@ async function relay(stream, onPart) {
     }
   };
   const written = write();
-  for await (const part of stream) {
+  const joiner = new DeltaJoiner(systemClock, (part) => {
     parts.push(part);
     onPart(part);
-  }
+  });
+  for await (const part of stream) joiner.add(part);
   isOver = true;
   ended.resolve();
   await written;

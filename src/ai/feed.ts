@@ -2,7 +2,9 @@
 //
 // Invariant: the SDK executes no tool and ends no step before the answer is recorded, and then has the state that it has
 // in a replay. It cannot take back the deltas of a try that breaks off, so it gets nothing more, and the code is replayed.
+import type { Client } from '../client/client.js';
 import { partsOf } from './answer.js';
+import { DeltaJoiner } from './delta-joiner.js';
 import type { Pipe } from './pipe.js';
 import type { Answer, Part } from './protocol.js';
 
@@ -13,6 +15,7 @@ export class Feed {
   /** Resolves when it has its first delta, or the recorded answer. */
   readonly stream: Promise<ReadableStream<Part>>;
   readonly #pipe: Pipe;
+  readonly #joiner: DeltaJoiner | undefined;
   #resolve: (stream: ReadableStream<Part>) => void = () => undefined;
   /** Set once the SDK has the stream. */
   #out: ReadableStreamDefaultController<Part> | undefined;
@@ -29,8 +32,9 @@ export class Feed {
   /** The length of the answer's content so far. */
   #length = 0;
 
-  constructor(pipe: Pipe) {
+  constructor(pipe: Pipe, { instance, marks }: Client) {
     this.#pipe = pipe;
+    if (marks.defaults.joinsDeltas) this.#joiner = new DeltaJoiner(instance.ports.clock, (part) => this.#add(part));
     this.stream = new Promise((resolve) => {
       this.#resolve = resolve;
     });
@@ -43,6 +47,11 @@ export class Feed {
 
   /** `part`: of the provider's stream. */
   add(part: Part): void {
+    if (this.#joiner === undefined) this.#add(part);
+    else this.#joiner.add(part);
+  }
+
+  #add(part: Part): void {
     if (this.#isBroken || part.type === 'finish') return;
     const { type, delta, providerExecuted } = part;
     this.#isHolding ||= type === 'tool-approval-request' || (type === 'tool-call' && providerExecuted !== true);
@@ -55,6 +64,7 @@ export class Feed {
 
   /** The parts so far are not those of the answer. */
   restart(): void {
+    this.#joiner?.flush();
     if (this.#out !== undefined && !this.#isBroken) this.#pipe.retract(this.#position);
     this.#isBroken = this.#out !== undefined;
     this.#held = [];
@@ -71,6 +81,7 @@ export class Feed {
 
   /** The answer is recorded. */
   end(answer: Answer): void {
+    this.#joiner?.flush();
     const parts = partsOf(answer, (index) => this.#pipe.blockId(this.#position, index));
     this.#pass(this.#out === undefined ? parts : [...this.#held, ...this.#ends.values(), parts.at(-1)!]);
     if (!this.#isCancelled) this.#out!.close();
@@ -78,6 +89,7 @@ export class Feed {
 
   /** Continues with a stream that reports the failure of the call. */
   async fail(failure: ReadableStream<Part>): Promise<void> {
+    this.#joiner?.flush();
     if (this.#out === undefined) return this.#resolve(failure);
     try {
       for await (const part of failure) this.#pass([part]);

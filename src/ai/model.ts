@@ -217,7 +217,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     call(request, true).then((answer) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream);
 
   async function pipedStream(request: ModelRequest, pipe: Pipe): Promise<{ stream: ReadableStream<Part> }> {
-    const feed = new Feed(pipe);
+    const feed = new Feed(pipe, context.client);
     const failed = async (error: unknown): Promise<void> => {
       pipe.failure = { error };
       const isStopped = context.signal.aborted || request.abortSignal?.aborted;

@@ -15,6 +15,7 @@ export const defaultsLevel = z.enum(LEVELS, { error: `must be the string '${LEVE
 const SINCE = {
   exactConversations: '0.3',
   exactQuestions: '0.3',
+  joinsDeltas: '0.3',
   exactLiveCommit: '0.3',
   declaredEnvironments: '0.3',
   nodesOutlastFailure: '0.3',

@@ -10,7 +10,7 @@ import {
 } from 'ai';
 import { type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
-import { delay, offer, outcome, result, useManualWorld, world } from '../agent/manual-workflows.js';
+import { delay, offer, offerAt, outcome, result, useManualWorld, world } from '../agent/manual-workflows.js';
 import { scripted, toolOf } from './scripted.js';
 import { CARD, follow, masking, messageOf, type Said, streaming } from './streamed.js';
 
@@ -375,5 +375,41 @@ describe('a failure', () => {
   ])('for %s as the source says what to return', async (_, make) => {
     const { error } = await ending((ai) => ai.stream(() => make(ai) as never));
     expect(error).toMatchObject({ code: 'INVALID_INPUT', message: expect.stringContaining('toUIMessageStream()') });
+  });
+});
+
+describe('deltas', () => {
+  const text = Array.from({ length: 100 }, (_, n) => `word${n}`.padEnd(7)).join('');
+
+  async function deltasAt(level: '0.2' | '0.3', before: (part: number) => unknown): Promise<string[]> {
+    const model = streaming(() => ({ text }), before);
+    const turn = workflow('turn', (_, flow) => {
+      const ai = durable(flow);
+      return ai.stream(() => streamText({ ...loop, model: ai.model(model) }));
+    });
+    await offerAt(level, turn);
+    const { id } = await world.client.submit('turn', {});
+    const reader = follow(world.client, id);
+    await world.advance(5000);
+    const deltas = reader.chunks().flatMap((chunk) => (chunk.type === 'text-delta' ? chunk.delta : []));
+    await world.until(world.client.cancel(id));
+    await world.until(reader.ended);
+    return deltas;
+  }
+
+  it('arrive one by one at defaults 0.2', async () => {
+    expect(await deltasAt('0.2', () => delay(10))).toEqual(text.match(/.{7}/g));
+  });
+
+  it('are joined at defaults 0.3, except the first eight', async () => {
+    const deltas = await deltasAt('0.3', () => delay(10));
+    expect(deltas.join('')).toBe(text);
+    expect(deltas.slice(0, 8)).toEqual(text.match(/.{7}/g)!.slice(0, 8));
+    expect(deltas.length).toBeLessThan(30);
+  });
+
+  it('are not withheld while the model stalls', async () => {
+    const deltas = await deltasAt('0.3', (part) => part === 22 && never());
+    expect(deltas.join('')).toBe(text.slice(0, 20 * 7));
   });
 });
