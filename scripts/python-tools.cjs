@@ -72,6 +72,6 @@ async function main() {
   console.log(python);
 }
 
-module.exports = { findPython };
+module.exports = { findPython, systemPython };
 
 if (require.main === module) main().catch((error) => fail(error.message));

@@ -30,8 +30,10 @@ function runTests(args, { mayRerun = false } = {}) {
   say(`\nRerunning the files that failed, one at a time:\n  ${names.join('\n  ')}`);
   const results = new Map(first.map((file) => [file.name, file]));
   const serially = args.some((arg) => /^(-w|--maxWorkers)/.test(arg)) ? [] : ['--runInBand'];
+  // Jest would otherwise run only a shard of the failed files.
+  const unsharded = args.filter((arg) => !arg.startsWith('--shard='));
   // A failed test may leave a connection open, which would keep Jest from exiting.
-  for (const file of runJest([...args, '--forceExit', ...serially, '--runTestsByPath', ...names])) {
+  for (const file of runJest([...unsharded, '--forceExit', ...serially, '--runTestsByPath', ...names])) {
     const before = results.get(file.name)?.failed ?? [];
     const failed = [...file.failed, ...before.filter(({ title }) => file.skipped.includes(title))];
     const unstable = before.filter(({ title }) => !failed.some((test) => test.title === title));

@@ -1,0 +1,52 @@
+# The two tiers of .ci/run, in shards, and the release files. See docs/internals/testing.md.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    name: Node ${{ matrix.node }}, ${{ matrix.script }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 24]
+        script:
+          - test
+          - test:integration -- --shard=1/4
+          - test:integration -- --shard=2/4
+          - test:integration -- --shard=3/4
+          - test:integration -- --shard=4/4
+    # As root on Debian, the tests install their servers. --init reaps the processes that they kill.
+    container:
+      image: node:${{ matrix.node }}-bookworm
+      options: --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests run earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm run ${{ matrix.script }}
+
+  release-files:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    container: node:24-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: npm run release:build

@@ -1,0 +1,31 @@
+# Every part of `npm run test:full`, each with a fresh seed.
+name: Full tests
+
+on:
+  schedule:
+    - cron: '17 3 * * 1'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  part:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [fast, features, faults, adapters, interfaces, clusters, chaos, packaging]
+    container:
+      image: node:24-bookworm
+      options: --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.part == 'packaging'
+        run: apt-get update && apt-get install -y --no-install-recommends golang maven default-jdk-headless
+      - run: npm run test:full -- ${{ matrix.part }}
