@@ -17,6 +17,7 @@ const SINCE = {
   exactQuestions: '0.3',
   joinsDeltas: '0.3',
   exactLiveCommit: '0.3',
+  scriptsAreGaps: '0.3',
   declaredEnvironments: '0.3',
   nodesOutlastFailure: '0.3',
   refusalEndsGraph: '0.3',

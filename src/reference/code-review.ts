@@ -132,19 +132,17 @@ export async function codeReview(
   // These run first, because a checker that executes code could modify the files.
   const patterns = await patternCheck(directory, present, added);
   const content = await contentCheck(directory, present, added);
-  const commands = await editedCommands(
-    await treeOf(directory, base, signal),
-    await treeOf(directory, head, signal),
-    present,
-  );
+  const commands = await reviewCommands(directory, { base, head }, present, context);
   const checks: CheckReport[] = [];
   for (const checker of checkers) checks.push(await runChecker(checker, options));
   checks.push(patterns, content);
   await context.progress(0.6, 'checkers finished');
 
   const byModel = model === undefined ? undefined : await reviewByModel(model, patch, present);
-  const findings = [...(byModel?.findings ?? []), ...checks.flatMap((check) => check.findings)].sort(bySeverity);
-  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed), ...commands];
+  const findings = [...(byModel?.findings ?? []), ...[...checks, commands].flatMap((check) => check.findings)].sort(
+    bySeverity,
+  );
+  const unchecked = [...checks.flatMap((check) => check.unchecked), ...withoutChecker(changed), ...commands.unchecked];
   const review = {
     repo: source.path,
     commit: head,
@@ -160,6 +158,33 @@ export async function codeReview(
   context.log.info('reviewed', { commit: head, verdict: review.verdict, ...review.counts });
   await context.progress(1, review.summary);
   return { ...review, files: report === null ? [] : [report] };
+}
+
+/** At defaults 0.2, the scripts of the root package are a warning instead of a gap. Neither lets the review approve. */
+async function reviewCommands(
+  directory: string,
+  commits: { readonly base: string; readonly head: string },
+  files: readonly string[],
+  { client, signal }: ReferenceContext,
+): Promise<Pick<CheckReport, 'findings' | 'unchecked'>> {
+  const before = await treeOf(directory, commits.base, signal);
+  const head = await treeOf(directory, commits.head, signal);
+  const isGap = (file: string) => file !== 'package.json' || client.marks?.defaults.scriptsAreGaps === true;
+  const warnings = await editedCommands(
+    before,
+    head,
+    files.filter((file) => !isGap(file)),
+  );
+  return {
+    findings: warnings.map((message) => ({
+      file: 'package.json',
+      line: 1,
+      rule: 'scripts',
+      severity: 'warning',
+      message,
+    })),
+    unchecked: await editedCommands(before, head, files.filter(isGap)),
+  };
 }
 
 /** Installing can execute code from the commit, so it requires `execute`. */

@@ -1,6 +1,8 @@
 /** The capability code-review on real repositories. */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { defaultsAt } from '../../src/base/defaults.js';
 import { codeReview, codeReviewInput, codeReviewOutput } from '../../src/reference/code-review.js';
 import { makeDemoRepository } from '../../src/reference/demo-repository.js';
 import { git } from '../../src/repositories/repository.js';
@@ -53,7 +55,6 @@ it('approves a clean change', async () => {
 });
 
 it.each([
-  ['package.json', '{"scripts":{"a":"b"}}', '{"scripts":{"a":"b","postinstall":"c"}}', 'comment'],
   ['web/package.json', '{"scripts":{"a":"b"}}', '\ufeff {}', 'comment'],
   ['vercel.json', '{}', '{"buildCommand":"a"}', 'comment'],
   ['muster-project.yaml', 'test: a', 'test: b', 'comment'],
@@ -64,6 +65,18 @@ it.each([
     verdict,
     unchecked: verdict === 'approve' ? [] : [expect.stringContaining(file)],
   });
+});
+
+const SCRIPTS = 'The change alters scripts of package.json: postinstall.';
+it.each([
+  ['0.2', { unchecked: [], findings: [{ severity: 'warning', message: SCRIPTS }] }],
+  ['0.3', { unchecked: [SCRIPTS], findings: [], risk: 1 }],
+] as const)('approves no changed script of the root package at defaults %s', async (level, expected) => {
+  const repo = await aRepository({ 'package.json': '{}' }, { 'package.json': '{"scripts":{"postinstall":"c"}}' });
+  const context = await aContext();
+  const client = { ...context.client, marks: { defaults: defaultsAt(level) } };
+  const input = codeReviewInput.parse({ repo, base: 'main~1', head: 'main' });
+  expect(await codeReview(input, { ...context, client })).toMatchObject({ verdict: 'comment', ...expected });
 });
 
 it('reviews the changes of the branch, not later changes on main', async () => {

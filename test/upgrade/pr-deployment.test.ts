@@ -33,11 +33,8 @@ afterAll(() => earlier?.remove());
     try {
       await w.manager();
       for (const id of ['code-review', 'cicd', 'infrastructure']) await joins(id);
-      // A new workflow would mention the removed test in its question.
-      const repo = await aRepository(
-        { 'public/index.html': 'home', 'test/a.js': '', ...scripted({ test: 'true' }) },
-        { 'test/a.js': null },
-      );
+      // A new workflow would mention this change of a script in its question.
+      const repo = await aRepository({ 'public/index.html': 'home' }, scripted({ test: 'true' }));
       const { id } = await w.client.submit('pr-deployment', { repo });
       const isWaiting = async () => (await w.client.approvals()).length > 0;
       await eventually(isWaiting, Boolean, { withinMs: 90_000 });
