@@ -28,7 +28,10 @@ async function startPython(settings) {
   const api = await serveApi({ settings: { ...settings, MUSTER_API_PORT: 0 } });
   const env = { ...process.env, MUSTER_API_URL: api.url };
   const file = join(__dirname, '../test/python/agents/fan_out.py');
-  const child = spawn(await findPython(), [file], { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  const child = spawn(await findPython(), [file], { env, stdio: ['ignore', 'ignore', 'pipe'] });
+  child.stderr.pipe(process.stderr);
+  // Its first line says that it has registered.
+  await once(child.stderr, 'data');
   return async () => {
     child.kill();
     await once(child, 'exit');

@@ -9,22 +9,24 @@ useManualWorld();
 
 const model = () => (world.client.instance.ports as MemoryPorts).world.tasks.model;
 
+function unwatch(task: string, kind: 'instances' | 'logs'): void {
+  const watchers = model().watchers.get(task) ?? new Set();
+  for (const watcher of watchers) if (watcher.startsWith('#') === (kind === 'logs')) watchers.delete(watcher);
+}
+
 /** Each is called just before a task ends. */
 const FAULTS: Record<string, (task: string) => void> = {
   'no fault': () => undefined,
   'lost notices': (task) => {
     const record = model().tasks.get(task)!;
     Object.assign(record, { context: { ...record.context, owner: '' } });
-    model().watchers.get(task)?.delete(world.client.instance.id);
+    unwatch(task, 'instances');
   },
   'lost notices and an expired log': (task) => {
     FAULTS['lost notices']!(task);
     model().endLogs.clear();
   },
-  'agents that do not write the log': (task) => {
-    const watchers = model().watchers.get(task);
-    for (const watcher of watchers ?? []) if (watcher.startsWith('#')) watchers!.delete(watcher);
-  },
+  'agents that do not write the log': (task) => unwatch(task, 'logs'),
 };
 
 const operation = fc.record({
