@@ -100,7 +100,8 @@ it('waits for a failed task that is replayed before its failure is recorded', as
   const wide = workflow('wide', (_, flow) => Promise.all(numbers.map((n) => flow.task(`item ${n}`, 'work', n))));
   await offer(work, wide);
   const { id } = await world.client.submit('wide', {});
-  await world.advance(1200);
+  // Before the poll that would find the failure.
+  await world.advance(200);
   const [dead] = await world.client.tasks({ states: ['dead'] });
   isRepaired = true;
   await replay(dead!.id);
