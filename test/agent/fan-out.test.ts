@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { agent, capability, type Flow, workflow } from 'muster';
 import type { MemoryPorts } from '../../src/features/memory-stores.js';
 import { caseCount } from '../support/seeds.js';
-import { delay, final, offer, replay, result, stopAgents, useManualWorld, world } from './manual-workflows.js';
+import { delay, final, offer, result, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
 
@@ -25,6 +25,10 @@ const FAULTS: Record<string, (task: string) => void> = {
   'lost notices and an expired log': (task) => {
     FAULTS['lost notices']!(task);
     model().endLogs.clear();
+  },
+  'logged ends that the store has taken back': () => {
+    const running = [...model().tasks].filter(([, { state }]) => state === 'running');
+    for (const log of model().endLogs.values()) log.push(`${world.clock.now() - 1} ${running.at(-1)![0]}`);
   },
   'agents that do not write the log': (task) => unwatch(task, 'logs'),
 };
@@ -86,26 +90,6 @@ describe.each(Object.keys(FAULTS))('with %s', (fault) => {
     expect(received).toHaveLength(branches.flat().length);
     expect(ran).toEqual([...new Set(ran)]);
   });
-});
-
-it('waits for a failed task that is replayed before its failure is recorded', async () => {
-  let isRepaired = false;
-  const work = capability('work').handle(async (n, context) => {
-    await delay(n === 0 ? 10 : n === 1 ? 100 : 20_000);
-    if (n !== 1 || isRepaired) return n;
-    FAULTS['lost notices']!(context.id);
-    throw final('refused');
-  });
-  const numbers = Array.from({ length: 100 }, (_, n) => n);
-  const wide = workflow('wide', (_, flow) => Promise.all(numbers.map((n) => flow.task(`item ${n}`, 'work', n))));
-  await offer(work, wide);
-  const { id } = await world.client.submit('wide', {});
-  // Before the poll that would find the failure.
-  await world.advance(200);
-  const [dead] = await world.client.tasks({ states: ['dead'] });
-  isRepaired = true;
-  await replay(dead!.id);
-  expect(await result(id)).toEqual(numbers);
 });
 
 it('is not resumed once per task if its tasks end slowly', async () => {
