@@ -16,6 +16,10 @@ export const isConflict = (error: unknown): boolean => ['40001', '40P01'].includ
 /** The table or its schema does not exist. */
 export const isMissing = (error: unknown): boolean => ['42P01', '3F000'].includes(stateOf(error) ?? '');
 
+export const isMissingColumn = (error: unknown): boolean => stateOf(error) === '42703';
+
+export const isDenied = (error: unknown): boolean => stateOf(error) === '42501';
+
 export const isReadOnly = (error: unknown): boolean => stateOf(error) === '25006';
 
 const textOf = (error: unknown): string =>
@@ -26,7 +30,7 @@ export function connectError(where: string, error: unknown): MusterError {
   const cause = { cause: error };
   const state = stateOf(error) ?? '';
   // A wrong user or password, or no such database.
-  if (state.startsWith('28') || state === '3D000' || state === '42501')
+  if (state.startsWith('28') || state === '3D000' || isDenied(error))
     return PostgresRefused(where, textOf(error), cause);
   if (isConnectionRefused(error))
     return StoreUnreachable(
@@ -49,7 +53,7 @@ const UNAVAILABLE = /^(08|53|57|58|XX)|^(25006|25P03|55P03)$/;
 export function queryError(where: string, error: unknown): unknown {
   if (error instanceof MusterError) return error;
   const state = stateOf(error);
-  if (state === '42501') return PostgresRefused(where, textOf(error), { cause: error });
+  if (isDenied(error)) return PostgresRefused(where, textOf(error), { cause: error });
   if (state === '22P05' && /has no equivalent|conversion between/.test(textOf(error)))
     return StoreUnreachable(
       `PostgreSQL at ${where} cannot store a character: ${textOf(error)}. Nothing was stored`,

@@ -3,7 +3,7 @@
 import { Memoized } from '../async/memoized.js';
 import { NotSupported, PostgresUnavailable } from '../errors/errors.js';
 import type { Postgres, Query } from './client.js';
-import { isMissing } from './errors.js';
+import { isDenied, isMissing, isMissingColumn } from './errors.js';
 
 /**
  * The SQL that migrates from the previous version. Qualify each table with `schema`, as in `CREATE TABLE
@@ -30,6 +30,8 @@ export class Tables {
   readonly #onlyReads: boolean;
   /** Resolves to whether the tables exist. */
   readonly #ready = new Memoized(() => this.#prepare());
+  /** Why this process has not migrated the tables of an earlier version. Statements that need nothing newer still work. */
+  #unmigrated: Error | undefined;
 
   constructor(postgres: Postgres, feature: string, versions: readonly Version[], onlyReads = false) {
     this.schema = postgres.schema;
@@ -49,23 +51,33 @@ export class Tables {
     return this.#postgres.transaction(work).catch(this.#rethrow);
   }
 
-  /** Tables that existed are missing while a backup is being restored. */
   readonly #rethrow = (error: Error): never => {
+    if (this.#unmigrated !== undefined && (isMissing(error) || isMissingColumn(error))) throw this.#unmigrated;
+    // Tables that existed are missing while a backup is being restored.
     throw isMissing(error) ? PostgresUnavailable(this.#postgres.where, error.message, { cause: error }) : error;
   };
 
   async #prepare(): Promise<boolean> {
-    const { schema } = this;
-    const newest = this.#versions.length;
     // Check without a lock first, since there is almost never anything to do.
     const current = await this.#version(this.#postgres.query).catch(ifMissing);
-    if (current >= newest) return true;
+    if (current >= this.#versions.length) return true;
     if (this.#onlyReads && current === 0) return false;
     if (this.#onlyReads)
-      throw NotSupported(
+      this.#unmigrated = NotSupported(
         `The ${this.#feature} tables in PostgreSQL belong to an earlier version of Muster, and this command does not migrate them`,
         'Upgrade a manager first',
       );
+    else
+      await this.#migrate().catch((error: Error) => {
+        if (current === 0 || !isDenied(error.cause)) throw error;
+        this.#unmigrated = error;
+      });
+    return true;
+  }
+
+  async #migrate(): Promise<void> {
+    const { schema } = this;
+    const newest = this.#versions.length;
     await this.#postgres.transaction(async (query) => {
       // One process migrates at a time. The others then find the tables up to date.
       await query('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`muster tables ${schema}`]);
@@ -83,7 +95,6 @@ export class Tables {
         [this.#feature, newest],
       );
     });
-    return true;
   }
 
   async #version(query: Query): Promise<number> {

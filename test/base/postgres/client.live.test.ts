@@ -60,6 +60,25 @@ describeWithPostgres('PostgreSQL', () => {
     ]);
   });
 
+  it.each([
+    ['a command that only reads', true, 'NOT_SUPPORTED'],
+    ['a login that may not migrate', false, 'STORE_REFUSED'],
+  ])('lets %s use what the tables of the older version have', async (_, onlyReads, code) => {
+    const prefix = freshPrefix();
+    const { schema, query } = connect(prefix).tables('notes', [ONE]);
+    await query(`INSERT INTO ${schema}.notes VALUES ('one', 'a');
+      CREATE ROLE ${schema} LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data`);
+    const url = Object.assign(new URL(server.url), { username: prefix, password: 'secret' }).href;
+    const reader = new Postgres({ url, name: 'muster test', prefix, onlyReads });
+    open.push(reader);
+    const newer = reader.tables('notes', [ONE, TWO]);
+    const read = (column: string) => newer.query(`SELECT ${column} FROM ${schema}.notes`);
+    expect(await read('id')).toEqual([{ id: 'one' }]);
+    await expect(read('color')).rejects.toMatchObject({ code });
+    await connect(prefix).tables('notes', [ONE, TWO]).query('SELECT 1');
+    expect(await read('color')).toEqual([{ color: null }]);
+  });
+
   it('isolates installations and features', async () => {
     const [a, b] = [connect(freshPrefix()), connect(freshPrefix())];
     await a.tables('notes', [ONE]).query(`INSERT INTO ${a.schema}.notes VALUES ('1', 'of a')`);
