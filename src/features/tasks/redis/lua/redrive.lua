@@ -28,7 +28,7 @@ if is_archived(id) then return { 'archived', id } end
 local key = key_of('task', id)
 local task = HMGET(key, TASK.state, TASK.deaths, TASK.reason, TASK.deadline_at, TASK.in_run, TASK.unique,
   TASK.failed_dependencies, TASK.finished_at, TASK.approval, TASK.root, TASK.retired_by, TASK.order_key,
-  TASK.body_tail, TASK.limit)
+  TASK.body_tail, TASK.limit, TASK.not_before)
 if not task.state then return { 'unknown' } end
 local deaths = tonumber(task.deaths) or 0
 if death ~= '' and (deaths ~= tonumber(death) or task.state ~= 'dead') then
@@ -148,6 +148,10 @@ module(load_grace).finish(id, task.order_key)
 reopen(id, task.in_run, task.deadline_at, task.root)
 redis.call('ZREM', PREFIX .. ':burying', id)
 redis.call('HDEL', key, TASK.failed_attempts, TASK.lost_attempts, TASK.rate_limited, TASK.progress, TASK.progress_note)
+-- A recovery stores an ended workflow with this start time, so that it cannot run before it ends again (NEVER in
+-- workflows/recovery.ts).
+local NEVER = 253370764800000
+if tonumber(task.not_before) == NEVER then redis.call('HDEL', key, TASK.not_before) end
 -- Forget recorded cycles, so that the task may retry waits that would have deadlocked.
 redis.call('HDEL', key_of('once', id), '#circles')
 if body ~= '' then redis.call('SET', key_of('body', id), body) end
