@@ -52,7 +52,7 @@ const replay = takes(
       .meta({ description: 'Redirects the tasks to a different capability or agent.' }),
     force: why.optional().meta({
       description:
-        'Also replays payloads that do not match the schema, and superseded tasks that `select` names. The value is the reason, which is recorded.',
+        'Also replays payloads that do not match the schema, and superseded or held tasks that `select` names. The value is the reason, which is recorded.',
     }),
   }),
 );

@@ -1,7 +1,9 @@
 // Reads and appends to the history of a task for one attempt. `progress` always reflects a prefix of the stored
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
 
+import { hash } from 'node:crypto';
 import { levelField } from '../../base/defaults.js';
+import type { HistoryMark } from '../../features/recovery/store.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
 import { passedOn } from '../../features/tasks/untrusted/contract.js';
@@ -50,6 +52,8 @@ export class History {
   /** As of the last response of the store. */
   workflow: StoredWorkflow;
   listener: HistoryListener | undefined;
+  /** Receives the last entry of each write. See lost-steps.ts. */
+  onWritten: ((mark: HistoryMark) => void) | undefined;
   /** This is the first attempt after a replay. */
   wasDead = false;
   readonly #host: Host;
@@ -148,6 +152,26 @@ export class History {
     return this.#enqueue({ alone: () => this.#refresh() });
   }
 
+  /** Whether the store had this entry when the history was last read, or has it now. */
+  async has(mark: HistoryMark): Promise<boolean> {
+    return mark.length === this.progress.length ? mark.digest === digestOf(this.#lastEntry) : this.#isStored(mark);
+  }
+
+  async #isStored({ length, digest }: HistoryMark): Promise<boolean> {
+    const [entry] = await this.#call(() => this.#store.log(this.workflow.id, length - 1, 1));
+    return entry !== undefined && digestOf(entry.text) === digest;
+  }
+
+  /** Whether the stored history still begins with `progress`. `added`: what this attempt has just appended. */
+  async #isContinuedBy({ entries, bytes }: StoredWorkflow, added: readonly string[]): Promise<boolean> {
+    const { length } = this.progress;
+    if (entries < length + added.length) return false;
+    if (this.onWritten === undefined || length === 0) return true;
+    // Otherwise there are entries of other writers, which may have taken the places of lost ones.
+    const isOnlyWriter = bytes === added.reduce((sum, text) => sum + Buffer.byteLength(text), this.workflow.bytes);
+    return isOnlyWriter || this.#isStored(markOf(length, this.#lastEntry));
+  }
+
   /** Offers the history to the next attempt on this agent. This attempt must not use it any more. */
   keep(): void {
     const { id, startedAt, bytes } = this.workflow;
@@ -235,10 +259,13 @@ export class History {
     if (answer.outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
     if (answer.outcome === 'stale') throw lose(this.#host);
     const expected = this.progress.length + entries.length;
-    if (answer.outcome !== 'written' || answer.workflow.entries < expected) throw this.#rewound();
+    // The whole history is lost, possibly before it had any entry to mark.
+    if (answer.outcome === 'unknown' && texts.length > 0) this.onWritten?.(markOf(expected, texts.at(-1)!));
+    if (answer.outcome !== 'written' || !(await this.#isContinuedBy(answer.workflow, texts))) throw this.#rewound();
     this.workflow = answer.workflow;
     if (this.workflow.entries > expected) await this.#readNew();
     else for (const [i, entry] of entries.entries()) this.#add(entry, texts[i]!, this.workflow.updatedAt);
+    if (entries.length > 0) this.onWritten?.(markOf(this.progress.length, this.#lastEntry));
     this.listener?.onRefreshed();
     return true;
   }
@@ -259,7 +286,7 @@ export class History {
 
   async #refresh(): Promise<void> {
     const found = await this.#call(() => this.#store.find(this.workflow.id));
-    if (found === undefined || found.entries < this.progress.length) throw this.#rewound();
+    if (found === undefined || !(await this.#isContinuedBy(found, []))) throw this.#rewound();
     if (found.token > (this.#token ?? found.token)) throw lose(this.#host);
     this.workflow = found;
     await this.#readNew();
@@ -317,13 +344,16 @@ export class History {
     return throughDatabaseOutages(this.#host, instance.ending, call);
   }
 
-  /** The store has lost entries that the code has seen. The next attempt starts from what is left. */
+  /** The store has lost entries that the code has seen. The next attempt finds what is left. */
   #rewound(): Error {
     const why = LeaseLost(this.#host.id);
     this.#host.handBack(why);
     return why;
   }
 }
+
+const digestOf = (entry: string): string => hash('sha256', entry).slice(0, 12);
+const markOf = (length: number, entry: string): HistoryMark => ({ length, digest: digestOf(entry) });
 
 /** A request that is delivered twice has one turn number. The random part keeps its writes from passing as repeats. */
 const firstBatch = ({ turn, client }: Host): number =>

@@ -8,6 +8,7 @@ import { recordHolder } from './holder.js';
 import type { Host } from './host.js';
 import { reinstateLostFailure } from './lost-failure.js';
 import { creditLostProgress } from './lost-progress.js';
+import { requireWholeHistory } from './lost-steps.js';
 import { discardOutdated } from './outdated.js';
 import { TaskView } from './task-view.js';
 
@@ -27,6 +28,7 @@ export async function openHistory(host: Host, isWorkflow: boolean, isFirst = tru
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
   const history = await History.open(host, task, isWorkflow);
+  await requireWholeHistory(host, history);
   if (history.progress.untrusted !== undefined) await host.readUntrusted(history.progress.untrusted);
   const opened = { history, view, beganAt, ownSince: host.grantedAt ?? task.now };
   if (!isFirst) return opened;

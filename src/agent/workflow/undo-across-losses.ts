@@ -3,13 +3,14 @@
 import { agentOf } from '../../base/instances.js';
 import { sleep } from '../../base/time/clock.js';
 import { recoveryStoreOf } from '../../features/workflows/conclusions.js';
+import type { RunningUndo } from '../../features/workflows/history.js';
 import type { History } from '../durable/history.js';
 import type { Host } from '../durable/host.js';
 import { throughOutages } from '../durable/outage.js';
 
 const POLL_MS = 250;
 /** The code may wait for something that its ended attempt never delivers. */
-const MAX_WAIT_MS = 60_000;
+export const MAX_WAIT_MS = 60_000;
 
 /**
  * `end`: the position of the step's end. `code` calls `release` before it depends on its attempt, after which another
@@ -29,9 +30,7 @@ export async function undoAcrossLosses(
     await history.refresh();
   }
   if (history.progress.undoneEnds.has(end)) return;
-  // A token is the time of its attempt in µs.
-  const undoing = { instance: instance.id, since: Math.floor(host.token / 1000) };
-  await history.append([{ kind: 'final', steps: [], undoing }]);
+  await recordUndoStart(host, history, { instance: instance.id });
   let released: Promise<void> | undefined;
   const release = (): Promise<void> => {
     released ??= history.append([{ kind: 'final', steps: [], undoing: null }]);
@@ -46,11 +45,22 @@ export async function undoAcrossLosses(
   await history.append([{ kind: 'final', steps: [], undid: end }]);
 }
 
-async function isStillRunning({ client: { instance }, id }: Host, { progress }: History): Promise<boolean> {
+export function recordUndoStart({ token }: Host, history: History, by: Omit<RunningUndo, 'since'>): Promise<void> {
+  // A token is the time of its attempt in µs.
+  return history.append([{ kind: 'final', steps: [], undoing: { ...by, since: Math.floor(token / 1000) } }]);
+}
+
+/** Whether an attempt that Redis has lost may still be inside an `undo`. */
+export async function isStillRunning(
+  { client: { instance }, id, token }: Host,
+  { progress }: History,
+): Promise<boolean> {
   const running = progress.runningUndo;
-  if (running === undefined) return false;
+  if (running === undefined || running.call?.token === token) return false;
   const { loss, now } = await recoveryStoreOf(instance, id).check();
   if (loss === undefined || loss.at < running.since || now > loss.at + MAX_WAIT_MS) return false;
+  // An HTTP agent registers again as another instance, so the registry cannot show that it has survived.
+  if (running.call !== undefined) return true;
   const agent = await instance.ports.agents.find(agentOf(running.instance), running.instance);
   if (agent?.instance === running.instance && agent.status !== 'offline') return true;
   // A healthy agent registers again within its lease.

@@ -15,6 +15,7 @@ import { keyOfStep } from '../../features/workflows/rules.js';
 import { failedWith } from '../durable/failures.js';
 import { History } from '../durable/history.js';
 import type { Host } from '../durable/host.js';
+import { requireWholeHistory } from '../durable/lost-steps.js';
 import { throughOutages } from '../durable/outage.js';
 import { defersTask, type Ran } from '../durable/run-code.js';
 import type { StepEnd } from '../durable/step.js';
@@ -89,6 +90,7 @@ export async function undoSteps(
     if (history.workflow.ended !== undefined) await history.append([], { undo: '' });
     return { undone: [] };
   }
+  await requireWholeHistory(attempt, history);
   const undone = await new Compensation(attempt, history, task, code).run();
   // Written even without names: if the workflow is replayed and fails again, the next compensation task needs a new
   // key.

@@ -101,6 +101,7 @@ export class DeadLetters {
   }
 
   async plan(options: ReplayOptions): Promise<PlannedLetter[]> {
+    await this.#instance.ports.recovery?.completed();
     this.#coming = await waitForLetters(this.#deps, options.filter, { signal: options.signal });
     return Replay.plan(this.#deps, options);
   }
@@ -112,6 +113,8 @@ export class DeadLetters {
   }
 
   async replay(options: ReplayOptions): Promise<ReplayReport & { readonly coming: number }> {
+    // The last stage of a recovery holds the dead letters that must not be replayed.
+    await this.#instance.ports.recovery?.completed();
     const onProgress = (done: number, of: number): void =>
       options.onProgress?.({ step: 'arriving', done, refused: 0, of });
     const coming = await waitForLetters(this.#deps, options.filter, { signal: options.signal, onProgress });

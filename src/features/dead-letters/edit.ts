@@ -172,7 +172,7 @@ export async function edit(
     object: letter.id,
     reason: force,
     outcome: 'done',
-    details: { before, after },
+    details: { before, after, queue: letter.queue },
   });
   const { id, capability, task } = letter;
   deps.emitter.emit('letter.edited', { letter: id, capability, ...(task !== undefined && { task }) });

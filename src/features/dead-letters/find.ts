@@ -215,7 +215,7 @@ export async function discardLetters(
       object: journalObject(ids),
       reason,
       outcome: `${ids.length} discarded`,
-      details: { ids: ids.slice(0, MAX_JOURNAL_IDS) },
+      details: { ids: ids.slice(0, MAX_JOURNAL_IDS), ...(ids.length > MAX_JOURNAL_IDS && { filter }) },
     });
   }
   await removeMessages(deps, settled);

@@ -147,6 +147,11 @@ export class MemoryDeadLetterStore implements DeadLetterStore {
     return this.#world.letters.size;
   }
 
+  async replace(letter: DeadLetter): Promise<void> {
+    this.#world.tasks.checkAvailable();
+    if (this.#world.has(keyOf(letter))) this.#world.letters.set(letter.id, structuredClone(letter));
+  }
+
   async edit(key: LetterKey, edited: EditedBody, read: number): ReturnType<DeadLetterStore['edit']> {
     this.#world.tasks.checkAvailable();
     if (!this.#world.has(key) || !this.#world.isValid(key)) return 'gone';

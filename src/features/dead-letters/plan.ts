@@ -48,8 +48,8 @@ export interface PlanOptions {
   readonly to?: Destination;
   /** Also replay payloads that violate their schema, tasks without their run, and workflows that may repeat steps. */
   readonly force?: boolean;
-  /** Also replay superseded tasks. */
-  readonly forcesSuperseded?: boolean;
+  /** Also replay superseded tasks, and those that a recovery holds. */
+  readonly isForcedByName?: boolean;
   /** Also predict what the store decides in a replay: the dependents that it revives, and conflicts of unique keys. */
   readonly isDryRun?: boolean;
   /** Count only the dependents that belong to the tenant of the dead letter. */
@@ -149,6 +149,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
+          isForcedByName: options.isForcedByName,
           offering: offering(capability),
           revives: options.isDryRun === true && task !== undefined ? await revived(task) : undefined,
           now: deps.clock.now(),
@@ -168,12 +169,12 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
 async function unlessSuperseded(
   ancestry: Ancestry,
   planned: PlannedLetter,
-  { forcesSuperseded = false }: PlanOptions,
+  { isForcedByName = false }: PlanOptions,
 ): Promise<PlannedLetter> {
   const id = planned.letter.task;
   if (id === undefined || planned.isObsolete) return planned;
   const superseded = await findSuperseded(ancestry, id, positionIn(id, planned.body));
-  return superseded ? { ...planned, ...planSuperseded(planned, superseded, forcesSuperseded) } : planned;
+  return superseded ? { ...planned, ...planSuperseded(planned, superseded, isForcedByName) } : planned;
 }
 
 /**

@@ -20,6 +20,7 @@ const script = (name: string) => loadScript('features/dead-letters', name, SHARE
 const load = loadReader('features/dead-letters', 'load', SHARED);
 const scripts = {
   keep: script('keep'),
+  replace: script('replace'),
   settle: script('settle'),
   load,
   checkTenants: loadReader('features/dead-letters', 'check-tenants', SHARED),
@@ -54,6 +55,10 @@ export class RedisDeadLetterStore implements DeadLetterStore {
         some.flatMap((letter) => [...keyArguments(keyOf(letter)), stored(letter), letter.queue, letter.tenant ?? '']),
       ),
     );
+  }
+
+  async replace(letter: DeadLetter): Promise<void> {
+    await this.#run('replace', [letter.id, keyOf(letter).diedAt, stored(letter)]);
   }
 
   check(keys: readonly LetterKey[]): Promise<readonly LetterStatus[]> {

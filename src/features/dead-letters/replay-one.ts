@@ -50,10 +50,10 @@ export async function replayOne(
   deps: LetterDeps,
   ancestry: Ancestry,
   planned: PlannedLetter,
-  { to = {}, forcesSuperseded = false }: PlanOptions,
+  { to = {}, isForcedByName = false }: PlanOptions,
 ): Promise<ReplayResult> {
   const id = planned.letter.task ?? '';
-  const isChecked = id !== '' && !planned.isObsolete && !forcesSuperseded;
+  const isChecked = id !== '' && !planned.isObsolete && !isForcedByName;
   const attempt = (premises: Redrive['premises']) => carryOut(deps, planned, to, premises);
   // Only a premise can change.
   if (!isChecked) return (await attempt(undefined)) as ReplayResult;

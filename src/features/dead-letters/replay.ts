@@ -36,7 +36,7 @@ export interface ReplayOptions {
   readonly canary?: number;
   readonly canaryTimeoutMs?: number;
   readonly to?: Destination;
-  /** The reason for replaying despite a refusal. It covers a superseded task only if the filter names it. */
+  /** The reason for replaying despite a refusal. It covers a superseded or held task only if the filter names it. */
   readonly force?: string;
   /** The ids in the filter are the result of another filter, so they do not count as named. */
   readonly isPreselected?: boolean;
@@ -368,7 +368,7 @@ function planning(options: ReplayOptions): PlanOptions {
   return {
     to: options.to,
     force,
-    forcesSuperseded: force && namesTasks(options),
+    isForcedByName: force && namesTasks(options),
     isOfTenant: options.filter.tenant !== undefined,
   };
 }

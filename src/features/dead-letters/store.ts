@@ -53,6 +53,8 @@ export interface LetterRange {
 export interface DeadLetterStore {
   /** Adds the valid dead letters to the index. */
   keep(letters: readonly DeadLetter[]): Promise<readonly LetterStatus[]>;
+  /** Replaces the details of a dead letter, if it is indexed. */
+  replace(letter: DeadLetter): Promise<void>;
   /** Like `keep`, but adds nothing, and returns 'missing' instead of 'kept'. */
   check(keys: readonly LetterKey[]): Promise<readonly LetterStatus[]>;
   /**

@@ -1,6 +1,7 @@
 // The one list of the installation's problems, which `muster status`, `muster doctor`, the dashboard, the managers' logs
 // and the metric `muster_problems` show.
 import type { Config } from '../../base/process/config.js';
+import { shellQuote } from '../../base/shell-quote.js';
 import { isoTime } from '../../base/time/clock.js';
 import { formatProblems } from '../formats/rules.js';
 import { pausesWork, type RecoveryState, STAGES } from '../recovery/contract.js';
@@ -54,12 +55,21 @@ async function lossProblems({ recoveries = [], overviews, schedules }: Stores): 
     problems.push({
       check: 'database loss',
       cause: `PostgreSQL returned to an earlier state at ${isoTime(databaseLostAt).slice(11, 16)} UTC`,
-      effect: 'workflows may repeat their latest steps or lack events, and work that was just archived may be missing',
+      effect:
+        'workflows that have lost steps wait for an approval; events, checkpoints and archived work may be missing',
       next: 'check the workflows that were active then, and use synchronous replication if PostgreSQL can fail over',
       command: 'muster audit',
     });
-  return problems;
+  return [...problems, ...Array.from(new Set(states.flatMap(({ unerased }) => unerased)), erasureProblem)];
 }
+
+const erasureProblem = (tenant: string): ServerProblem => ({
+  check: 'tenant erasure',
+  cause: `Redis has returned to a state from before the erasure of tenant '${tenant}'`,
+  effect: 'its work does not run, but its data is stored again',
+  next: 'erase the tenant again',
+  command: `muster tenant erase ${shellQuote(tenant)}`,
+});
 
 function recoveryProblem({ stage, checked }: RecoveryState): ServerProblem {
   const number = STAGES.indexOf(stage as never) + 1;

@@ -80,6 +80,7 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
     async queues() {
       return [...new Set((await router.all((store) => store.queues())).flat())];
     },
+    replace: async (letter) => router.of(taskOf(letter)).replace(letter),
     edit: async (key, edited, read) => router.of(taskOf(key)).edit(key, edited, read),
     async edited(ids) {
       return new Map((await router.all((store) => store.edited(ids))).flatMap((found) => [...found]));

@@ -39,6 +39,8 @@ if cause or is_named or state.process ~= process then
   -- The jump keeps other processes from reporting the same loss.
   beat = math.max(now_us, beat + 1000000, seen + 1000000)
   set({ intact_until = state.database and (state.open == '1' and state.beat_at or state.intact_until) or 0 })
+  -- An interrupted pass has not read the journal, so this one reads it from the same time.
+  if state.stage == 'done' or (state.reconciled_until or '0') == '0' then set({ reconciled_until = state.intact_until }) end
   set({ pass = beat, beat = beat, beat_at = now, process = process, noticed_at = noticed_at })
   set({ stage = 'configuration', cursor = '', checked = 0, open = 0, held_until = 0 })
   if is_named then set({ database = database }) end

@@ -27,6 +27,12 @@ export interface RecoveryState {
   readonly checked: number;
   /** Redis has everything from before this time. */
   readonly intactUntil: number;
+  /** Redis reflects the entries of the journal from before this time. 0: it was empty. */
+  readonly reconciledUntil: number;
+  /** When the latest erasure of a tenant that Redis reflects had completed. 0: none. */
+  readonly erasedUntil: number;
+  /** The erased tenants whose data has returned with an earlier state of Redis. */
+  readonly unerased: readonly string[];
   /** The latest loss that was more than a restart. 0: none. */
   readonly surelyLostAt: number;
   /** When a manager last found that PostgreSQL has lost commits. 0: never. */

@@ -23,7 +23,13 @@ export const HistoryDeleted = defineError(
   'HISTORY_DELETED',
   { status: 410, retryable: false },
   (id: string) =>
-    `Redis has returned to a state that is older than what PostgreSQL remembers. Task '${id}' may have ended and been deleted since, so it was not run. Next: discard its dead letter, or replay it to run the task from the start.`,
+    `Redis has returned to a state that is older than what PostgreSQL remembers. Task '${id}' may have ended and been deleted since, so it was not run. Next: discard its dead letter, or replay it by its id with --force to run the task from the start.`,
+);
+export const ChangeLost = defineError(
+  'CHANGE_LOST',
+  { status: 410, retryable: false },
+  (changes: string) =>
+    `Redis may have lost ${changes} of this dead letter, so its work may be done, or its input outdated. Next: see 'muster journal', and discard it, or repeat any edit and replay it by its id with --force.`,
 );
 /** Defers a task without using up an attempt. */
 export const DatabaseUnavailable = defineError(

@@ -1,19 +1,27 @@
 // Invariant: if Redis has returned to a state that is older than what PostgreSQL remembers, a task that is unfinished
-// there runs only if PostgreSQL knows that it is still wanted. Any other may have ended, and becomes a dead letter.
+// there runs only if PostgreSQL knows that it is still wanted. Any other may have ended, and becomes a dead letter,
+// unless the erasure of its tenant has cancelled it.
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import { partitionOf } from '../../base/partitions.js';
 import type { Instance } from '../instance.js';
+import { ERASE_ACTION } from '../journal/chain.js';
 import type { Task } from '../tasks/contract.js';
 import { undoneBy } from '../tasks/rules/of-workflow.js';
 import type { TaskCursor } from '../tasks/store-types.js';
 import { readProgress } from '../workflows/read-progress.js';
 import { isOver } from '../workflows/rules.js';
 import { HistoryDeleted } from './errors.js';
+import type { Conclusion } from './store.js';
 
 const UNFINISHED = ['running', 'suspended', 'blocked', 'scheduled', 'limited', 'retrying', 'ready', 'dispatched'];
 const PAGE = 500;
 const CONCURRENT = 50;
+const ERASED: Conclusion = {
+  status: 'cancelled',
+  reason: 'cancelled_by_request',
+  error: { code: 'CANCELLED_BY_REQUEST', message: 'Its tenant was erased.' },
+};
 
 /** Yields the number of tasks that it has checked. */
 export async function* holdForgotten(
@@ -28,6 +36,7 @@ export async function* holdForgotten(
   const memory = new Memory(instance);
   const holdIfForgotten = async (task: Task): Promise<void> => {
     if (await memory.knows(task)) return;
+    if (await memory.isErased(task)) return store.conclude(task.id, ERASED);
     const error = errorRecord(HistoryDeleted(task.id));
     await store.conclude(task.id, { status: 'dead', reason: 'not_retryable', error });
   };
@@ -43,7 +52,7 @@ export async function* holdForgotten(
   } while (from !== undefined);
 }
 
-/** What the histories say about tasks. Many tasks share a run or a parent, so each is read once. */
+/** What PostgreSQL says about tasks. Many tasks share a run or a parent, so each is read once. */
 class Memory {
   readonly #ports: Instance['ports'];
 
@@ -65,6 +74,17 @@ class Memory {
     const isInRunOfParent = run === splitTaskId(parent).run;
     return isInRunOfParent && undoneBy(JSON.parse((await tasks.body(id)) ?? '{}').parameters) === parent;
   }
+
+  async isErased({ tenant, submitted_at }: Task): Promise<boolean> {
+    return tenant !== undefined && Date.parse(submitted_at) <= (await this.#erasedAt(tenant));
+  }
+
+  /** 0: never. */
+  readonly #erasedAt = cached(async (tenant) => {
+    const entries = await this.#ports.journal.read({ limit: PAGE, filter: { action: ERASE_ACTION, object: tenant } });
+    const latest = entries.findLast(({ object, outcome }) => object === tenant && outcome === 'done');
+    return latest === undefined ? 0 : Date.parse(latest.at);
+  });
 
   /** Whether a workflow of this run has not ended. A run is deleted as a whole. */
   readonly #isOpen = cached(async (run) => {

@@ -1,6 +1,7 @@
 // The RecoveryStore on Redis.
 import type { Redis } from 'ioredis';
 import { batched } from '../../base/async/batch.js';
+import { writeAll } from '../../base/redis/commands.js';
 import { loadReader, loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
@@ -11,10 +12,13 @@ import { CONCLUDE } from '../tasks/redis/scripts.js';
 import { markJson } from '../tasks/untrusted/rules.js';
 import { pausesWork, type RecoveryState } from './contract.js';
 import type { InstallationDatabase } from './database.js';
-import type { Conclusion, PassProgress, RecoveryStore, TaskFacts } from './store.js';
+import type { Conclusion, HistoryMark, PassProgress, RecoveryStore, TaskFacts } from './store.js';
 
 const check = loadReader('features/recovery', 'check');
 const hold = loadScript('features/recovery', 'hold');
+const markHistory = loadScript('features/recovery', 'mark-history');
+/** The prefix of a field in the hash of the recovery. A tenant follows it. */
+const UNERASED = 'unerased:';
 const PAGE = 1000;
 const FACTS = [TASK.state, TASK.untrusted, TASK.token, TASK.deaths, TASK.submitted_at, TASK.order_position].map(
   ({ stored }) => stored,
@@ -78,6 +82,11 @@ export class RedisRecoveryStore implements RecoveryStore {
       cursor: stored.cursor,
       checked: Number(stored.checked),
       intactUntil: Number(stored.intact_until),
+      reconciledUntil: Number(stored.reconciled_until ?? stored.intact_until),
+      erasedUntil: Number(stored.erased_until ?? 0),
+      unerased: Object.keys(stored).flatMap((field) =>
+        field.startsWith(UNERASED) ? field.slice(UNERASED.length) : [],
+      ),
       surelyLostAt: Number(stored.surely_lost_at ?? 0),
       databaseLostAt: Number(stored.database_lost_at ?? 0),
       loss: stored.cause && { at: Number(stored.lost_at), cause: stored.cause },
@@ -119,6 +128,36 @@ export class RedisRecoveryStore implements RecoveryStore {
     await this.#database.forget(Math.max(...times));
     return times.map(() => undefined);
   });
+
+  async markUnerased(tenant: string): Promise<void> {
+    const { redis, keys } = this.#connection;
+    await writeAll(redis, keys.prefix, [['HSET', keys.recovery, UNERASED + tenant, 1]]);
+  }
+
+  async markErased(tenant: string, at: number): Promise<void> {
+    const { redis, keys } = this.#connection;
+    await writeAll(redis, keys.prefix, [
+      ['HDEL', keys.recovery, UNERASED + tenant],
+      ['HSET', keys.recovery, 'erased_until', at],
+    ]);
+  }
+
+  async historyMark(id: string): Promise<HistoryMark | undefined> {
+    const { redis, keys } = this.#connection;
+    const stored = await withStoreErrors(() => redis.hget(keys.task(id), TASK.history_mark.stored), 'recovery');
+    const [length, digest] = stored?.split(' ') ?? [];
+    return digest === undefined ? undefined : { length: Number(length), digest };
+  }
+
+  async markHistory(id: string, { length, digest }: HistoryMark): Promise<void> {
+    const { redis, keys } = this.#connection;
+    await runScript(redis, markHistory, [keys.prefix, keys.task(id), length, digest]);
+  }
+
+  async unmarkHistory(id: string): Promise<void> {
+    const { redis, keys } = this.#connection;
+    await withStoreErrors(() => redis.hdel(keys.task(id), TASK.history_mark.stored), 'recovery');
+  }
 
   async facts(id: string): Promise<TaskFacts | undefined> {
     const { redis, keys } = this.#connection;

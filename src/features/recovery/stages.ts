@@ -14,9 +14,9 @@ import type { TaskMessage } from '../tasks/contract.js';
 import { catchUp } from '../workflows/catch-up.js';
 import { recover, recoverBudget, submissionOf } from '../workflows/recovery.js';
 import type { RecoveryState, Stage } from './contract.js';
-import { restoreDiscards } from './discards.js';
 import { Recovering } from './errors.js';
 import { holdForgotten } from './forgotten.js';
+import { LostChanges } from './lost-changes.js';
 import type { RecoveryStore } from './store.js';
 
 export interface StageDeps {
@@ -162,16 +162,18 @@ async function* deadLetters(deps: StageDeps): Steps {
   const { instance, partition, state, signal } = deps;
   const { ports, config, emitter } = instance;
   if (state.loss === undefined && (await ports.letters.count()) > 0) return;
-  if (state.loss !== undefined) await forEach(deps, [state], () => restoreDiscards(instance, partition, state));
   const capabilities = [
     ...(await ports.archives![partition]!.unindexedCapabilities()),
     ...(await ports.workflows.submissions!.failedTypes()),
   ];
-  const known = state.loss === undefined ? [] : await indexSyncOf(instance).queues();
+  const lost = state.loss && new LostChanges(instance, partition, state);
+  const known = lost ? [...(await indexSyncOf(instance).queues()), ...(await lost.editedQueues())] : [];
   const left = new Set([...known, ...capabilities.map((name) => deadLetterQueue(config.MUSTER_PREFIX, name))]);
   while (left.size > 0) {
     for (const queue of left) {
-      const hasMessages = Boolean((await ports.bus.inspect(queue))?.messages);
+      const { messages = 0, consumers = 0 } = (await ports.bus.inspect(queue)) ?? {};
+      // RabbitMQ does not count the messages that a consumer holds.
+      const hasMessages = messages + consumers > 0;
       const scan = hasMessages ? await scanQueue({ ...ports, emitter }, queue, { signal }) : undefined;
       if (scan?.isWhole !== false) left.delete(queue);
       else reportFailure(emitter, 'recovery', Recovering(`another program holds messages of queue '${queue}'`));
@@ -183,6 +185,7 @@ async function* deadLetters(deps: StageDeps): Steps {
       yield { count: 0 };
     }
   }
+  if (lost) await forEach(deps, [lost], () => lost.reconcile());
 }
 
 /** An outage interrupts the stage. An item that cannot be recovered is reported, and does not pause the installation. */

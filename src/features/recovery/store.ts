@@ -20,6 +20,12 @@ export interface TaskFacts {
   readonly untrusted: string | undefined;
 }
 
+/** The position of an entry in a history, and a digest of that entry. */
+export interface HistoryMark {
+  readonly length: number;
+  readonly digest: string;
+}
+
 /** An outcome that PostgreSQL has recorded. `death`: which death of the task it is, from 1. */
 export interface Conclusion extends Pick<TaskOutcome, 'status' | 'reason' | 'untrusted'> {
   readonly output?: unknown;
@@ -54,6 +60,15 @@ export interface RecoveryStore {
   forgottenUntil(): Promise<number>;
   /** Call before deleting work that ended until this time. */
   forget(until: number): Promise<void>;
+  /** Adds a tenant to RecoveryState.unerased. */
+  markUnerased(tenant: string): Promise<void>;
+  /** Removes it again. `at`: the time of the journal entry that completes its erasure. */
+  markErased(tenant: string, at: number): Promise<void>;
+  /** The latest entry that an attempt is known to have added to the history of a task. */
+  historyMark(id: string): Promise<HistoryMark | undefined>;
+  /** Does nothing if the task has a later mark, or is not stored. */
+  markHistory(id: string, mark: HistoryMark): Promise<void>;
+  unmarkHistory(id: string): Promise<void>;
   /** undefined: Redis does not have the task. */
   facts(id: string): Promise<TaskFacts | undefined>;
   /** Ends a task in any unfinished state. */

@@ -243,6 +243,10 @@ export const TASK = defineHash('TASK', {
   awaits_budget: flag('ab', '1: it is suspended until its budget is raised, and then counts towards its rates again'),
   resumes_at: time('ra', 'ms when a suspended task resumes even if targets are pending'),
   wake: text('wk', 'token of the attempt that listens for new entries of its history, or "due" if there are some'),
+  history_mark: text(
+    'hm',
+    'with PostgreSQL: position and digest of the latest entry that an attempt added to its history',
+  ),
   approval: time('ap', 'for a task that needs approval: ms since it has been waiting only for that, or 0'),
   risk: number('ri', 'for a task that needs approval: its risk, 0 to 1'),
   handoffs: number('hn', 'number of handoff requests'),

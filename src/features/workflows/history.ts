@@ -195,6 +195,8 @@ export interface RunningUndo {
   readonly instance: string;
   /** When its attempt began, by the clock of the task store. */
   readonly since: number;
+  /** For an HTTP agent: the token of that attempt, the agent's name for the step, and the position of the step's end. */
+  readonly call?: { readonly token: number; readonly name: string; readonly end: number };
 }
 
 /** An attempt whose code has thrown, and how often its task had died before. */

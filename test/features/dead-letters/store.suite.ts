@@ -314,4 +314,15 @@ export function testDeadLetterStore(make: () => Promise<LetterStoreWorld>): void
     await letters.forgetSuccess('never-seen');
     expect([...(await letters.successes()).keys()]).toEqual(['build']);
   });
+
+  it('replaces the details of a dead letter only while it is indexed', async () => {
+    const letter = await dead('a');
+    const held = { ...letter, error: { code: 'CHANGE_LOST', message: 'Held' } };
+    await letters.replace(held);
+    expect(await letters.find(letter.id)).toBeUndefined();
+    await letters.keep([letter]);
+    await letters.replace(held);
+    await letters.keep([letter]);
+    expect(await letters.find(letter.id)).toEqual(held);
+  });
 }

@@ -309,6 +309,21 @@ describeWithPostgres('the recovery', () => {
     await proxy.stop();
   });
 
+  it('reads no API key after a restart until PostgreSQL can say which were revoked', async () => {
+    const proxy = await TcpProxy.start(await postgresUrl());
+    await open({ MUSTER_POSTGRES_URL: proxy.url });
+    const { apiKeys } = w.client.instance.ports;
+    proxy.refuse(true);
+    proxy.cut();
+    expect(await apiKeys.list()).toEqual([]);
+    await replaceRedis(await snapshot());
+    await expect(apiKeys.list()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
+    proxy.refuse(false);
+    await recovered();
+    expect(await apiKeys.list()).toEqual([]);
+    await proxy.stop();
+  });
+
   it('holds nothing after a long stop that has lost nothing', async () => {
     await open({ MUSTER_RETENTION_MS: 1000 });
     const task = await w.client.submit('charge', { name: 'plain' }, { requiresApproval: true });

@@ -2,16 +2,18 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import Any
 
 from ._current import current
 from ._json import present
+from ._loop import unobserved
 from ._outcomes import has_returned, outcome_of
-from ._step_code import Placeholder
+from ._step_code import Code, Placeholder
 from ._step_errors import recorded_failure
 from ._steps import Json, Steps
 from ._turns import is_refusal
-from .errors import MusterError
+from .errors import LeaseLost, MusterError
 
 _AWAIT = 10
 """How long the code may await something that is not a step."""
@@ -22,10 +24,24 @@ _RETRY = ["steps", "retry"]
 class Compensation(Steps):
     """Replays the code of the workflow, without starting any step, to find its `undo` functions."""
 
+    _awaited: tuple[Json, Code] | None = None
+    """The latest call whose outcome the API wants even if the attempt is lost."""
+
+    @property
+    def _is_lost(self) -> bool:
+        return self.attempt.aborted.done() and isinstance(self.attempt.aborted.result(), LeaseLost)
+
     async def undo(self, workflow: str, code: Callable[[str, Any], Awaitable[Any]]) -> Json:
         """`code` runs a version of the workflow with an input."""
         current.set(self)
         report: Json = {"workflow": workflow, "versions": self.versions, "outcomes": []}
+        try:
+            return await self._follow(report, code)
+        finally:
+            if self._awaited is not None and self._is_lost:
+                await asyncio.shield(self._report_late(report, *self._awaited))
+
+    async def _follow(self, report: Json, code: Callable[[str, Any], Awaitable[Any]]) -> Json:
         while "undone" not in (answer := await self._report(report)):
             # The history now has the result of a step that has run again.
             report["outcomes"] = [each for each in report["outcomes"] if not _has_returned_again(each)]
@@ -59,6 +75,12 @@ class Compensation(Steps):
                     raise
                 last["outcome"] = self._turns.readable(smaller)
 
+    async def _report_late(self, report: Json, call: Json, code: Code) -> None:
+        """After a loss of Redis, the next attempt waits for this report, and does not repeat the `undo`."""
+        returned = [{"action": "undo", "name": call["name"], "outcome": {"output": None}}] if code.last.result else []
+        with suppress(LeaseLost):  # The API records the outcome before it refuses the attempt.
+            await self.attempt.call("undo", {**report, "outcomes": returned}, even_if_ended=True)
+
     async def _all_completions(self, report: Json, replay: Json) -> list[Json]:
         completions = list(replay["completions"])
         while replay.get("more"):
@@ -73,10 +95,27 @@ class Compensation(Steps):
             if step.undo and call["action"] == "undo":
                 code = step.undo(call.get("output"))
             assert code is not None
-            return {"output": await code.run(self.attempt, call["idempotency_key"])}
+            return {"output": await self._run_call(call, code)}
         except Exception as error:
             self.attempt.check()
             return outcome_of(error, code) if code and call["action"] == "run" else recorded_failure(error)
+
+    async def _run_call(self, call: Json, code: Code) -> Any:
+        run = code.run(self.attempt, call["idempotency_key"])
+        if "grace_seconds" not in call:
+            return await run
+        self._awaited = call, code
+        running = asyncio.create_task(run)
+        try:
+            return await asyncio.shield(running)
+        except asyncio.CancelledError:
+            if self._is_lost:
+                with unobserved():
+                    await asyncio.wait([running], timeout=call["grace_seconds"])
+            raise
+        finally:
+            running.cancel()
+            await asyncio.gather(running, return_exceptions=True)
 
     async def _find_steps(self, code: Awaitable[Any], completions: Sequence[Json], wanted: Sequence[str]) -> None:
         self.attempt.is_replaying = True

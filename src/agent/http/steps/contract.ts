@@ -352,6 +352,9 @@ export const undoResponse = z.strictObject({
       idempotency_key: z.string(),
       output: json.optional(),
       after_seconds: z.number(),
+      grace_seconds: z.number().optional().meta({
+        description: 'If the attempt is lost, let the code continue for this long, and still report its outcome.',
+      }),
     })
     .optional()
     .meta({ description: 'After the delay, run the code of this step again, or call its `undo` with `output`.' }),

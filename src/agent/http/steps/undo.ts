@@ -2,18 +2,25 @@
 // outcomes that the agent has reported, until it needs more of the agent's code.
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { errorRecord } from '../../../base/errors/record.js';
 import type { Json } from '../../../base/json/value.js';
+import { LeaseLost, TaskNotFound } from '../../../features/tasks/errors.js';
 import { undoneBy } from '../../../features/tasks/rules/of-workflow.js';
 import { handOverIfDue } from '../../durable/hand-over.js';
+import type { History } from '../../durable/history.js';
 import { placeAfter } from '../../durable/patches.js';
 import { planRetry, type Ran, type Tries } from '../../durable/run-code.js';
 import { codeFor } from '../../workflow/run.js';
 import { type FindUndoable, type Undoable, undoSteps } from '../../workflow/undo.js';
+import { isStillRunning, MAX_WAIT_MS, recordUndoStart } from '../../workflow/undo-across-losses.js';
 import { patchFacts } from './changes.js';
 import { completionOf, completionsAfter, firstPage, hasReturned, resultOf, thrownBy } from './completions.js';
 import type { Failure, UndoRequest, UndoResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
+import { recordLateUndo } from './late-undo.js';
 import { StepNames } from './names.js';
+
+const POLL_MS = 1000;
 
 type Call = Omit<NonNullable<UndoResponse['call']>, 'after_seconds'>;
 
@@ -28,6 +35,15 @@ class NeedsAgent extends Error {
 }
 
 export async function continueUndo(from: HostRequest, request: UndoRequest): Promise<UndoResponse> {
+  try {
+    return await serveUndo(from, request);
+  } catch (error) {
+    if ([LeaseLost.code, TaskNotFound.code].includes(errorRecord(error).code)) await recordLateUndo(from, request);
+    throw error;
+  }
+}
+
+async function serveUndo(from: HostRequest, request: UndoRequest): Promise<UndoResponse> {
   const host = await RemoteHost.open(from);
   if (undoneBy(host.message.parameters) !== request.workflow)
     throw InvalidInput('The request', `task '${host.id}' does not compensate for workflow '${request.workflow}'`);
@@ -44,10 +60,11 @@ export async function continueUndo(from: HostRequest, request: UndoRequest): Pro
 
 function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
   return async (wanted, history, task) => {
+    if (await isStillRunning(host, history)) throw host.suspend({ kind: 'suspended', for: [], afterMs: POLL_MS });
     const names = new StepNames(history.progress, host.capability);
     if (request.steps !== undefined)
       return new Map(
-        request.steps.map(({ name, retry }) => [names.stored(name), undoable(host, request, name, retry)]),
+        request.steps.map(({ name, retry }) => [names.stored(name), undoable(host, history, request, name, retry)]),
       );
     const versions = request.versions.map((version) => ({ version }));
     const { from } = request;
@@ -68,20 +85,30 @@ function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
   };
 }
 
-function undoable(host: RemoteHost, request: UndoRequest, name: string, retry: RetryPolicy | undefined): Undoable {
+function undoable(
+  host: RemoteHost,
+  history: History,
+  request: UndoRequest,
+  name: string,
+  retry: RetryPolicy | undefined,
+): Undoable {
   return {
     run: (key) => outcomeOf(host, request, { action: 'run', name, idempotency_key: key }, retry),
     async undo(entry) {
       const key = `undo ${name}`;
       if ((await host.effects.recall(key)) !== undefined) return { attempts: 1, value: null };
       const offered = (await host.client.instance.agents()).offered(host.agent, host.capability)?.retry;
+      const isDurable = host.client.instance.backup !== undefined;
       const call = {
         action: 'undo',
         name,
         idempotency_key: `${host.id}/${key}`,
         output: entry.output as Json,
+        ...(isDurable && { grace_seconds: MAX_WAIT_MS / 1000 }),
       } as const;
-      const ran = await outcomeOf(host, request, call, { ...offered, ...host.message.retry });
+      const by = { instance: host.holder, call: { token: host.token, name, end: entry.number } };
+      const beforeCall = isDurable ? () => recordUndoStart(host, history, by) : undefined;
+      const ran = await outcomeOf(host, request, call, { ...offered, ...host.message.retry }, beforeCall);
       if ('value' in ran) await host.effects.once(key, () => null);
       return ran;
     },
@@ -94,6 +121,7 @@ async function outcomeOf(
   { outcomes }: UndoRequest,
   call: Call,
   policy: RetryPolicy | undefined,
+  beforeCall?: () => Promise<void>,
 ): Promise<Ran<unknown>> {
   let next: { readonly delayMs: number; readonly tries: Tries } | undefined = { delayMs: 0, tries: { attempts: 0 } };
   for (const { action, name, outcome } of outcomes) {
@@ -105,5 +133,6 @@ async function outcomeOf(
     if (next === undefined) return { attempts, error };
   }
   await handOverIfDue(host);
+  await beforeCall?.();
   throw new NeedsAgent({ call: { ...call, after_seconds: next.delayMs / 1000 } });
 }

@@ -54,7 +54,7 @@ export function registerDeadLetters(program: Command): void {
       .option('--with-superseded', 'also replay the superseded tasks that the selected ones wait for; needs --force')
       .option(
         '--force <reason>',
-        'also replay payloads that do not match the schema, tasks whose run is lost, and superseded tasks named by id; the reason is for the journal',
+        'also replay payloads that do not match the schema, tasks whose run is lost, and superseded or held tasks named by id; the reason is for the journal',
       ),
     async () => (await change()).dlqReplay,
   );

@@ -2,6 +2,7 @@
 // replay, because another process may have replayed the dead letter in the meantime.
 
 import { splitTaskId } from '../../../base/names.js';
+import { ChangeLost, HistoryDeleted } from '../../recovery/errors.js';
 import type { Task } from '../../tasks/contract.js';
 import { isRunByManagers } from '../../tasks/rules/of-managers.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
@@ -24,6 +25,8 @@ export interface PlanInput {
   readonly needsApproval?: boolean;
   /** Replay it despite `problems`, `forgotten`, `expiredResults` and the loss of its run. */
   readonly isForced: boolean;
+  /** Replay it although a recovery holds it. */
+  readonly isForcedByName?: boolean | undefined;
   /** Online agents that offer its capability. */
   readonly offering: number;
   /** Number of failed dependents that the replay revives, or undefined if they were not counted. */
@@ -57,6 +60,9 @@ export function refuse(refusal: NonNullable<Planned['refusal']>, says: string): 
   return { deed: 'refuse', refusal, says, notes: [], revives: 0, liftsDeadline: false };
 }
 
+/** A recovery holds the dead letters of which it knows too little. Only an operator can find out what has happened. */
+const isHeld = ({ error }: DeadLetter): boolean => error.code === HistoryDeleted.code || error.code === ChangeLost.code;
+
 export function planLetter(seen: PlanInput): Planned {
   const { letter, task, hasBody, isEdited, problems, forgotten = [], isForced, offering, revives = 0, now } = seen;
   const deadline = task?.deadline_at;
@@ -66,6 +72,7 @@ export function planLetter(seen: PlanInput): Planned {
       ...refuse('superseded', `its task is now ${task.status}, so there is nothing to replay`),
       isObsolete: true,
     };
+  if (isHeld(letter) && !seen.isForcedByName) return refuse('forgotten', letter.error.message);
   if (!hasBody)
     return refuse('no_body', 'its message is not currently in the queue; another consumer may be holding it');
   if (problems.length > 0 && !isForced)

@@ -52,7 +52,10 @@ export async function startErasure(instance: Instance, tenant: string, options: 
   };
   const record = async (outcome: string, details?: object): Promise<void> => {
     const entry = { actor, action: ERASE_ACTION, object: tenant, outcome };
-    if (!dryRun) await ports.journal.append({ ...entry, details: { ...details, actor_label: actorLabel } });
+    if (dryRun) return;
+    const { at } = await ports.journal.append({ ...entry, details: { ...details, actor_label: actorLabel } });
+    if (outcome === 'done')
+      for (const recovery of ports.recoveries ?? []) await recovery.markErased(tenant, Date.parse(at));
   };
   // First, since the journal accepts an erased decision only together with this entry.
   await record('begun');

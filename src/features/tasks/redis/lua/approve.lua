@@ -14,12 +14,17 @@ local id, asked_key, refuses, fields, shown_question, shown_risk, decision, by_a
 local task = HMGET(key_of('task', id), TASK.state, TASK.capability, TASK.approval)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end
 local ready = {}
+local function may_answer(key)
+  -- A caller without this key means the handler's own approval, and may not know of the loss.
+  if string.find(key, '^#history:') then return key == asked_key and not by_agent end
+  return (asked_key == '' or key == asked_key) and not (by_agent and string.find(key, '^#untrusted:'))
+end
 if task.state ~= 'blocked' then
   local effects, answers, others = key_of('once', id), {}, false
   for _, key in ipairs(open_approvals(id, task.state, task.approval)) do
     local question, risk = unpack(redis.call('HMGET', effects, '#question:' .. key, '#risk:' .. key))
-    if (asked_key == '' or key == asked_key) and (shown_question == '' or shown_question == question)
-      and (shown_risk == '' or shown_risk == risk) and not (by_agent and string.find(key, '^#untrusted:')) then
+    if may_answer(key) and (shown_question == '' or shown_question == question)
+      and (shown_risk == '' or shown_risk == risk) then
       local asked = ',"asked":{"question":' .. (question or 'null') .. ',"risk":' .. (risk or 'null') .. '}'
       local answer = '{"at":' .. NOW .. fields .. asked .. '}'
       record_decision(PREFIX, decision, ',"key":' .. cjson.encode(key) .. asked)
