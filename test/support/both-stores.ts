@@ -68,7 +68,7 @@ export async function play(source: Source): Promise<{ about: string; at: number 
         model.now = live.clock.now();
         continue;
       }
-      const commands = step.commands.map((command) => resolve(command, model));
+      const commands = batchClaims(step.commands.map((command) => resolve(command, model)));
       const answers = await carryOutInOrder(live, commands);
       for (let i = 0; i < commands.length; i++) {
         const expected = applyInCalls(model, commands[i]!, live.clock.now());
@@ -81,6 +81,19 @@ export async function play(source: Source): Promise<{ about: string; at: number 
   } finally {
     await live.close();
   }
+}
+
+/** Joins consecutive claims, as the store does. */
+function batchClaims(commands: readonly Command[]): Command[] {
+  const joined: Command[] = [];
+  for (const command of commands) {
+    const last = joined.at(-1);
+    if (command.do !== 'claim') joined.push(command);
+    else if (last?.do === 'claimBatch' && last.requests.length < BATCH)
+      joined.splice(-1, 1, { ...last, requests: [...last.requests, command] });
+    else joined.push({ do: 'claimBatch', requests: [command] });
+  }
+  return joined;
 }
 
 /** Consecutive commands of one kind run concurrently, and so may share a batch. Another kind could overtake that batch. */
@@ -114,6 +127,8 @@ async function carryOut(
       return submitPart(redis, keys, clock.now(), command.run, command.context, command.part);
     case 'claim':
       return store.claim(command);
+    case 'claimBatch':
+      return Promise.all(command.requests.map((request) => store.claim(request)));
     case 'settle':
       return Promise.all(command.settlements.map((settlement) => store.settle(settlement)));
     case 'extend':

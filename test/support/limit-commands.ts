@@ -23,6 +23,11 @@ function inState(chance: Chance, model: TaskModel, state: string): string | unde
   return ids.length === 0 ? undefined : chance.one(ids);
 }
 
+/** For a state that some task has. A task may occur twice, as after a duplicate message. */
+function batchIn(chance: Chance, model: TaskModel, state: string): string[] {
+  return Array.from({ length: chance.one([1, 1, 3, 12]) }, () => inState(chance, model, state)!);
+}
+
 function submissions(chance: Chance, model: TaskModel): Command[] {
   const parent = chance.hit(0.3) ? inState(chance, model, 'running') : undefined;
   const over: Partial<NewTask> = {
@@ -61,11 +66,19 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
     const id = chance.one([ready, limited, limited]) ?? running ?? 'never';
     return one({ do: 'setPriority', id, priority: chance.below(4) as PriorityClass });
   }
-  if (draw < 48 && ready !== undefined)
-    return one({ do: 'claim', id: ready, holder: chance.hit(0.003) ? 'bus:cat' : 'ann-1', redelivered: false });
+  if (draw < 48 && ready !== undefined) {
+    const holder = chance.hit(0.003) ? 'bus:cat' : 'ann-1';
+    return { commands: batchIn(chance, model, 'ready').map((id) => ({ do: 'claim', id, holder, redelivered: false })) };
+  }
   if (draw < 72 && running !== undefined) {
-    const settlement = { id: running, token, holder: 'ann-1', verdict: chance.one(VERDICTS), assigns: chance.hit(0.5) };
-    return one({ do: 'settle', settlements: [settlement] });
+    const common = { holder: 'ann-1', assigns: chance.hit(0.5), takeNext: chance.one([[], ['build']]) };
+    const settlements = batchIn(chance, model, 'running').map((id) => ({
+      ...common,
+      id,
+      token: model.tasks.get(id)!.token,
+      verdict: chance.one(VERDICTS),
+    }));
+    return one({ do: 'settle', settlements });
   }
   if (draw < 79 && running !== undefined)
     return one({

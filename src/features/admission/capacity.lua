@@ -1,5 +1,4 @@
--- The capacity of a limit: its definition or pattern, its slots and tokens, and its pause. The first file of the
--- module limits(), see limits.lua.
+-- The capacity of a limit: its definition or pattern, its slots and tokens, and its pause. Part of the module limits().
 local REFILLS, LIMITS = PREFIX .. ':refills', PREFIX .. ':limits'
 
 local function limit_key(key) return PREFIX .. ':limit:' .. key end
@@ -44,7 +43,7 @@ local function read_limit(key)
   local own = HMGET(limit_key(key), LIMIT.concurrency, LIMIT.tokens, LIMIT.per_ms, LIMIT.burst, LIMIT.spent_until,
     LIMIT.spent_at, LIMIT.last_weight, LIMIT.paused_until, LIMIT.kept, LIMIT.class_order, LIMIT.stopping)
   local limit = { is_defined = own.concurrency or own.tokens, spent_until = tonumber(own.spent_until) or 0,
-    paused_until = tonumber(own.paused_until) or 0, class_order = own.class_order }
+    paused_until = tonumber(own.paused_until) or 0, class_order = own.class_order, last_turns = {} }
   local terms = own
   local stem = not limit.is_defined and string.match(key, '^(.*):')
   while stem and not limit.pattern do
@@ -70,9 +69,14 @@ local function read_limit(key)
   return limit
 end
 
+-- By limit. Read once per call, and kept current by join_line and remove_from_line.
+local has_lines = {}
 local function has_waiting(key)
-  return redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3),
-    side_queues_key(key)) > 0
+  if has_lines[key] == nil then
+    has_lines[key] = redis.call('EXISTS', turns_key(key, 0), turns_key(key, 1), turns_key(key, 2), turns_key(key, 3),
+      side_queues_key(key)) > 0
+  end
+  return has_lines[key]
 end
 
 -- Schedules a manager's check of the limit for no later than `at`.
@@ -94,15 +98,19 @@ local function delete_if_idle(key)
   if needed_until > now then
     check_limit_at(key, needed_until)
   elseif not limit.pattern or redis.call('EXISTS', using_key(key)) == 0 then
-    redis.call('DEL', limit_key(key))
+    delete_hash(limit_key(key))
     redis.call('SREM', LIMITS, key)
     known[key] = nil
   end
 end
 
+-- By limit. Read once per call, and kept current by add_slot and free_slot.
+local slots_used = {}
 local function free_slots_of(key)
   local limit = read_limit(key)
-  local free = limit.concurrency and limit.concurrency - redis.call('SCARD', using_key(key)) or math.huge
+  if not limit.concurrency then return math.huge end
+  slots_used[key] = slots_used[key] or redis.call('SCARD', using_key(key))
+  local free = limit.concurrency - slots_used[key]
   for _ in pairs(limit.stopping) do free = free - 1 end
   return free
 end
@@ -128,19 +136,26 @@ local function ms_until_tokens(limit, weight)
   return wait > 0 and wait or nil
 end
 
--- Takes a slot and `weight` tokens, without checking the capacity.
-local function take_slot(key, id, weight)
+-- -> false if the task already holds a slot
+local function add_slot(key, id)
+  if redis.call('SADD', using_key(key), id) == 0 then return false end
+  slots_used[key] = slots_used[key] and slots_used[key] + 1
+  return true
+end
+
+local function spend_tokens(key, weight)
   local limit = read_limit(key)
-  redis.call('SADD', using_key(key), id)
   if limit.pattern then redis.call('SADD', LIMITS, key) end
   if not limit.tokens or weight == 0 then return end
   limit.spent_until = math.max(limit.spent_until, now) + cost_of(limit, weight)
-  if limit.pattern then
-    redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until), LIMIT.last_weight, weight,
-      LIMIT.spent_at, NOW)
-  else
-    redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until), LIMIT.last_weight, weight)
-  end
+  change_hash(limit_key(key), { [LIMIT.spent_until] = exactly(limit.spent_until), [LIMIT.last_weight] = weight,
+    [LIMIT.spent_at] = limit.pattern and NOW })
+end
+
+-- Takes a slot and `weight` tokens, without checking the capacity.
+local function take_slot(key, id, weight)
+  add_slot(key, id)
+  spend_tokens(key, weight)
 end
 
 -- Returns the tokens of a task whose handler did not start.
@@ -148,7 +163,7 @@ local function refund(key, weight)
   local limit = read_limit(key)
   if not limit.tokens or weight == 0 or limit.spent_until <= now then return end
   limit.spent_until = math.max(now, limit.spent_until - cost_of(limit, weight))
-  redis.call('HSET', limit_key(key), LIMIT.spent_until, exactly(limit.spent_until))
+  change_hash(limit_key(key), { [LIMIT.spent_until] = exactly(limit.spent_until) })
 end
 
 -- The limit whose waiting tasks are being admitted, and which therefore needs no check.
@@ -157,7 +172,9 @@ local admitting
 local freed = {}
 
 local function free_slot(id, key)
-  if redis.call('SREM', using_key(key), id) == 1 then freed[#freed + 1] = key end
+  if redis.call('SREM', using_key(key), id) == 0 then return end
+  slots_used[key] = slots_used[key] and slots_used[key] - 1
+  freed[#freed + 1] = key
 end
 
 -- Called after a change that may let a waiting task in, where the caller cannot admit it. A manager does.

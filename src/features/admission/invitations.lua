@@ -88,20 +88,23 @@ local function tally_for(key, id, route, is_urgent)
 end
 
 local function add_invitation(key, id, weight, ends, route)
-  if invitations[key] then
-    local invitation = { weight = weight, since = now, ends = ends, route = route }
-    if invitations[key][id] then tallies[key] = nil end
-    invitations[key][id] = invitation
-    for _, tally in pairs(tallies[key] or {}) do count_in(tally, id, invitation) end
-  end
-  redis.call('HSET', invitations_key(key), id, table.concat({ weight, NOW, digits(ends), route }, ' '))
+  local all, invitation = invitations_of(key), { weight = weight, since = now, ends = ends, route = route }
+  if all[id] then tallies[key] = nil end
+  all[id] = invitation
+  for _, tally in pairs(tallies[key] or {}) do count_in(tally, id, invitation) end
+  change_hash(invitations_key(key), { [id] = table.concat({ digits(weight), NOW, digits(ends), route }, ' ') })
 end
 
 -- -> whether the task had an invitation
 local function withdraw_invitation(key, id)
   local all = invitations[key]
-  if all and not all[id] or redis.call('HDEL', invitations_key(key), id) == 0 then return false end
-  if all then all[id], tallies[key] = nil, nil end
+  if all then
+    if not all[id] then return false end
+    all[id], tallies[key] = nil, nil
+    change_hash(invitations_key(key), { [id] = false })
+  elseif redis.call('HDEL', invitations_key(key), id) == 0 then
+    return false
+  end
   if key ~= admitting then freed[#freed + 1] = key end
   return true
 end

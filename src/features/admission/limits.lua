@@ -51,7 +51,7 @@ end
 -- Takes the slots and tokens of a task that starts.
 local function charge(id, task)
   for _, use in ipairs(uses_of(task.limit)) do
-    if not holds_slot(id, use.key) then take_slot(use.key, id, weight_at(task, use.key)) end
+    if add_slot(use.key, id) then spend_tokens(use.key, weight_at(task, use.key)) end
     withdraw_invitation(use.key, id)
   end
   if task.refusals then redis.call('HDEL', key_of('task', id), TASK.refusals) end
@@ -162,11 +162,11 @@ end
 
 local function waits_at_limit(task, key) return task.state == 'limited' and queue_of(task) == key end
 
--- Invites a task that has its turn and room at a limit, unless something else blocks it.
-local function give_turn(id, task, key, ready)
+-- Invites a task that has its turn and room at a limit, unless something else blocks it. `line`: its line, if known.
+local function give_turn(id, task, key, ready, line)
   if task.lane then return advance(id, task, ready) end
   invite(id, task)
-  leave_wait_queue(id, key, task)
+  leave_line(id, key, line or line_of(id, key, task), task.priority, task.tenant or '')
   place_ready(id, task, ready)
 end
 
@@ -217,7 +217,7 @@ local function admit_next(key, ready, passed)
     return check_limit_at(key, now + wait)
   end
   use_turn(key, waiter, weight_at(task, key))
-  give_turn(id, task, key, ready)
+  give_turn(id, task, key, ready, waiter.line)
 end
 
 -- Gives up to `budget` tasks their turn while there is capacity. A manager continues with the rest.
@@ -331,9 +331,11 @@ return {
   admit_with_locks = admit_with_locks,
   admit_freed = admit_freed,
   admit_later = admit_later,
+  write_hashes = write_hashes,
   -- For views, and for the audit and its repairs.
   read_limit = read_limit,
   has_waiting = has_waiting,
+  add_slot = add_slot,
   ms_until_tokens = ms_until_tokens,
   lanes_key = lanes_key,
   invitations_of = invitations_of,

@@ -18,6 +18,13 @@ local function waiting_key(line, class, tenant)
   return PREFIX .. ':waiting:p' .. class .. ':{' .. line .. '}:' .. tenant
 end
 
+-- By limit: whether `resumed` may list a task. Read once per call.
+local lists_resumed = {}
+local function may_have_resumed(key)
+  if lists_resumed[key] == nil then lists_resumed[key] = redis.pcall('EXISTS', resumed_key(key)) == 1 end
+  return lists_resumed[key]
+end
+
 -- -> the routes that have a side line, as a set. Read once per call.
 local side_routes = {}
 local function side_routes_of(key)
@@ -81,7 +88,25 @@ end
 -- How far a task moves its tenant back in the round-robin. Tenants share a rate by tokens, not by tasks.
 local function turns_for(key, weight) return math.max(1, math.min(weight, read_limit(key).tokens or 1)) end
 
-local function last_turn_of(key, class) return tonumber(redis.call('HGET', limit_key(key), LIMIT.last_turn .. class)) or 0 end
+local function last_turn_of(key, class)
+  local turns, field = read_limit(key).last_turns, LIMIT.last_turn .. class
+  turns[field] = turns[field] or tonumber(redis.call('HGET', limit_key(key), field)) or 0
+  return turns[field]
+end
+
+-- `turn`: false deletes it.
+local function set_last_turn(key, class, turn)
+  local field = LIMIT.last_turn .. class
+  read_limit(key).last_turns[field] = turn or 0
+  change_hash(limit_key(key), { [field] = turn and digits(turn) })
+end
+
+-- `class_order`: false deletes it.
+local function set_class_order(key, class_order)
+  local limit = read_limit(key)
+  if limit.class_order ~= class_order then change_hash(limit_key(key), { [LIMIT.class_order] = class_order }) end
+  limit.class_order = class_order
+end
 
 -- A tenant that had no waiting tasks is placed after the last turn served, so it cannot save up turns.
 local function turn_of(key, class, tenant, weight)
@@ -92,14 +117,23 @@ local function turn_of(key, class, tenant, weight)
   return digits(last_turn_of(key, class) + turns_for(key, weight))
 end
 
+-- By waiting_key: whether this call has seen that the tenant has a turn in the line.
+local has_turn = {}
+
 local function join_line(id, key, line, task, is_new)
   local class, tenant, weight = task.priority, task.tenant or '', weight_at(task, key)
   first_of[tonumber(class)][line] = nil
-  redis.call('ZADD', turns_key(line, class), 'NX', turn_of(key, class, tenant, weight), tenant)
   local waiting = waiting_key(line, class, tenant)
+  if not has_turn[waiting] and not redis.call('ZSCORE', turns_key(line, class), tenant) then
+    redis.call('ZADD', turns_key(line, class), turn_of(key, class, tenant, weight), tenant)
+  end
+  has_turn[waiting], has_lines[key] = true, true
   local since = age_in(waiting, id, task, is_new)
   redis.call('ZADD', waiting, 'NX', since, id)
-  if weight == 0 then redis.pcall('ZADD', resumed_key(key), digits(class * CLASS_MS + math.floor(since)), id) end
+  if weight == 0 then
+    lists_resumed[key] = true
+    redis.pcall('ZADD', resumed_key(key), digits(class * CLASS_MS + math.floor(since)), id)
+  end
   if line ~= key and not side_routes_of(key)[route_of(task)] then
     side_routes_of(key)[route_of(task)] = true
     redis.call('SADD', side_queues_key(key), route_of(task))
@@ -114,22 +148,23 @@ local function remove_from_line(id, key, line, class, tenant)
   redis.call('ZREM', waiting, id)
   if redis.call('EXISTS', waiting) == 1 then return end
   redis.call('ZREM', turns, tenant)
+  has_turn[waiting] = nil
   if redis.call('EXISTS', turns) == 1 then return end
+  has_lines[key] = nil
   if line ~= key then
     local route = class .. string.sub(line, #key + 1)
     side_routes_of(key)[route] = nil
     redis.call('SREM', side_queues_key(key), route)
   end
   if #lines_of(key, class) > 1 or redis.call('EXISTS', turns_key(key, class)) == 1 then return end
-  redis.call('HDEL', limit_key(key), LIMIT.last_turn .. class)
+  set_last_turn(key, class, false)
   if has_waiting(key) then return end
-  if read_limit(key).class_order then redis.call('HDEL', limit_key(key), LIMIT.class_order) end
-  read_limit(key).class_order = false
+  set_class_order(key, false)
   delete_if_idle(key)
 end
 
 local function leave_line(id, key, line, class, tenant)
-  redis.pcall('ZREM', resumed_key(key), id)
+  if may_have_resumed(key) then redis.pcall('ZREM', resumed_key(key), id) end
   remove_from_line(id, key, line, class, tenant)
 end
 
@@ -187,21 +222,19 @@ end
 
 -- `waiter`: a result of first_waiting. A line that was passed over has saved up no turns.
 local function use_turn(key, waiter, weight)
-  local turn, limit = math.max(waiter.turn, last_turn_of(key, waiter.class)), read_limit(key)
-  redis.call('HSET', limit_key(key), LIMIT.last_turn .. waiter.class, digits(turn))
+  local turn = math.max(waiter.turn, last_turn_of(key, waiter.class))
+  set_last_turn(key, waiter.class, turn)
   for _, line in ipairs(lines_of(key, waiter.class)) do
     if first_of[waiter.class][line] ~= false then
       first_of[waiter.class][line] = nil
       redis.call('ZADD', turns_key(line, waiter.class), 'XX', digits(turn + turns_for(key, weight)), waiter.tenant)
     end
   end
-  if waiter.class_order then
-    redis.call('HSET', limit_key(key), LIMIT.class_order, waiter.class_order)
-  elseif limit.class_order then
-    redis.call('HDEL', limit_key(key), LIMIT.class_order)
-  end
-  limit.class_order = waiter.class_order
+  set_class_order(key, waiter.class_order)
 end
 
-local function is_resumed(key, id) return type(redis.pcall('ZSCORE', resumed_key(key), id)) == 'string' end
-local function first_resumed(key) return redis.pcall('ZRANGE', resumed_key(key), 0, 0)[1] end
+local function is_resumed(key, id)
+  return may_have_resumed(key) and type(redis.pcall('ZSCORE', resumed_key(key), id)) == 'string'
+end
+
+local function first_resumed(key) return may_have_resumed(key) and redis.pcall('ZRANGE', resumed_key(key), 0, 0)[1] end

@@ -45,11 +45,12 @@ const QUEUED_MS = 60_000;
 /** For this long, the store assumes that an eager agent may take any task of the capability. */
 const BUS_ONLY_MS = 3_600_000;
 
-export function claim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
-  const answer = answerClaim(model, request);
+/** The last response lists the tasks that were admitted into the room that the whole batch made. */
+export function claim(model: TaskModel, requests: readonly ClaimRequest[]): ClaimAnswer[] {
+  const answers = requests.map((request) => answerClaim(model, request));
   const changes = newChanges();
   admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
-  return changes.ready.length === 0 ? answer : { ...answer, ready: changes.ready };
+  return changes.ready.length === 0 ? answers : [...answers.slice(0, -1), { ...answers.at(-1)!, ready: changes.ready }];
 }
 
 function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {

@@ -65,7 +65,8 @@ const commands = {
   submit,
   submitRun: (model: TaskModel, c: { run: NewRun; context: SubmitContext; part?: RunPart }) =>
     submitRun(model, c.run, c.context, c.part),
-  claim: (model: TaskModel, c: ClaimRequest) => claim(model, c),
+  claim: (model: TaskModel, c: ClaimRequest) => claim(model, [c])[0]!,
+  claimBatch: (model: TaskModel, c: { requests: readonly ClaimRequest[] }) => claim(model, c.requests),
   settle: (model: TaskModel, c: { settlements: readonly Settlement[] }) => settle(model, c.settlements),
   markUntrusted: (model: TaskModel, c: { id: string; token: number; mark: Untrusted }) =>
     markUntrusted(model, c.id, c.token, c.mark),

@@ -6,6 +6,7 @@ const FOLDER = 'features/tasks/redis/lua';
 const LIMITS: LuaModule = {
   loads: 'load_limits',
   files: [
+    'hash-writes',
     'capacity',
     'invitations',
     'class-order',

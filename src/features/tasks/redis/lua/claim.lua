@@ -16,7 +16,7 @@
 --   {"obsolete", state}: the message is stale
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}
---   {"released", one of the above, {tasks that are now ready, because the claim made room at their limits}}
+--   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
 
 -- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
 local EARLY_MS = 50
@@ -165,16 +165,15 @@ end
 
 local answers = {}
 write_after(function()
-  local budget, ready = BUDGET, {}
-  for i = 4, #ARGV, 9 do
-    local answer = claim(unpack(ARGV, i, i + 8))
-    budget = admit_freed(budget, ready)
-    if #ready > 0 then answer, ready = { 'released', answer, ready }, {} end
-    answers[#answers + 1] = answer
-  end
+  for i = 4, #ARGV, 9 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 8)) end
+  local ready = {}
+  admit_freed(BUDGET, ready)
+  if #ready > 0 then answers[#answers] = { 'released', answers[#answers], ready } end
 end, function()
   write_index('SADD', batch.held)
   write_index('ZREM', batch.not_ready)
+  -- If a claim has failed, the room that earlier ones made is still unused.
+  admit_later()
 end)
 flush_notices()
 return answers

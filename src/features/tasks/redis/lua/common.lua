@@ -96,15 +96,6 @@ local function write_index(command, list)
   end
 end
 
--- Calls `act`, then `write` to flush the buffered changes. `write` runs even if `act` fails, because Redis does not
--- roll back.
-local function write_after(act, write)
-  local is_done, problem = pcall(act)
-  write()
-  -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
-  if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
-end
-
 -- JSON notices to instances. flush_notices publishes them at the end of a script, as one message per instance.
 local notices = {}
 local function notify(instance, json)
@@ -203,6 +194,20 @@ end
 -- Leaves that to a manager, at the end of a script.
 local function admit_later()
   if loaded[load_limits] then limits().admit_later() end
+end
+
+local is_buffering = false
+
+-- Calls `act`, then `write` to flush the buffered changes. `write` runs even if `act` fails, because Redis does not
+-- roll back.
+local function write_after(act, write)
+  is_buffering = true
+  local is_done, problem = pcall(act)
+  is_buffering = false
+  if loaded[load_limits] then limits().write_hashes() end
+  write()
+  -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
+  if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
 end
 
 -- `approvals` indexes the tasks awaiting approval, longest waiting first. `approval` is the field TASK.approval, which

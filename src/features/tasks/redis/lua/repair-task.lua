@@ -92,7 +92,7 @@ put('deadlines', deadlines, ends)
 local may_hold, lent = {}, task.limit and limits().lent_by(task)
 for _, use in ipairs(task.limit and limits().uses_of(task.limit) or {}) do
   may_hold[use.key] = state == 'ready' or state == 'running'
-  if state == 'running' and not lent[use.key] and redis.call('SADD', limits().using_key(use.key), id) == 1 then
+  if state == 'running' and not lent[use.key] and limits().add_slot(use.key, id) then
     record_repair('slot')
   end
 end

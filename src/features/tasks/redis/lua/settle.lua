@@ -204,6 +204,7 @@ local function settle(i)
       end
     end
     if #parents > 0 then more, budget = release_dependents(parents, budget, ready, ended) end
+    -- After each settlement, so that its agent can take the admitted task without a message.
     budget = admit_freed(budget, ready)
     resume_waiters(ready)
     if #ready > 0 and capabilities ~= '' then taken = take_next(ready, capabilities, task.holder, level) end
