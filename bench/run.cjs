@@ -29,6 +29,7 @@ const figures = {
   ...require('./figures/standing.cjs'),
   ...require('./figures/doors.cjs'),
   ...require('./figures/fleets.cjs'),
+  ...require('./figures/capabilities.cjs'),
   ...require('./figures/retries.cjs'),
   ...require('./figures/locks.cjs'),
   ...require('./figures/page.cjs'),
@@ -75,6 +76,7 @@ async function main() {
       const world = {
         amqpUrl,
         redisUrl,
+        pids,
         quick: flags.quick,
         rounds: flags.quick ? 3 : 5,
         span: flags.quick ? { warmMs: 500, ms: 1000 } : { warmMs: 1000, ms: 2000 },

@@ -234,6 +234,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
     ],
     warn: [
       'agent.health',
+      'agent.joining',
       'agent.replaced',
       'agent.schema_unenforced',
       'agent.stale',

@@ -12,6 +12,7 @@ import { declareQueues, declareReturns } from '../../features/tasks/dispatch/age
 
 const POLL_MS = 250;
 const TIMEOUT_MS = 15_000;
+const PROGRESS_MS = 10_000;
 
 /**
  * Declares the agent's queues if it has the permission, and resolves once they exist. Pass `how: 'once'` for HTTP
@@ -25,7 +26,22 @@ export async function declareAgentQueues(
 ): Promise<void> {
   if (how !== 'once') countUsers(instance, capabilities, 1);
   if (instance.config.MUSTER_TOPOLOGY === 'create')
-    await declareQueues(queuePortsOf(instance), agentId, capabilities, how);
+    await declareQueues(
+      queuePortsOf(instance),
+      agentId,
+      capabilities,
+      how,
+      progressOf(instance, agentId, capabilities.length),
+    );
+}
+
+function progressOf({ ports: { clock }, emitter }: Instance, agent: string, total: number): (declared: number) => void {
+  let reportedAt = clock.monotonic();
+  return (declared) => {
+    if (clock.monotonic() - reportedAt < PROGRESS_MS) return;
+    reportedAt = clock.monotonic();
+    emitter.emit('agent.joining', { agent, declared, total });
+  };
 }
 
 /**

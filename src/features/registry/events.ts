@@ -3,6 +3,12 @@ import { event } from '../../base/telemetry/define-event.js';
 import type { AgentRecord } from './contract.js';
 
 export const registryEvents = {
+  /** An agent is still declaring the queues of its capabilities. At most once in ten seconds. */
+  'agent.joining': event<{ readonly agent: string; readonly declared: number; readonly total: number }>({
+    level: 'warn',
+    message: (e) =>
+      `agent ${e.agent} is still joining: RabbitMQ has the queues of ${e.declared} of ${e.total} capabilities`,
+  }),
   /** An agent registered. */
   'agent.joined': event<{
     readonly agent: string;

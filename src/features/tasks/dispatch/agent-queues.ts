@@ -44,6 +44,8 @@ export function topologiesOf(prefix: string, name: string): Topology[] {
 
 /** The poll interval while a manager removes a capability's queues, which takes about a second. */
 const REMOVAL_POLL_MS = 100;
+/** Concurrent declarations take turns on one channel, so they all end at about the same time. */
+const DECLARED_TOGETHER = 10;
 /** How long a declared tap is assumed to exist. */
 const TAPPED_MS = 10_000;
 
@@ -69,18 +71,22 @@ export async function needQueues(
 
 /**
  * Declares the queues of an agent's capabilities and its inbox. By default this process redeclares them after a
- * reconnect; pass 'once' if another process does.
+ * reconnect; pass 'once' if another process does. `onProgress` receives the number of capabilities declared so far.
  */
 export async function declareQueues(
   where: QueuePorts,
   agentId: string,
   names: readonly string[],
   how?: 'once',
+  onProgress?: (declared: number) => void,
 ): Promise<void> {
   const { bus, prefix } = where;
   await needQueues(where, [...names, inboxName(agentId)]);
   const queues = [inboxTopology(prefix, agentId), ...names.map((name) => capabilityTopology(prefix, name))];
-  await Promise.all(queues.map((topology) => bus.declare(topology, how)));
+  for (let done = 0; done < queues.length; done += DECLARED_TOGETHER) {
+    if (done > 0) onProgress?.(done - 1);
+    await Promise.all(queues.slice(done, done + DECLARED_TOGETHER).map((topology) => bus.declare(topology, how)));
+  }
 }
 
 /** Declares the bindings that return retry messages to these queues after their delay. */
