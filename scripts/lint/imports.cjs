@@ -36,6 +36,7 @@ const FOLDERS = [
 /** The same rule within src/features/. */
 const FEATURES = [
   'declarations',
+  'pending-work',
   'ledger',
   'journal',
   'blobs',

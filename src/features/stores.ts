@@ -7,7 +7,9 @@ import type { ExpiringStore } from '../base/expiring.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
 import { redisExpiringStore } from '../base/redis/expiring.js';
+import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
+import { systemClock } from '../base/time/clock.js';
 import type { KeyStore, StreamTokenStore } from './access/store.js';
 import type { Archive } from './archive/store.js';
 import { refusingArchived } from './archive/without-postgres.js';
@@ -40,6 +42,7 @@ import type { AnswerCache } from './models/store.js';
 import type { NotificationStore } from './notifications/store.js';
 import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
+import { type PendingWork, WORK_POLL_MS, workIndexes } from './pending-work/indexes.js';
 import { InstallationDatabase } from './recovery/database.js';
 import type { Database, Recovery, RecoveryStore } from './recovery/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
@@ -85,6 +88,8 @@ export interface Stores {
   readonly recovery?: Recovery;
   /** With PostgreSQL, by partition. */
   readonly recoveries?: readonly RecoveryStore[];
+  /** @internal Unset in memory, where polls cost nothing, and with partitions, which must fail independently. */
+  readonly pendingWork?: PendingWork | undefined;
   readonly retention: RetentionStore;
   /** With PostgreSQL: the archive of each partition. */
   readonly archives?: readonly Archive[];
@@ -225,7 +230,10 @@ function storesOn(connections: StoreConnections): Stores {
   const hasPostgres = postgres !== undefined;
   const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
   const options = following(retention, { idleMs: threadIdleMs });
+  const poll = new KeyPoll(redis, systemClock, WORK_POLL_MS);
+  const indexes = workIndexes(keys);
   return {
+    pendingWork: { until: (kind, signal) => poll.untilAny(indexes[kind], signal) },
     retention,
     tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
     tenantData: [

@@ -9,9 +9,15 @@ import type { Redis } from 'ioredis';
 import { capability, type Flow, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { openRedis } from '../../src/base/redis/client.js';
+import { KeyPoll } from '../../src/base/redis/key-poll.js';
+import { ManualClock } from '../../src/base/time/manual-clock.js';
+import { keysFor } from '../../src/features/catalog.js';
+import { RedisLimitStore } from '../../src/features/limits/redis-store.js';
+import { redisTaskStore } from '../../src/features/tasks/redis/store.js';
 import { type Services, startServices } from '../../src/local/services.js';
 import { scripted, toolOf } from '../ai/scripted.js';
 import { eventually } from '../support/eventually.js';
+import { aContext, aTask, COMPLETE } from '../support/task-stage.js';
 import { type World, world } from '../support/world.js';
 
 /** `calls`: round trips from any process. `commands`: those, and the commands that their scripts run. */
@@ -20,6 +26,9 @@ const BUDGETS = {
   'code step': { calls: 1, commands: 6 },
   'task step': { calls: 10, commands: 72 },
   'turn of a tool loop': { calls: 14, commands: 105 },
+  '16 limited tasks': { calls: 3, commands: 460 },
+  'check of timers': { calls: 1, commands: 6 },
+  'poll for work': { calls: 1, commands: 1 },
 };
 const UNITS = 30;
 
@@ -121,4 +130,68 @@ it('a turn of a tool loop: a streamed model call that is charged to a budget, an
     }),
   );
   expectWithin(BUDGETS['turn of a tool loop'], units);
+});
+
+/** Stores on which no manager acts, and whose time stands still. */
+function quietStores() {
+  const keys = keysFor(`${w.keyPrefix}-quiet`);
+  const options = { now: () => Date.UTC(2026, 0, 1) };
+  return {
+    tasks: redisTaskStore(w.redis, w.redis, keys, options),
+    limits: new RedisLimitStore(w.redis, keys, options),
+  };
+}
+
+it.each([100, 1000])('a batch of tasks that pass a limit, with a backlog of %i', async (backlog) => {
+  const { tasks, limits } = quietStores();
+  await limits.set('api', { concurrency: 1000, rate: { tokens: 1000, perMs: 1000 } });
+  const waiting: string[] = [];
+  const submit = () => {
+    const id = randomUUID();
+    waiting.push(id);
+    return tasks.submit(aTask(id, { limit: 'api' }), aContext({ root: id }), '', false);
+  };
+  const run = async (id: string) => {
+    const claim = await tasks.claim({ id, holder: 'ann-1', redelivered: false });
+    if (claim.outcome !== 'granted') throw new Error(`The oldest task was refused: ${JSON.stringify(claim)}`);
+    await tasks.settle({ id, token: claim.token, holder: 'ann-1', verdict: COMPLETE });
+    await submit();
+  };
+  // Loads the script, so that the batches keep their order.
+  await submit();
+  await Promise.all(Array.from({ length: backlog }, submit));
+  const batch = () => Promise.all(waiting.splice(0, 16).map(run));
+  expectWithin(BUDGETS['16 limited tasks'], await record((mark) => repeat(mark, batch)));
+});
+
+it.each([1, 500])('a check of %i timers that are not due', async (length) => {
+  const { tasks } = quietStores();
+  const later = { notBefore: Date.UTC(2027, 0, 1) };
+  await Promise.all(Array.from({ length }, (_, n) => tasks.submit(aTask(`t${n}`, later), aContext(), '', false)));
+  expectWithin(BUDGETS['check of timers'], await record((mark) => repeat(mark, () => tasks.release(250))));
+});
+
+it.each([2, 50])('a poll for %i services, which wakes only the one that has work', async (length) => {
+  const clock = new ManualClock();
+  const poll = new KeyPoll(w.redis, clock, 100);
+  const services = Array.from({ length }, (_, n) => ({ key: `${w.keyPrefix}:${n}`, stop: new AbortController() }));
+  const woken: string[] = [];
+  const waits = services.map(({ key, stop }) => poll.untilAny([key], stop.signal).then(() => woken.push(key)));
+  const interval = async () => {
+    clock.advance(100);
+    await eventually(
+      () => clock.waiting,
+      (timers) => timers === 1,
+      { everyMs: 1 },
+    );
+  };
+  expectWithin(BUDGETS['poll for work'], await record((mark) => repeat(mark, interval)));
+
+  await w.redis.set(services[1]!.key, 'work');
+  await interval();
+  expect(woken).toEqual([services[1]!.key]);
+
+  for (const { stop } of services) stop.abort();
+  await Promise.all(waits);
+  expect(clock.waiting).toBe(0);
 });

@@ -6,6 +6,7 @@ import type { Redis } from 'ioredis';
 import { type Reply, runScript } from '../../src/base/redis/script.js';
 import type { Keys } from '../../src/features/catalog.js';
 import { MemoryLockStore, MemoryLockWorld } from '../../src/features/locks/memory-store.js';
+import { type WorkKind, workIndexes } from '../../src/features/pending-work/indexes.js';
 import { MemoryRegistryWorld } from '../../src/features/registry/memory-world.js';
 import type { Reviewed } from '../../src/features/retention/contract.js';
 import type { StoredSchedule } from '../../src/features/schedules/store.js';
@@ -69,7 +70,10 @@ export async function play(source: Source): Promise<{ about: string; at: number 
         continue;
       }
       const commands = batchClaims(step.commands.map((command) => resolve(command, model)));
+      const isSkipped = await managerWouldSkip(live, commands[0]);
       const answers = await carryOutInOrder(live, commands);
+      if (isSkipped && !isEmpty(answers[0]))
+        return { about: `A manager would miss ${JSON.stringify(answers[0])} of ${commands[0]!.do}`, at };
       for (let i = 0; i < commands.length; i++) {
         const expected = applyInCalls(model, commands[i]!, live.clock.now());
         const about = difference(commands[i]!.do, answers[i], expected);
@@ -81,6 +85,26 @@ export async function play(source: Source): Promise<{ about: string; at: number 
   } finally {
     await live.close();
   }
+}
+
+const POLLS: Partial<Record<Command['do'], WorkKind>> = {
+  release: 'timers',
+  due: 'ready',
+  popFinishedRuns: 'endings',
+  overdue: 'overdue',
+  dueSweeps: 'sweeps',
+  reserveDeadLetters: 'deaths',
+  dueSchedules: 'schedules',
+};
+
+async function managerWouldSkip({ redis, keys }: LiveTasks, command: Command | undefined): Promise<boolean> {
+  const kind = command && POLLS[command.do];
+  return kind !== undefined && (await redis.exists(workIndexes(keys)[kind])) === 0;
+}
+
+function isEmpty(answer: unknown): boolean {
+  if (Array.isArray(answer)) return answer.length === 0;
+  return difference('release', answer, { outcome: 'settled', ready: [], ended: [], more: false }) === undefined;
 }
 
 /** Joins consecutive claims, as the store does. */

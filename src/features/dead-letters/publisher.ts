@@ -14,6 +14,7 @@ import { errorRecord } from '../../base/errors/record.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
 import type { Instance } from '../instance.js';
+import { whenPending } from '../pending-work/indexes.js';
 import { type DeadTask, deadLetterIdOf, deadLetterMessage } from '../tasks/attempts/dead-letter.js';
 import type { Task } from '../tasks/contract.js';
 import type { TaskStore } from '../tasks/store.js';
@@ -63,7 +64,9 @@ export function letterPublisher({ ports, emitter, config, registry }: Instance):
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await publisher.publishDue()) if (signal.aborted) return;
   };
-  return repeat(LOOP, turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+  const afterDeath = whenPending(ports.pendingWork, 'deaths', turn);
+  const iteration = (signal: AbortSignal) => (publisher.hasUnrecorded ? turn(signal) : afterDeath(signal));
+  return repeat(LOOP, iteration, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
 }
 
 export class DeadLetterPublisher {
@@ -77,6 +80,10 @@ export class DeadLetterPublisher {
 
   constructor(deps: DeadLetterPublisherDeps) {
     this.#deps = deps;
+  }
+
+  get hasUnrecorded(): boolean {
+    return this.#unrecorded.length > 0;
   }
 
   /** Publishes the dead letters that are due. Resolves to true if there may be more. */

@@ -26,6 +26,7 @@ export function joinStores(
   const each = <Name extends keyof Stores>(name: Name): Stores[Name][] => partitions.map((stores) => stores[name]);
   const joined = {
     ...first,
+    pendingWork: undefined,
     tasks: joinTaskStores(each('tasks'), report),
     agents: joinAgentStores(each('agents'), each('tasks'), spreads),
     formats: joinFormatStores(each('formats')),

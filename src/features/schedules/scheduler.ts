@@ -7,6 +7,7 @@ import { newTraceparent } from '../../base/telemetry/tracing.js';
 import type { Clock, Random } from '../../base/time/clock.js';
 import type { Emitter } from '../emitter.js';
 import type { Instance } from '../instance.js';
+import { whenPending } from '../pending-work/indexes.js';
 import type { Dispatcher } from '../tasks/dispatch/dispatcher.js';
 import type { Limits } from '../tasks/prepare.js';
 import type { TaskBackup } from '../tasks/recovery/backup.js';
@@ -41,7 +42,8 @@ export function scheduler({ ports, taskCommands, backup, dispatcher, emitter, co
   const trees = new ScheduledTrees({ tasks, stores: ports, taskCommands, emitter });
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
   const work = new Scheduler({ schedules, trees, backup, dispatcher, clock, random, emitter, limits });
-  return repeat(LOOP, (signal) => work.turn(signal), { clock, emitter, everyMs: INTERVAL_MS, stopWaits: true });
+  const iteration = whenPending(ports.pendingWork, 'schedules', (signal) => work.turn(signal));
+  return repeat(LOOP, iteration, { clock, emitter, everyMs: INTERVAL_MS, stopWaits: true });
 }
 
 class Scheduler {

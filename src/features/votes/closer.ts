@@ -1,7 +1,9 @@
 // Ends votes that have timed out, and deletes those past their retention period. Every manager runs this once a second;
 // each vote is ended by only one manager.
+
 import { inBackground, repeat, type Service } from '../../base/async/service.js';
 import type { Instance } from '../instance.js';
+import { whenPending } from '../pending-work/indexes.js';
 import type { StoredVote } from './store.js';
 
 const INTERVAL_MS = 1000;
@@ -17,7 +19,8 @@ export function voteCloser(instance: Instance): Service {
       examined = swept.examined;
     }
   };
-  return repeat('votes', sweep, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+  const iteration = whenPending(ports.pendingWork, 'votes', sweep);
+  return repeat('votes', iteration, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
 }
 
 /** Called by the process that ended the vote. */

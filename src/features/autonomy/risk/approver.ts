@@ -4,6 +4,7 @@
 import { repeat, type Service } from '../../../base/async/service.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import type { Instance } from '../../instance.js';
+import { whenPending } from '../../pending-work/indexes.js';
 import type { Task } from '../../tasks/contract.js';
 import { APPROVAL } from '../../tasks/rules/reserved-keys.js';
 import type { WaitingForApproval } from '../../tasks/store-types.js';
@@ -43,7 +44,8 @@ export function riskApprover(instance: Instance): Service {
     await approveAllowed(instance, rules, isAll ? undefined : now - OVERLAP_MS, signal);
     if (isAll) [known, allAt] = [terms, now];
   };
-  return repeat('risk rules', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+  const iteration = whenPending(ports.pendingWork, 'risks', turn);
+  return repeat('risk rules', iteration, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
 }
 
 /** With `since`, considers only tasks that began waiting at or after that time. */

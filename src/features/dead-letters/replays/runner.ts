@@ -4,6 +4,7 @@ import { inBackground, repeat, type Service } from '../../../base/async/service.
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import type { Instance } from '../../instance.js';
+import { whenPending } from '../../pending-work/indexes.js';
 import { DeadLetters, type ReplayOptions } from '../dead-letters.js';
 import type { ReplayProgress } from '../replay.js';
 import type { ReplayCounts, ReplayEnd, StoredReplay } from './store.js';
@@ -31,7 +32,8 @@ export function replayRunner(instance: Instance): Service {
       inBackground(emitter, 'replays', ended);
     }
   };
-  return repeat('replays', turn, { clock: ports.clock, emitter, everyMs: POLL_MS, reportsOnce: true });
+  const iteration = whenPending(ports.pendingWork, 'replays', turn);
+  return repeat('replays', iteration, { clock: ports.clock, emitter, everyMs: POLL_MS, reportsOnce: true });
 }
 
 /** `stopped` aborts when this manager stops. Another manager then resumes the replay. */

@@ -1,7 +1,9 @@
 // The manager service that finishes the sweeps of cancelled trees, and deletes marks that no longer cover a task.
+
 import { repeat, type Service } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import type { Instance } from '../../instance.js';
+import { whenPending } from '../../pending-work/indexes.js';
 
 const INTERVAL_MS = 1000;
 const BATCH = 10;
@@ -9,7 +11,8 @@ const BATCH = 10;
 export function treeSweeper(instance: Instance): Service {
   const { ports, emitter } = instance;
   const sweep = (signal: AbortSignal): Promise<void> => sweepTrees(instance, signal);
-  return repeat('cancelled trees', sweep, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+  const iteration = whenPending(ports.pendingWork, 'sweeps', sweep);
+  return repeat('cancelled trees', iteration, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
 }
 
 export async function sweepTrees({ ports, taskCommands }: Instance, signal?: AbortSignal): Promise<void> {

@@ -1,10 +1,12 @@
 // Finds and breaks deadlocks in which a task holds a lock while it waits for other tasks. Runs in every manager. Cycles
 // made only of lock waits are found earlier, by the script that enqueues the last wait (locks/deadlocks.lua).
+
 import { isDeepStrictEqual } from 'node:util';
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { Instance } from '../../instance.js';
 import { cycleError, victimOf } from '../../locks/rules.js';
 import { releaseIfEnded } from '../../locks/sweeper.js';
+import { whenPending } from '../../pending-work/indexes.js';
 import { type GraphNode, type GraphStores, type LockWait, lockNode, readGraph } from './graph.js';
 import { cycleThrough, stuckNodes } from './rules.js';
 
@@ -35,7 +37,8 @@ export function deadlockDetector({ ports, emitter, taskCommands }: Instance): Se
       else await taskCommands.giveUp(victim.by.task, cycleError(victim.lock, cycle), 'limited');
     }
   };
-  return repeat('deadlocks', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
+  const iteration = whenPending(ports.pendingWork, 'contention', turn);
+  return repeat('deadlocks', iteration, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
 }
 
 /**

@@ -20,6 +20,7 @@ import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES, toClass } from '../../../base/priority.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
+import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
 import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
 import { dispatchSpan } from '../../spans.js';
@@ -294,11 +295,11 @@ export class Dispatcher {
    * Publishes due tasks that other processes failed to publish. Runs in every manager; the store gives each task to
    * only one relay.
    */
-  relay(): Service {
+  relay(pending?: PendingWork): Service {
     const turn = async (signal: AbortSignal): Promise<void> => {
       while (await this.#relayOnce()) if (signal.aborted) return;
     };
-    return repeat('relay', turn, { ...this.#deps, everyMs: RELAY_MS });
+    return repeat('relay', whenPending(pending, 'ready', turn), { ...this.#deps, everyMs: RELAY_MS });
   }
 
   async #relayOnce(): Promise<boolean> {

@@ -6,6 +6,7 @@ import { type Iteration, repeat, type Service } from '../../../base/async/servic
 import { TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
+import { type PendingWork, type WorkKind, whenPending } from '../../pending-work/indexes.js';
 import { type SettleForDeps, settleFor } from '../attempts/settle-on-behalf.js';
 import type { Heartbeat, Overdue } from '../store-types.js';
 
@@ -23,9 +24,10 @@ export const TIMEOUT_GRACE_MS = 2000;
 const MAX_LOST = 5;
 
 /** One service per maintenance job, each with its own interval. */
-export function rescuer(deps: SettleForDeps): Service[] {
+export function rescuer(deps: SettleForDeps, pending: PendingWork | undefined): Service[] {
   const work = new Rescuer(deps);
-  const every = (everyMs: number, loop: string, turn: Iteration): Service => repeat(loop, turn, { ...deps, everyMs });
+  const every = (everyMs: number, loop: WorkKind, turn: Iteration): Service =>
+    repeat(loop, whenPending(pending, loop, turn), { ...deps, everyMs });
   return [
     every(TIMERS_MS, 'timers', () => work.releaseDue()),
     every(INTERVAL_MS, 'endings', (signal) => work.announceRuns(signal)),

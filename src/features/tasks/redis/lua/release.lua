@@ -8,9 +8,28 @@
 local LIMIT_BATCH_SIZE, EARLY_MS = 50, 50
 local max = tonumber(ARGV[4])
 if ARGV[5] == '1' then assign_directly = assign_task end
+-- A manager calls this script only while one of these indexes exists: see features/pending-work/indexes.ts.
 local REFILLS, SUSPENDED = PREFIX .. ':refills', PREFIX .. ':suspended'
+local STOPPING, GATES = PREFIX .. ':waiters:#stopping', PREFIX .. ':waiters:#gates'
+local timers, releasing, UNLOCKED = PREFIX .. ':timers', PREFIX .. ':releasing', PREFIX .. ':unlocked'
+
+-- -> 0 if an entry is due | -1 if there is none
+local function ms_until_first(indexes)
+  local first
+  for _, index in ipairs(indexes) do
+    local at = tonumber(redis.call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
+    if at and at < (first or math.huge) then first = at end
+  end
+  return first and math.max(0, math.ceil(first - now)) or -1
+end
+
+-- Most calls find only tasks that wait for a later time.
+if redis.call('EXISTS', releasing, STOPPING, GATES, UNLOCKED) == 0 then
+  local wait = ms_until_first({ timers, SUSPENDED, REFILLS })
+  if wait ~= 0 then return { {}, {}, 0, wait } end
+end
+
 local ready, ended = {}, {}
-local timers = PREFIX .. ':timers'
 local due = redis.call('ZRANGEBYSCORE', timers, '-inf', now, 'LIMIT', 0, max)
 -- If Redis lost recent writes, tasks may have been claimed without a trace.
 local lost_until = tonumber(redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '') or -1
@@ -29,14 +48,11 @@ for _, id in ipairs(due) do
     make_ready(id, ready)
   end
 end
-local releasing, UNLOCKED = PREFIX .. ':releasing', PREFIX .. ':unlocked'
 local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
 local budget = max - #due
 if #parents > 0 then budget = select(2, release_dependents(parents, budget, ready, ended)) end
-local STOPPING = PREFIX .. ':waiters:#stopping'
 local has_stopping = redis.call('EXISTS', STOPPING) == 1
 if has_stopping then module(load_grace).finish_due(max) end
-local GATES = PREFIX .. ':waiters:#gates'
 local has_gate_checks = redis.call('EXISTS', GATES) == 1
 if has_gate_checks then budget = gates().release_due(budget, ready) end
 for _, limit in ipairs(redis.call('ZRANGEBYSCORE', REFILLS, '-inf', now, 'LIMIT', 0, LIMIT_BATCH_SIZE)) do
@@ -56,9 +72,4 @@ local more = #due >= max or redis.call('ZCOUNT', releasing, '-inf', now) > 0
   or has_gate_checks and redis.call('ZCOUNT', GATES, '-inf', now) > 0
   or has_stopping and redis.call('ZCOUNT', STOPPING, '-inf', now) > 0
 flush_notices()
-local next_at
-for _, index in ipairs({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }) do
-  local at = tonumber(redis.call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
-  if at and at < (next_at or math.huge) then next_at = at end
-end
-return { ready, ended, more and 1 or 0, next_at and math.max(0, math.ceil(next_at - now)) or -1 }
+return { ready, ended, more and 1 or 0, ms_until_first({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }) }
