@@ -185,6 +185,8 @@ it.each([2, 50])('a poll for %i services, which wakes only the one that has work
       { everyMs: 1 },
     );
   };
+  // Until the services have found no work.
+  await interval();
   expectWithin(BUDGETS['poll for work'], await record((mark) => repeat(mark, interval)));
 
   await w.redis.set(services[1]!.key, 'work');

@@ -74,7 +74,16 @@ function scriptOf(folder: string, name: string, shared: Shared, first = '', sheb
 
 function concatenate(parts: readonly string[], first: string, shebang: string | undefined): string {
   const flags = shebang ?? (parts.at(-1)!.startsWith(NO_WRITES) ? NO_WRITES : ALLOW_OOM);
-  return `${flags}${first}${parts.map((part) => part.replace(SHEBANG, '')).join('\n')}`;
+  return `${flags}${first}${nestScopes(parts.map((part) => part.replace(SHEBANG, '')).join('\n'))}`;
+}
+
+/**
+ * Runs what follows a line `NEW_SCOPE()` as a nested function. Redis creates a script's functions on every call, and
+ * for each variable that one captures, Lua searches the captured variables of the scope, which is quadratic. Those of
+ * an outer scope need no search. Lua allows a scope to use 60 of them.
+ */
+function nestScopes(source: string): string {
+  return source.split(/^NEW_SCOPE\(\)$/m).reduceRight((inner, outer) => `${outer}return (function()${inner}\nend)()`);
 }
 
 /**

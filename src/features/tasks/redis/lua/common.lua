@@ -75,6 +75,9 @@ end
 -- Reads a whole task. Most fields are usually unset, so this is cheaper than requesting many by name.
 local function read_task(id) return to_task(redis.call('HGETALL', key_of('task', id))) end
 
+-- Makes the names above cheap to use in functions: see base/redis/script.ts.
+NEW_SCOPE()
+
 -- Matches the priority in a body. The field precedes all text that users choose.
 local PRIORITY_IN_BODY = '"priority":"P(%d)"'
 
@@ -209,6 +212,8 @@ local function write_after(act, write)
   -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
   if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
 end
+
+NEW_SCOPE()
 
 -- `approvals` indexes the tasks awaiting approval, longest waiting first. `approval` is the field TASK.approval, which
 -- only tasks that need an approval have.
