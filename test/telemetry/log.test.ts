@@ -70,6 +70,8 @@ it("lets an event's agent override the agent in the base fields", () => {
 
 // Every field that an event may have, so that each message in the table can be formatted.
 const everything = {
+  declared: 19,
+  total: 45,
   tool: 'refund',
   tenant: 'acme',
   resets_at: '2026-02-01T00:00:00.000Z',
