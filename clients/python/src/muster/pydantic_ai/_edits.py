@@ -69,6 +69,12 @@ def text_of(path: Path) -> str:
     return ".".join(map(str, path))[:200]
 
 
+def _is_plain(kind: type) -> bool:
+    """Whether attributes are all the state that this class gives an object."""
+    is_own = kind.__module__ in ("abc", "typing") or not is_library(kind.__module__)
+    return is_own and vars(kind).keys().isdisjoint({"__del__", "__setstate__", "__reduce__", "__reduce_ex__"})
+
+
 class Lost:
     """Takes the place of a value that was not stored. Any use of it stops the task."""
 
@@ -166,8 +172,7 @@ class EditWriter:
             (empty := copy.copy(value)).clear()
             return {"empty": self._encode(empty)} if self._is_storable(empty) else None
         bases = (base for base in kind.__mro__ if base not in (object, BaseModel, SimpleNamespace))
-        is_plain = all(base.__module__ in ("abc", "typing") or not is_library(base.__module__) for base in bases)
-        if not is_plain or parts_of(value) is None or hasattr(kind, "__del__"):
+        if not all(map(_is_plain, bases)) or parts_of(value) is None:
             return None
         return {"class": name_of(kind)} if Classes(*self._near).find(name_of(kind)) is kind else None
 
