@@ -1,6 +1,8 @@
 // The thread of the graph that an HTTP agent runs for a task. Only the running attempt reaches it.
 import type { CheckpointChange, CheckpointSearch, FoundCheckpoint } from '../../features/graphs/contract.js';
 import { findCheckpoint, saveCheckpoint } from '../../features/graphs/remote.js';
+import type { TaskMessage } from '../../features/tasks/contract.js';
+import { LeaseLost } from '../../features/tasks/errors.js';
 import { openGraphThread } from '../durable/graph-thread.js';
 import { httpAgentsOf } from './agents.js';
 import { nodeOfScope } from './output.js';
@@ -12,7 +14,12 @@ export async function openGraph(
   graph: { readonly name: string; readonly version: string },
 ): Promise<{ prefix: string; emitted: string[] }> {
   const host = await RemoteHost.open(from);
-  const prefix = await openGraphThread(host, graph, (call) => call());
+  // The thread compares the input, which the message of the host lacks.
+  const body = await host.client.instance.ports.tasks.body(host.id);
+  if (body === undefined) throw LeaseLost(host.id);
+  const { id, token, client, effects } = host;
+  const message = JSON.parse(body) as TaskMessage;
+  const prefix = await openGraphThread({ id, token, client, effects, message }, graph, (call) => call());
   const segments = await host.client.instance.ports.output.segments(host.id);
   return { prefix, emitted: [...new Set(segments.flatMap(({ note }) => nodeOfScope(note?.scope) ?? []))] };
 }
