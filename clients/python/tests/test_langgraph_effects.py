@@ -173,7 +173,7 @@ class Provider(BaseChatModel):
         return ChatResult(generations=[ChatGeneration(message=AIMessage("Hi", tool_calls=calls, usage_metadata=USAGE))])
 
     def _stream(self, messages: Any, *_: Any, **__: Any) -> Any:
-        yield ChatGenerationChunk(message=AIMessageChunk("Hi", usage_metadata=USAGE, chunk_position="last"))
+        yield ChatGenerationChunk(message=AIMessageChunk(content="Hi", usage_metadata=USAGE, chunk_position="last"))
 
 
 @pytest.mark.parametrize(
