@@ -15,10 +15,12 @@ from langchain.agents.middleware import HumanInTheLoopMiddleware
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, AIMessageChunk
 from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
+from langchain_core.runnables import RunnableLambda
 from langchain_core.tools import tool
 from langgraph import func
 from langgraph.config import get_config
-from langgraph.graph import START, StateGraph
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.prebuilt import ToolNode
 from langgraph.pregel import _runner
 from langgraph.types import interrupt
 
@@ -293,6 +295,18 @@ def test_the_next_turn_learns_what_an_open_call_has_done(muster_world: World) ->
         unapproved, failed, _ = (it["content"] for it in muster_world.result(task)["messages"] if it["type"] == "tool")
     assert "has had no effect" in unapproved
     assert "refund({}) returned: receipt 7" in failed
+
+
+def test_a_tool_node_may_have_fallbacks(muster_world: World) -> None:
+    def breaks() -> None:
+        """Fails."""
+        raise ValueError("broken")
+
+    tools = ToolNode([pay, breaks]).with_fallbacks([RunnableLambda(lambda _: {"messages": [("ai", "Sorry")]})])
+    calls: Any = [{"name": name, "args": {}, "id": name} for name in ("pay", "breaks")]
+    with deployed(StateGraph(MessagesState).add_node("tools", tools).add_edge(START, "tools")):
+        task = muster_world.client.submit("graph", {"messages": [{"role": "ai", "content": "", "tool_calls": calls}]})
+        assert (muster_world.result(task)["messages"][-1]["content"], did) == ("Sorry", ["pay"])
 
 
 def test_no_node_runs_if_langgraph_bypasses_a_hook(muster_world: World, monkeypatch: pytest.MonkeyPatch) -> None:

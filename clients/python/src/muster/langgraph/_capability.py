@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from langchain_core.runnables import RunnableConfig
+from langchain_core.runnables import RunnableConfig, RunnableWithFallbacks
 from langgraph.channels import UntrackedValue
 from langgraph.channels.transcript import TranscriptChannel
 from langgraph.checkpoint.base import BaseCheckpointSaver
@@ -141,4 +141,11 @@ def _roots_of(graph: Pregel[Any, Any, Any, Any]) -> list[object]:
     graphs = [graph, *(inner for _, inner in graph.get_subgraphs(recurse=True) if isinstance(inner, Pregel))]
     schemas = [schema for each in graphs for schema in getattr(getattr(each, "builder", None), "schemas", ())]
     nodes = [node.bound for each in graphs for node in each.nodes.values()]
-    return [*schemas, *filter(None, (getattr(node, "func", None) or getattr(node, "afunc", None) for node in nodes))]
+    return [*schemas, *filter(None, map(_function_of, nodes))]
+
+
+def _function_of(node: object) -> object:
+    # It would evaluate the annotations of the function that it forwards, which fails for a ToolNode.
+    while isinstance(node, RunnableWithFallbacks):
+        node = node.runnable
+    return getattr(node, "func", None) or getattr(node, "afunc", None)

@@ -20,6 +20,10 @@ INNER = "#inner"
 """The channel of those that hold the id of a call, and the description of a finished call within it."""
 
 _MAX_TEXT = 500
+_INNER_CALLS = (
+    "These calls within it have finished. Their outside effects remain, but their changes to the agent's state, such "
+    "as files that are kept in it, were discarded:"
+)
 _NOT_CALLED = "The turn ended before this call was made. It has had no effect."
 _NO_RESULT = "The turn ended before this call returned a result. It may or may not have taken effect."
 
@@ -61,7 +65,7 @@ def _outcome(call: str, earlier: CheckpointTuple) -> str:
     ):
         return _NOT_CALLED
     inner = [value[1] for _, channel, value in earlier.pending_writes or () if channel == INNER and value[0] == call]
-    return "\n".join([f"{_NO_RESULT} These calls within it have finished:", *inner]) if inner else _NO_RESULT
+    return "\n".join([_NO_RESULT, _INNER_CALLS, *inner]) if inner else _NO_RESULT
 
 
 def _open_calls(messages: object) -> list[Any]:
