@@ -9,10 +9,11 @@ import type { CallResult } from './call.js';
 import { type Exact, fromExact } from './exact.js';
 import type { Outcome } from './tool-run.js';
 
+// The user sees only the first line.
 const STILL_RUNNING =
-  'The tool was not called, because its call for an earlier message is still running. Do not call it again now. A later message will have its result.';
+  'The tool was not called, because its call for an earlier message is still running.\nDo not call it again now. A later message will have its result.';
 const ALREADY_RUN =
-  'The tool was not called, because it has already run for this message. Call it again only for additional work.';
+  'The tool was not called, because it has already run for this message.\nCall it again only for additional work.';
 
 export interface Earlier {
   readonly work?: KeptWork | undefined;

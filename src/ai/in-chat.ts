@@ -1,9 +1,13 @@
 // Finds the turn of a chat to whose tree a task belongs.
+
 import type { Attempt } from '../agent/attempt/attempt.js';
 import type { Context } from '../agent/attempt/context.js';
 import { throughOutages } from '../agent/durable/outage.js';
 import type { Turn } from '../features/conversations/contract.js';
+import { HISTORY_STEP } from '../features/conversations/kept-work.js';
 import { conversationOfTask } from '../features/tasks/replay/position.js';
+import { loadedEntry, progressOfTask } from '../features/workflows/tool-calls.js';
+import { type Earlier, EarlierWork } from './earlier-work.js';
 
 /** Undefined outside a chat. */
 export const conversationOf = (context: Context): string | undefined =>
@@ -16,4 +20,17 @@ export async function turnOf(context: Context): Promise<Turn | undefined> {
   const { instance } = context.client;
   const { root } = context as Attempt;
   return throughOutages(instance, context.signal, () => instance.ports.conversations.turnOf(conversation, root));
+}
+
+/** For a sub-agent of a regenerated answer. It reads the turn's first step, which is the same in every replay. */
+export async function earlierWorkOf(context: Context): Promise<EarlierWork | undefined> {
+  const turn = await turnOf(context);
+  if (turn?.submission.isRegenerated !== true) return undefined;
+  const { instance, marks } = context.client;
+  const recalled = await throughOutages(instance, context.signal, async () => {
+    const entry = (await progressOfTask(instance, turn.task))?.steps.get(HISTORY_STEP);
+    return entry && loadedEntry(instance, entry);
+  });
+  const { work, running }: Earlier = Object(recalled?.output);
+  return new EarlierWork({ work, running }, marks.defaults.guardsRewordedCalls);
 }

@@ -57,6 +57,7 @@ export class Pipe implements RunWatcher {
   readonly #calls = new Map<unknown, Call | undefined>();
   /** Those whose input has come out. */
   readonly #complete = new Set<string>();
+  readonly #keptFromPage = new Set<string>();
   readonly #blocks = new Map<string, Block>();
   /** Called after each chunk. */
   readonly #listeners = new Set<() => void>();
@@ -164,6 +165,11 @@ export class Pipe implements RunWatcher {
     return this.#steps.holding(reached);
   }
 
+  /** The page passes each call to `onToolCall`, unless it is marked as the provider's until its result arrives. */
+  keepFromPage(streamId: string): void {
+    this.#keptFromPage.add(streamId);
+  }
+
   hasShown(streamId: string): boolean {
     return this.#complete.has(streamId);
   }
@@ -218,7 +224,7 @@ export class Pipe implements RunWatcher {
     const isFirst = (phase ?? input) === 'start' || !this.#blocks.has(key);
     if (input !== undefined && isFirst) this.#identify(given);
     const call = this.#calls.get(given.toolCallId);
-    const chunk = call === undefined ? given : { ...given, toolCallId: call.streamId };
+    const chunk = call === undefined ? given : this.#ofCall(given, call);
     const position = kind === undefined ? call?.position : this.#positions.get(given.id);
     if (this.#emitted.has(position!) && input === undefined) return;
     if (kind === undefined && input === undefined) return this.#single(chunk, call);
@@ -243,6 +249,11 @@ export class Pipe implements RunWatcher {
     if (!isLast) return;
     this.#endBlock(key);
     if (call !== undefined) this.#complete.add(call.streamId);
+  }
+
+  #ofCall(chunk: Part, { streamId }: Call): Part {
+    const mark = this.#keptFromPage.has(streamId) && { providerExecuted: chunk.type === 'tool-input-available' };
+    return { ...chunk, toolCallId: streamId, ...mark };
   }
 
   /** A deployment may have made a call invalid whose input is already shown. */

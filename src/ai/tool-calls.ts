@@ -12,6 +12,7 @@ import { Corrections } from './corrections.js';
 import type { EarlierWork } from './earlier-work.js';
 import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
+import { earlierWorkOf } from './in-chat.js';
 import type { ModelRecord } from './model.js';
 import { PageWait } from './page-wait.js';
 import type { Pipe } from './pipe.js';
@@ -70,6 +71,7 @@ export class ToolCalls {
   /** Set in the turn of a chat. */
   earlier: EarlierWork | undefined;
   waitsForPage = false;
+  #ofTurn: Promise<EarlierWork | undefined> | undefined;
   readonly #steps: Steps;
   readonly #records: Records;
   readonly #open = new Set<Open>();
@@ -120,16 +122,32 @@ export class ToolCalls {
     this.#open.add({ turn, calls, promptLength: prompt.length, scope: this.#steps.scope(), isPast });
   }
 
+  /** For any task in the tree of a chat's turn. */
+  async earlierInTree(): Promise<EarlierWork | undefined> {
+    if (this.earlier !== undefined) return this.earlier;
+    this.#ofTurn ??= this.#steps.holding(earlierWorkOf(this.#steps.context)).catch(this.#steps.abort);
+    return this.#ofTurn;
+  }
+
   #addPageWait(position: string, calls: readonly Pending[], pipe: Pipe): void {
-    const streamed = calls.map(({ streamId, offer }) => ({ id: streamId!, isForPage: offer?.isForPage === true }));
+    // The page runs a call as soon as it sees it, so a repeated one must be recognized before that.
+    for (const call of calls.filter(({ offer }) => offer?.isForPage)) {
+      const { part, round, streamId } = call;
+      call.replacement = this.earlier!.takeCall({ name: part.toolName, input: parsedInput(part) }, round);
+      if (call.replacement !== undefined) pipe.keepFromPage(streamId!);
+    }
+    const streamed = calls.map(({ streamId, offer, replacement }) => ({
+      id: streamId!,
+      isForPage: offer?.isForPage === true && replacement === undefined,
+    }));
     const wait = new PageWait(this.#steps, pipe, position, streamed);
     for (const call of calls) if (wait.includes(call.streamId!)) call.page = wait;
     wait.replayIfClosed().catch(this.#steps.abort);
   }
 
-  /** Whether the SDK is about to process a call of this tool that waits for the page. */
+  /** Whether the SDK is about to process a call of this tool that is meant for the page. */
   hasPageCall(offer: Offer): boolean {
-    return [...this.#pending].some((call) => call.offer === offer && call.page !== undefined);
+    return [...this.#pending].some((call) => call.offer === offer && (call.page ?? call.replacement) !== undefined);
   }
 
   /** Finds the answer that a request continues, and corrects its prompt. Call it after Steps.recorded(). */
@@ -147,7 +165,7 @@ export class ToolCalls {
     return best(
       [...this.#pending].filter(({ part, stages }) => part.toolCallId === toolCallId && !(stage && stages.has(stage))),
       (call) => call.offer === offer,
-      ({ page }) => page !== undefined,
+      ({ page, replacement }) => (page ?? replacement) !== undefined,
       ({ part }) => part.toolName === name,
       ({ part }) => hasInput(part, input),
       ({ asked }) => asked === userTextDigest(messages),

@@ -111,6 +111,8 @@ export interface Requested {
   readonly needsApproval?: boolean;
   /** Set if the page of a chat runs the call. */
   page?: PageWait;
+  /** Set instead if the page has run it before. */
+  replacement?: (() => unknown) | undefined;
 }
 
 export type Outcome = Pick<ToolRecord, 'output' | 'told'>;
@@ -138,7 +140,7 @@ function editsOf(input: unknown, data: unknown): string | undefined {
   return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
-type Shared = Pick<ToolCalls, 'corrections' | 'earlier'>;
+type Shared = Pick<ToolCalls, 'corrections' | 'earlierInTree'>;
 
 export class ToolRun {
   readonly #steps: Steps;
@@ -191,7 +193,7 @@ export class ToolRun {
         const input = await this.#input(definition.tool, parsed);
         const { round, page, streamId } = this.#call;
         let { abortSignal } = options;
-        let replacement = this.#earlierCall();
+        let replacement = conversationOf(steps.context) ? await this.#earlierCall() : undefined;
         if (page !== undefined)
           abortSignal = await afterWait(steps, round, abortSignal, async () => {
             const result = await page.resultOf(streamId!);
@@ -214,10 +216,11 @@ export class ToolRun {
   }
 
   /** The code that replaces the tool, if an earlier turn of a chat has made this call. */
-  #earlierCall(): (() => unknown) | undefined {
-    const { part, round } = this.#call;
+  async #earlierCall(): Promise<(() => unknown) | undefined> {
+    const { part, round, page, replacement } = this.#call;
+    if ((page ?? replacement) !== undefined) return replacement;
     const called = part ? { name: this.#name, input: parsedInput(part) } : { name: this.step('tool') };
-    return this.#shared.earlier?.takeCall(called, round);
+    return (await this.#shared.earlierInTree())?.takeCall(called, round);
   }
 
   /** What the model was told about a call that has ended. */

@@ -43,8 +43,14 @@ export function durableTools(
   };
   for (const [name, tool] of Object.entries<Tool>(tools)) {
     if (tool.execute !== undefined) add(name, { tool });
-    else if (calls.waitsForPage && tool.type !== 'provider' && !tool.needsApproval)
+    else if (calls.waitsForPage && tool.type !== 'provider') {
+      if (tool.needsApproval)
+        throw InvalidInput(
+          `Tool '${name}'`,
+          "the browser would run it before its approval. Give it an execute(), or remove 'needsApproval' and ask in the page",
+        );
       set.tools[name] = forPage(calls, wrap(steps, calls, set, name, { tool }));
+    }
   }
   for (const capability of capabilities.map(namedBy)) {
     const { name } = capability;

@@ -31,6 +31,15 @@ const drafting: Answering = ({ messages, ai }) => {
   });
 };
 
+/** The browser runs its tool. */
+const seating: Answering = ({ ai }) => {
+  const model = scriptedModel(({ toolResults: [result] }) =>
+    result ? `Seat ${result.output}` : { toolCalls: [{ name: 'seat', input: {} }] },
+  );
+  const tools = ai.tools({ seat: tool({ inputSchema: z.object({}), outputSchema: z.string() }) });
+  return streamText({ model: ai.model(model), tools, prompt: 'Choose.', stopWhen: stepCountIs(2) });
+};
+
 describeWithPostgres('after Redis has lost everything', () => {
   const effects: string[] = [];
   const tabs = new Map<string, Tab>();
@@ -57,9 +66,10 @@ describeWithPostgres('after Redis has lost everything', () => {
     const { offers } = shop({ onEffect: (effect) => effects.push(effect) });
     await w.manager();
     await w.join('desk', [...offers, chat('notes', drafting), slow], { concurrency: 16 });
+    await w.join('seating', [chat('seat', seating)], { defaults: '0.3' });
     const leaving = await w.join('leaving', [chat('left', drafting)]);
     handlerOf = (id) =>
-      chatHandler(['notes', 'slow', 'left'].includes(id) ? id : 'support', {
+      chatHandler(['notes', 'slow', 'left', 'seat'].includes(id) ? id : 'support', {
         client: w.client,
         authorize: () => ({ user: 'ann', mayDecide: () => !queued.includes(id) }),
       });
@@ -86,8 +96,9 @@ describeWithPostgres('after Redis has lost everything', () => {
     };
     const begin = async (id: string, text: string) => {
       const tab = tabs.set(id, open(id)).get(id)!;
-      void tab.say(text);
+      const answered = tab.say(text);
       if (id === 'slow') return tab.shows(text, /one/);
+      if (id === 'seat') return answered;
       const { task } = await tab.asked();
       await eventually(
         () => w.client.task(task),
@@ -106,6 +117,7 @@ describeWithPostgres('after Redis has lost everything', () => {
       begin('notes', 'write'),
       begin('left', 'write'),
       begin('slow', 'count'),
+      begin('seat', 'choose'),
       ...queued.map((id) => begin(id, `refund ${id}`)),
     ]);
     const { task } = await tabs.get('left')!.asked();
@@ -138,6 +150,15 @@ describeWithPostgres('after Redis has lost everything', () => {
     await decide(tab);
     const calls = 'tool-draft output-available | tool-send output-available';
     await tab.shows('write', `data-omitted | ${calls} | data-approval approved | Sent.`);
+  });
+
+  it("continues a turn that waits for a browser's tool", async () => {
+    const tab = tabs.get('seat')!;
+    await tab.shows('choose', 'tool-seat input-available');
+    const { toolCallId } = Object(tab.chat.messages[1]!.parts.at(-1));
+    await tab.chat.addToolOutput({ tool: 'seat', toolCallId, output: '1A' });
+    await tab.chat.sendMessage();
+    await tab.shows('choose', 'tool-seat output-available | Seat 1A');
   });
 
   it('completes an answer that the model was writing', async () => {

@@ -1,11 +1,14 @@
 // Invariant: neither Regenerate nor a message after Stop repeats an effect.
+
 import { convertToModelMessages, generateText, stepCountIs, streamText, tool } from 'ai';
 import fc from 'fast-check';
 import { capability, workflow } from 'muster';
+import { durable } from 'muster/ai';
 import { type ChatTurn, chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 import { withChat } from './manual.js';
+import { openTab } from './tab.js';
 
 const KINDS = ['step', 'task', 'all', 'once', 'subtask', 'loop', 'sub-agent', 'direct call', 'checked draft'] as const;
 type Kind = (typeof KINDS)[number];
@@ -97,6 +100,7 @@ it('does not repeat a call that the first step of an answer forces', async () =>
   await withChat([desk], '0.3', async ({ world, page }) => {
     await world.until(page.say('hi'));
     for (const _ of [1, 2]) await world.until(page.chat.regenerate());
+    expect(JSON.stringify(page.chat.messages)).toContain('has already run for this message."');
   });
   expect(effects).toEqual(['room']);
 });
@@ -153,7 +157,64 @@ it('keeps a call that the provider has made to an MCP server', async () => {
   ]);
 });
 
+describe('a tool of the browser', () => {
+  const deskWith = (needsApproval: boolean) =>
+    chat('desk', ({ ai, flow }) => {
+      const tools = ai.tools({ sign: tool({ inputSchema, outputSchema: z.string(), needsApproval }) });
+      return streamText({ model: ai.model(caller()), tools, prompt: flow.id, stopWhen });
+    });
+
+  it('does not run again if the model of a regenerated answer asks for it', async () => {
+    await withChat([deskWith(false)], '0.3', async ({ world, handler }) => {
+      const calls: string[] = [];
+      const page = openTab(handler, {
+        follows: false,
+        onToolCall: ({ toolCall }) => void calls.push(toolCall.toolCallId),
+      });
+      await world.until(page.say('hi'));
+      await page.chat.addToolOutput({ tool: 'sign', toolCallId: calls[0]!, output: 'signed' });
+      await world.until(page.chat.sendMessage());
+      await world.until(page.chat.regenerate());
+      expect(calls).toHaveLength(1);
+      expect(page.lines()[1]).toMatch(/^tool-sign output-available \| tool-sign output-error \| \w+#/);
+    });
+  });
+
+  it('is refused if it needs approval', async () => {
+    await withChat([deskWith(true)], '0.3', async ({ world, page }) => {
+      await world.until(page.say('hi'));
+      expect((await world.client.tasks())[0]!.error?.message).toContain('before its approval');
+    });
+  });
+});
+
 describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults) => {
+  it('gives a new sub-agent the results of the one that was stopped', async () => {
+    const { effects, book } = office();
+    const model = scriptedModel(({ tools, toolResults }) => {
+      const name = tools[toolResults.length];
+      return name === undefined ? 'Done' : { toolCalls: [{ name, input: { what: name } }] };
+    });
+    const hotel = workflow(capability('hotel', { input: inputSchema }), async (_, flow) => {
+      const ai = durable(flow);
+      const tools = ai.tools({ book, pay: book }, { approve: ['pay'] });
+      return (await generateText({ model: ai.model(model), tools, prompt: flow.id, stopWhen })).text;
+    });
+    const desk = chat('desk', ({ ai, flow }) =>
+      streamText({ model: ai.model(model), tools: ai.tools({}, { capabilities: [hotel] }), prompt: flow.id, stopWhen }),
+    );
+    await withChat([desk, hotel], defaults, async ({ world, page, until }) => {
+      const stopped = page.say('hi');
+      await until(() => page.approvals().length > 0);
+      await world.until(Promise.all([page.transport.stop(), stopped]));
+      const answered = page.chat.regenerate();
+      await until(() => page.approvals().length > 0);
+      await world.advance(5000);
+      await world.until(Promise.all([page.transport.approve(page.approvals()[0]!), answered]));
+    });
+    expect(effects).toEqual(['book', 'pay']);
+  });
+
   it('gives an interrupted step the same idempotency key', async () => {
     const keys: string[] = [];
     const desk = chat('desk', async ({ ai, flow }) => {

@@ -7,7 +7,7 @@ import type { Instance } from '../instance.js';
 import { compact } from '../output/web/builder.js';
 import { isOpenCall } from '../output/web/closing.js';
 import { isInternal, type Numbered, type Progress, type StepEntry } from '../workflows/history.js';
-import { loadedEntry, type RecordedCall } from '../workflows/tool-calls.js';
+import { loadedEntry, type RecordedCall, withInner } from '../workflows/tool-calls.js';
 import type { ChatMessage, KeptCall, KeptStep, KeptWork, TurnState } from './contract.js';
 
 /** The first and the last step of every turn. */
@@ -47,10 +47,15 @@ export async function keptWork(
   const isInterrupted = state !== 'completed' && end === Number.POSITIVE_INFINITY;
   const kept = compact({
     steps: merged(before.steps, steps.map(keptStep))?.filter(lasts),
-    calls: merged(
-      before.calls,
-      calls.map((entry) => keptCall(entry, turn)),
-    ),
+    calls: merged(before.calls, [
+      ...calls.map((entry) =>
+        keptCall(
+          entry,
+          turn.calls.find(({ step }) => step === entry.name),
+        ),
+      ),
+      ...innerCalls(turn),
+    ]),
     responses: merged(before.responses, responses.map(keptResponse)),
     keysOf: isInterrupted ? (before.keysOf ?? task) : undefined,
   });
@@ -85,12 +90,15 @@ function beginOfAnswer({ state, answer, progress }: EndedTurn, entries: readonly
 
 const isAside = ({ output }: Entry): boolean => Object(output).aside === true;
 
-const keptStep = ({ name, output, types, undo }: Entry): KeptStep => compact({ name, output, types, undo });
+const keptStep = ({ name, output, types, undo }: StepEntry): KeptStep => compact({ name, output, types, undo });
 
 const keptResponse = (entry: Entry): KeptStep => ({ ...keptStep(entry), name: Object(entry.output).prompt.request });
 
-function keptCall(entry: Entry, { calls }: EndedTurn): KeptCall {
-  const call = calls.find(({ step }) => step === entry.name);
+/** The finished calls of the sub-agents that have not returned. A new sub-agent would begin with them again. */
+const innerCalls = ({ calls }: EndedTurn): KeptCall[] =>
+  withInner(calls.flatMap(({ inner }) => inner)).flatMap((call) => (call.entry ? keptCall(call.entry, call) : []));
+
+function keptCall(entry: StepEntry, call: RecordedCall | undefined): KeptCall {
   return compact({
     ...keptStep(entry),
     name: call?.name ?? entry.name,

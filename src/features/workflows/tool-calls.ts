@@ -27,6 +27,8 @@ export interface Outcome {
   readonly output?: unknown;
   /** The result of the tool's toModelOutput(), or null if it has none. Undefined: no model may see `output`. */
   readonly told?: unknown;
+  /** The step that has recorded the result. */
+  readonly entry?: StepEntry;
   readonly error?: ErrorRecord | undefined;
   /** The task that performs the call. */
   readonly subtask?: string | undefined;
@@ -127,7 +129,7 @@ class CallReader {
       const loaded = await loadedEntry(this.#instance, entry);
       if (loaded.output_blob !== undefined) return { state: 'returned', inner: [] };
       const { output, told } = entry.kind === 'task' ? { output: loaded.output, told: null } : Object(loaded.output);
-      return { state: 'returned', output, told, inner: [] };
+      return { state: 'returned', output, told, entry: loaded, inner: [] };
     }
     if (subtask !== undefined) return this.#outcomeOfTask(subtask, entry?.error);
     const inner = await this.callsIn(step);

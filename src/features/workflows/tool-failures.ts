@@ -19,6 +19,9 @@ export interface ToolFailure {
 
 /** The one projection of a tool's error in a chat. */
 export function toolFailureOf(error: ErrorRecord): ToolFailure {
+  // Muster or the page has worded this error. Its further lines are for the model.
+  if (error.code === 'TOOL_FAILED')
+    return { isInternal: true, forUser: error.message.split('\n')[0]!, forModel: error.message };
   const chain: ErrorRecord[] = [];
   for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause) chain.push(at);
   if (!chain.some(({ code }) => INTERNAL.test(code)))
