@@ -270,6 +270,20 @@ def test_the_result_of_a_tool_keeps_its_class(muster_world: World) -> None:
     assert outcome_of(muster_world, work, "0.3") == "Coupon(percent=5)"
 
 
+def test_an_output_stays_an_object_of_deps(muster_world: World) -> None:
+    async def choose(run: RunContext[Cart], item: str) -> list[int]:
+        return run.deps.prices
+
+    async def work(flow: Flow) -> Any:
+        cart = Cart()
+        result = await clerk_with([], output_type=choose).run("Choose.", deps=cart)
+        await flow.approve("ship")
+        result.output.append(50)
+        return cart.prices
+
+    assert outcome_of(muster_world, work) == [50]
+
+
 SESSIONS: dict[str, Any] = {}
 
 

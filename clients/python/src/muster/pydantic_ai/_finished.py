@@ -63,7 +63,7 @@ class WholeRun:
         if all(self._history.precedes(name, step) for name in run.roles if name != step):
             # The result that was just computed has the classes of the current code.
             with suppress(InvalidInput):
-                recorded = read_result(stored["value"], self._given, run.near)
+                recorded = self._restored(stored)
                 result.output = recorded.output
                 result.all_messages()[:] = recorded.all_messages()
         return result
@@ -75,7 +75,14 @@ class WholeRun:
         begun = [name for name, each in self._steps.begun.items() if run in each.variables.get(_within, ())]
         is_closed = may_skip and run.roles.keys() >= set(begun) and not run.has_other_effects()
         passed = [[role, self._command_of(name)] for name, role in run.roles.items()] if is_closed else []
-        await run.mark(step, value=value, prompt={"steps": json.dumps(passed)})
+        is_in_state = run.output_state.get("output") is result.output
+        await run.mark(step, value=value, is_in_state=is_in_state, prompt={"steps": json.dumps(passed)})
+
+    def _restored(self, stored: Json) -> AgentRunResult[Any]:
+        result = read_result(stored["value"], self._given, self._run.near)
+        if stored["is_in_state"]:
+            result.output = self._run.output_state.get("output", result.output)
+        return result
 
     def _command_of(self, name: str) -> Json:
         """An approval counts only for the same question."""
@@ -95,7 +102,7 @@ class WholeRun:
     async def _skip(self, conversation: str, passed: list[Any]) -> AgentRunResult[Any]:
         await self._run.pass_steps(passed)
         stored = await self._run.mark(_result_step(conversation))
-        result = read_result(stored["value"], self._given, self._run.near)
+        result = self._restored(stored)
         # capture_run_messages() returns this list.
         self._messages[:] = result.all_messages()
         return result

@@ -18,7 +18,7 @@ from pydantic_ai.output import OutputContext
 from .._codec import decode, encode, encode_refusal
 from .._steps import Json
 from ..errors import InvalidInput, UnrecordableResult
-from ._containers import Parts
+from ._containers import Parts, containers_in, parts_of
 from ._conversations import Conversations
 from ._history import BOOKKEEPING, prompt_changed
 
@@ -34,7 +34,7 @@ class Output:
 
     conversations: Conversations
     state: Parts
-    """The objects that its code may change."""
+    """The objects that its code may change. An output that refers to `deps` joins them, which keeps the references."""
     near: list[object]
     place: str
     context: OutputContext
@@ -44,12 +44,13 @@ class Output:
     async def settle(self, proposed: Any, process: Callable[[Any], Awaitable[Any]]) -> Any:
         alone, with_steps = (f"{BOOKKEEPING}{kind} {self.place}" for kind in ("output", "result"))
         deps = self.conversations.deps
+        self.state.pop("output", None)
         if self._has(alone) and (stored := await self._store(alone, {})):
             deps.require_recorded(alone, stored)
             deps.expect(alone, self.state)
             deps.repeat(alone)
             try:
-                return self._restored(stored)
+                return self.state.get("output", self._restored(stored))
             except InvalidInput as error:
                 if self.context.has_function:
                     raise prompt_changed(alone, str(error)) from error
@@ -61,12 +62,15 @@ class Output:
             with deps.watching(alone, self.state, is_tool=False) as changed:
                 try:
                     result = await process(proposed)
+                    if self._refers_to_deps(result):
+                        self.state["output"] = result
                 except _REJECTIONS as error:
                     rejection = error
         finally:
             _within.reset(token)
 
         if self._has(with_steps):
+            self.state.pop("output", None)
             # Changed classes may no longer fit the record.
             with suppress(InvalidInput):
                 if stored := await self._store(with_steps, {}):
@@ -82,6 +86,10 @@ class Output:
         if rejection is not None:
             raise rejection
         return result
+
+    def _refers_to_deps(self, result: object) -> bool:
+        own = self.conversations.deps.read({"deps": self.state["deps"]})
+        return any(key in own and type(each.value) is not tuple for key, each in containers_in(result, parts_of).items())
 
     def _has(self, step: str) -> bool:
         return self.conversations.history.has_ended(step)

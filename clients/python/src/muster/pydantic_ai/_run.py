@@ -112,7 +112,7 @@ class Run:
         """What leads to the classes of its output."""
         self._state = {"deps": ctx.deps, "metadata": ctx.metadata}
         # Release 0.2 repeated this code in every replay, so programs may rely on the variables that it sets.
-        self._output_state = {**self._state, "output_type": call.output_type, "validators": call.validators}
+        self.output_state = {**self._state, "output_type": call.output_type, "validators": call.validators}
         self._hooks: HookChanges | None = None
         self._is_streamed = False
         self._options = options
@@ -142,7 +142,7 @@ class Run:
         deps = self._conversations.deps
         for role, command in steps:
             self._declare(command["name"], role)
-            deps.expect(command["name"], self._output_state)
+            deps.expect(command["name"], self.output_state)
 
         async def replay(command: Json) -> None:
             await self._steps.begin(command)
@@ -243,7 +243,7 @@ class Run:
         counted = f"output {self._position}"
         self._counts[counted] += 1
         place = f"{self._position}/{self._counts[counted]}"
-        output = Output(self._conversations, self._output_state, self.near, place, context, self.mark)
+        output = Output(self._conversations, self.output_state, self.near, place, context, self.mark)
         with self._recording_changes():
             return await output.settle(proposed, process)
 
