@@ -284,6 +284,21 @@ def test_an_output_stays_an_object_of_deps(muster_world: World) -> None:
     assert outcome_of(muster_world, work) == [50]
 
 
+def test_a_tool_whose_error_is_caught_keeps_its_changes(muster_world: World) -> None:
+    async def charge(run: RunContext[Cart]) -> None:
+        run.deps.prices.append(42)
+        raise KeyError("receipt")
+
+    async def work(flow: Flow) -> Any:
+        cart = Cart()
+        with pytest.raises(KeyError):
+            await clerk_with([[("charge", {})]], charge).run("Buy.", deps=cart)
+        await flow.approve("ship")
+        return cart.prices
+
+    assert outcome_of(muster_world, work) == [42]
+
+
 SESSIONS: dict[str, Any] = {}
 
 

@@ -537,7 +537,7 @@ class Steps:
         end = {
             "as": "threw",
             "failure": failure,
-            "failed": [name for name, step in self.begun.items() if _has_failed(step)],
+            "failed": [name for name, step in self.begun.items() if has_failed(step)],
             "causes": [*causes, *self._timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
@@ -559,5 +559,5 @@ def _usable(made_up: Json, step: Step) -> Json:
     return {**made_up, "output": Placeholder()}
 
 
-def _has_failed(step: Step) -> bool:
+def has_failed(step: Step) -> bool:
     return step.completion.done() and "error" in step.completion.result()

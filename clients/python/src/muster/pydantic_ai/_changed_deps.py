@@ -18,6 +18,9 @@ from ._edits import Change, EditReader, EditWriter, change_of, text_of
 from ._history import History, prompt_changed
 from ._sharing import is_replaced, mark_of, shared_among
 
+_ATTRIBUTE = "muster_changes"
+_MAX_IN_ERROR = 32_000
+
 
 class ChangedDeps:
     """For one attempt, since runs may have objects in common. A `root` has the watched objects by name."""
@@ -37,6 +40,8 @@ class ChangedDeps:
         self._running: dict[str, Parts] = {}
         self._unrecorded: set[str] = set()
         """The tools whose changes another step may record, although they can run again."""
+        self._failed: set[str] = set()
+        """The tools that have raised in this attempt."""
         self._judged: dict[int, object] = {}
         self._shared: set[int] = set()
 
@@ -64,9 +69,9 @@ class ChangedDeps:
         fields: Json = {}
         try:
             yield fields
-        except BaseException:
-            if not self._changes_in(containers_in(root, self._known_parts)):
-                self._unrecorded.discard(step)
+        except Exception as error:
+            if is_tool:
+                self._attach(step, root, error)
             raise
         finally:
             self._running.pop(step, None)
@@ -74,6 +79,35 @@ class ChangedDeps:
         if record := self._record(step, root):
             # The outline of a history has this field of each result.
             fields["prompt"] = {"changes": json.dumps(record)}
+
+    def _attach(self, step: str, root: Parts, error: Exception) -> None:
+        """The changes of a failed tool are stored in its error, so they count only if the failure does."""
+        self._failed.add(step)
+        vars(error).pop(_ATTRIBUTE, None)
+        known = self._known
+        record = self._record(step, root)
+        # The records of parallel steps must not depend on this one.
+        self._known = known
+        if record is None:
+            self._unrecorded.discard(step)
+            return
+        if len(json.dumps(record)) > _MAX_IN_ERROR:
+            record = {"number": record["number"], "beside": [], "problems": ["they are too large for its error"]}
+        vars(error)[_ATTRIBUTE] = json.dumps(record)
+
+    def repeat_failed(self, step: str, root: Parts, error: Exception) -> None:
+        """Like repeat(), for the error of a step."""
+        text = vars(error).pop(_ATTRIBUTE, None)
+        if text is None or step in self._failed:
+            return
+        record = json.loads(text)
+        later = (name for name, each in self._records.items() if each["number"] > record["number"])
+        including = next((name for name in later if step in self._records[name]["beside"]), None)
+        if including not in self._steps.begun:
+            including = step
+            self._records[step] = record
+            self.expect(step, root)
+        self.repeat(including)
 
     def require_recorded(self, step: str, result: Json) -> None:
         """Call this with the stored result of a step, whose effect is then not repeated."""

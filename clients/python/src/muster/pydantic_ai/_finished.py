@@ -13,7 +13,7 @@ from typing import Any
 from pydantic_ai import RunContext
 from pydantic_ai.agent import AgentRunResult
 
-from .._steps import Json
+from .._steps import Json, has_failed
 from ..errors import InvalidInput
 from ._conversations import Conversations
 from ._history import BOOKKEEPING
@@ -73,7 +73,8 @@ class WholeRun:
         if (value := write_result(result, self._given, run.near)) is None:
             return
         begun = [name for name, each in self._steps.begun.items() if run in each.variables.get(_within, ())]
-        is_closed = may_skip and run.roles.keys() >= set(begun) and not run.has_other_effects()
+        has_failure = any(has_failed(self._steps.begun[name]) for name in run.roles)
+        is_closed = may_skip and not has_failure and run.roles.keys() >= set(begun) and not run.has_other_effects()
         passed = [[role, self._command_of(name)] for name, role in run.roles.items()] if is_closed else []
         is_in_state = run.output_state.get("output") is result.output
         await run.mark(step, value=value, is_in_state=is_in_state, prompt={"steps": json.dumps(passed)})

@@ -89,7 +89,9 @@ class Output:
 
     def _refers_to_deps(self, result: object) -> bool:
         own = self.conversations.deps.read({"deps": self.state["deps"]})
-        return any(key in own and type(each.value) is not tuple for key, each in containers_in(result, parts_of).items())
+        return any(
+            key in own and type(each.value) is not tuple for key, each in containers_in(result, parts_of).items()
+        )
 
     def _has(self, step: str) -> bool:
         return self.conversations.history.has_ended(step)

@@ -356,7 +356,11 @@ class Run:
 
         with self._recording_changes():
             deps.expect(name, self._state)
-            record = await self._step(name, role, watched, **fields)
+            try:
+                record = await self._step(name, role, watched, **fields)
+            except Exception as error:
+                deps.repeat_failed(name, self._state, error)
+                raise
             deps.require_recorded(name, record)
             deps.repeat(name)
         return record
