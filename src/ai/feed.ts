@@ -32,9 +32,9 @@ export class Feed {
   /** The length of the answer's content so far. */
   #length = 0;
 
-  constructor(pipe: Pipe, { instance, marks }: Client) {
+  constructor(pipe: Pipe, { instance, marks }: Client, joinsDeltas = marks.defaults.joinsDeltas) {
     this.#pipe = pipe;
-    if (marks.defaults.joinsDeltas) this.#joiner = new DeltaJoiner(instance.ports.clock, (part) => this.#add(part));
+    if (joinsDeltas) this.#joiner = new DeltaJoiner(instance.ports.clock, (part) => this.#add(part));
     this.stream = new Promise((resolve) => {
       this.#resolve = resolve;
     });

@@ -49,6 +49,8 @@ export interface ModelOptions extends CallOptions {
   readonly retry?: RetryPolicy;
   /** Whether answers and tool results are emitted to the task's stream. Default: only those of streamed calls. */
   readonly emit?: boolean;
+  /** Whether ai.stream() joins deltas that arrive within 60 ms, to save CPU time. Default: true with defaults 0.3. */
+  readonly joinDeltas?: boolean;
   /**
    * With defaults 0.2 and without a key: what happens if the request of a recorded conversation has changed. 'fail', the
    * default, defers the task with PROMPT_CHANGED if a new call could repeat work. 'reuse' keeps the record at its position.
@@ -217,7 +219,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     call(request, true).then((answer) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream);
 
   async function pipedStream(request: ModelRequest, pipe: Pipe): Promise<{ stream: ReadableStream<Part> }> {
-    const feed = new Feed(pipe, context.client);
+    const feed = new Feed(pipe, context.client, options.joinDeltas);
     const failed = async (error: unknown): Promise<void> => {
       pipe.failure = { error };
       const isStopped = context.signal.aborted || request.abortSignal?.aborted;
@@ -255,7 +257,15 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
 }
 
 function checkModelOptions(options: ModelOptions): void {
-  const own = { key: true, name: true, retry: true, emit: true, changedPrompt: true, optional: true } as const;
+  const own = {
+    key: true,
+    name: true,
+    retry: true,
+    emit: true,
+    joinDeltas: true,
+    changedPrompt: true,
+    optional: true,
+  } as const;
   checkOptions('ai.model', options, { ...CALL_OPTIONS, ...own });
   const { key, name, retry, changedPrompt } = options;
   if (key !== undefined && typeof key !== 'string')

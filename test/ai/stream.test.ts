@@ -381,11 +381,11 @@ describe('a failure', () => {
 describe('deltas', () => {
   const text = Array.from({ length: 100 }, (_, n) => `word${n}`.padEnd(7)).join('');
 
-  async function deltasAt(level: '0.2' | '0.3', before: (part: number) => unknown): Promise<string[]> {
+  async function deltasAt(level: '0.2' | '0.3', before: (part: number) => unknown, options = {}): Promise<string[]> {
     const model = streaming(() => ({ text }), before);
     const turn = workflow('turn', (_, flow) => {
       const ai = durable(flow);
-      return ai.stream(() => streamText({ ...loop, model: ai.model(model) }));
+      return ai.stream(() => streamText({ ...loop, model: ai.model(model, options) }));
     });
     await offerAt(level, turn);
     const { id } = await world.client.submit('turn', {});
@@ -397,8 +397,11 @@ describe('deltas', () => {
     return deltas;
   }
 
-  it('arrive one by one at defaults 0.2', async () => {
-    expect(await deltasAt('0.2', () => delay(10))).toEqual(text.match(/.{7}/g));
+  it.each([
+    ['0.2', {}],
+    ['0.3', { joinDeltas: false }],
+  ] as const)('arrive one by one at defaults %s with %j', async (level, options) => {
+    expect(await deltasAt(level, () => delay(10), options)).toEqual(text.match(/.{7}/g));
   });
 
   it('are joined at defaults 0.3, except the first eight', async () => {
