@@ -131,12 +131,14 @@ class NotApproved extends Error {
   }
 }
 
-/** What an approver's data has that the input does not, as JSON. An unknown field may be a misspelled correction. */
-function editsOf(input: unknown, data: unknown): string | undefined {
-  if (data === undefined || data === null) return undefined;
+/** What an approver's data has that the input does not, as JSON. With `isStrict`, that includes unknown fields. */
+function editsOf(input: unknown, data: unknown, isStrict: boolean): string | undefined {
+  if (data === undefined || data === null || !(isStrict || isPlain(data))) return undefined;
   if (!isPlain(data)) return fingerprintOf(data) === fingerprintOf(input) ? undefined : JSON.stringify(data);
   const given = new Map(Object.entries(Object(input)).map(([name, value]) => [name, fingerprintOf(value)]));
-  const edits = Object.entries(data).filter(([name, value]) => given.get(name) !== fingerprintOf(value));
+  const edits = Object.entries(data).filter(
+    ([name, value]) => (isStrict || given.has(name)) && given.get(name) !== fingerprintOf(value),
+  );
   return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
@@ -313,7 +315,9 @@ export class ToolRun {
         });
     await this.#reportApproval(decision.outcome);
     if (!decision.approved) throw new NotApproved(decision, await this.#reasonFor(decision));
-    const edits = isPast ? undefined : editsOf(input, decision.data);
+    const edits = isPast
+      ? undefined
+      : editsOf(input, decision.data, steps.context.client.marks.defaults.strictApprovalData);
     if (edits !== undefined) throw new NotApproved(decision, edits);
   }
 

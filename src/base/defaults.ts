@@ -15,6 +15,7 @@ export const defaultsLevel = z.enum(LEVELS, { error: `must be the string '${LEVE
 const SINCE = {
   exactConversations: '0.3',
   exactQuestions: '0.3',
+  strictApprovalData: '0.3',
   joinsDeltas: '0.3',
   exactLiveCommit: '0.3',
   scriptsAreGaps: '0.3',

@@ -89,7 +89,7 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
   async function run({ conversation, user, tenant, data }: TurnInput, flow: Flow): Promise<unknown> {
     const { instance } = flow.context.client;
     const turn = await admit(instance, conversation, flow.id);
-    const read = (): unknown => recall(instance, conversation, turn!, window, flow.context.signal);
+    const read = (): unknown => recall(flow.context, conversation, turn!, window);
     const { modelOutputs = [], work, shown, running, ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
     const ai = durable(flow);
     continueWork(flow, { work, shown, running });

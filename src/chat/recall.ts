@@ -1,5 +1,6 @@
 // The first step of a turn: ends the work of earlier turns, and reads what they have left for this one.
 
+import type { Context } from '../agent/attempt/context.js';
 import type { ModelOutput } from '../ai/durable.js';
 import type { Earlier } from '../ai/earlier-work.js';
 import { sleep } from '../base/time/clock.js';
@@ -32,7 +33,8 @@ export interface Recalled extends Earlier {
   readonly modelOutputs?: readonly ModelOutput[];
 }
 
-export async function recall(instance: Instance, id: string, given: Turn, window: number, signal: AbortSignal) {
+export async function recall({ client, signal }: Context, id: string, given: Turn, window: number) {
+  const { instance, marks } = client;
   const { conversations } = instance.ports;
   const read = () => conversations.turns(id, { before: given.number, limit: window + 1 });
   let earlier = await read();
@@ -61,13 +63,15 @@ export async function recall(instance: Instance, id: string, given: Turn, window
       modelOutput === undefined ? [] : { id, modelOutput },
     ),
   );
-  const { work } = memoryOf(turn);
+  const { isRegenerated } = submissionOf(turn);
+  const isSecondAnswer = isRegenerated && replaced.at(-1)?.state === 'completed';
+  const work = isSecondAnswer && !marks.defaults.runsStepsOncePerMessage ? undefined : memoryOf(turn).work;
   const recalled: Recalled = {
     messages: historyOf(sent, turn, cut),
     isTruncated: sent.length < settled.length,
     ...(modelOutputs.length > 0 && { modelOutputs }),
     ...(work && { work }),
-    ...(submissionOf(turn).isRegenerated && { shown: finishedCalls(answerForModel(keptOf(turn), memoryOf(turn))) }),
+    ...(isRegenerated && { shown: finishedCalls(answerForModel(keptOf(turn), memoryOf(turn))) }),
     ...(running.length > 0 && { running }),
   };
   return recalled;

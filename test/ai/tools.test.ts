@@ -3,7 +3,7 @@ import { generateText, stepCountIs, streamText, type ToolSet } from 'ai';
 import { type Context, capability, type Offer, RateLimitedError, workflow } from 'muster';
 import { type Durable, durable, type ToolsOptions } from 'muster/ai';
 import { z } from 'zod';
-import { DAY, HOUR, offer, outcome, result, start, useManualWorld, world } from '../agent/manual-workflows.js';
+import { DAY, HOUR, offer, offerAt, outcome, result, start, useManualWorld, world } from '../agent/manual-workflows.js';
 import { type Reply, scripted, toolOf } from './scripted.js';
 import { errorText } from './version.js';
 
@@ -13,6 +13,7 @@ interface Setup {
   readonly tools: (context: Context) => ToolSet;
   readonly options?: ToolsOptions | (() => ToolsOptions);
   readonly calls: Reply;
+  readonly level?: '0.2' | '0.3';
   readonly rounds?: number;
   readonly others?: readonly Offer[];
   readonly submit?: object;
@@ -27,7 +28,7 @@ describe.each([
   ['handler', 'streamText'],
 ])('in a %s with %s', (host, how) => {
   /** The model makes the calls, and then repeats their results. The task returns that after one more replay. */
-  async function run({ tools, options, calls, rounds = 5, others = [], submit, onResult }: Setup) {
+  async function run({ tools, options, calls, rounds = 5, others = [], submit, onResult, level }: Setup) {
     const model = scripted(({ results }) => (results.length === 0 ? calls : results.join(' | ')));
     const seen: string[] = [];
     const code = async (ai: Durable, context: Context) => {
@@ -50,7 +51,7 @@ describe.each([
       host === 'workflow'
         ? workflow('act', (_, flow) => code(durable(flow), flow.context))
         : capability('act').handle((_, context) => code(durable(context), context));
-    await offer(own, ...others);
+    await offerAt(level, own, ...others);
     return { id: await start('act', {}, submit), model, seen };
   }
 
@@ -85,17 +86,21 @@ describe.each([
   });
 
   it.each([
-    [{ usd: 1 }, 0, 'a person approved it only with other input: {"usd":1}'],
-    [{ uds: 1 }, 0, 'a person approved it only with other input: {"uds":1}'],
-    [1, 0, 'a person approved it only with other input: 1'],
-    [{ usd: 5 }, 1, 'paid 1'],
-  ])('never runs a call with input that the data %j of its approver contradicts', async (data, payments, told) => {
-    const paid: unknown[] = [];
-    const { id } = await run({ tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
-    await world.until(world.client.approve(id, { data }));
-    expect(await result(id)).toContain(told);
-    expect(paid).toHaveLength(payments);
-  });
+    [{ ticket: 7 }, '0.2', 1, 'paid 1'],
+    [{ usd: 1, ticket: 7 }, '0.2', 0, 'a person approved it only with other input: {"usd":1}'],
+    [{ uds: 1 }, '0.3', 0, 'a person approved it only with other input: {"uds":1}'],
+    [1, '0.3', 0, 'a person approved it only with other input: 1'],
+    [{ usd: 5 }, '0.3', 1, 'paid 1'],
+  ] as const)(
+    'never runs a call with input that the data %j of its approver contradicts',
+    async (data, level, payments, told) => {
+      const paid: unknown[] = [];
+      const { id } = await run({ level, tools: refund(paid), options: { approve: ['refund'] }, calls: REFUND });
+      await world.until(world.client.approve(id, { data }));
+      expect(await result(id)).toContain(told);
+      expect(paid).toHaveLength(payments);
+    },
+  );
 
   it('tells the model that an approval has expired', async () => {
     const { id } = await run({

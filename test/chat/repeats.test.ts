@@ -49,7 +49,7 @@ function office() {
   return { effects, clerk: workflow(clerk, (input, flow) => flow.step('act', () => void act(input))), book, work };
 }
 
-it.each(['0.2', '0.3'] as const)('regenerates only the answer with defaults %s', async (defaults) => {
+it.each(['0.2', '0.3'] as const)('runs the steps of a regenerated answer as defaults %s specify', async (defaults) => {
   const kinds = fc.array(fc.constantFrom(...KINDS), { maxLength: 4 });
   const property = fc.asyncProperty(kinds, kinds, async (before, after) => {
     const { effects, clerk, work } = office();
@@ -69,9 +69,13 @@ it.each(['0.2', '0.3'] as const)('regenerates only the answer with defaults %s',
       for (const _ of [1, 2]) await world.until(page.chat.regenerate());
       expect(page.lines()).toEqual(['hi', 'hi#3']);
     });
-    // A program of release 0.2 may copy each answer to its own database.
-    const later = Array(defaults === '0.2' ? 3 : 1).fill(after.map((_, n) => `after ${n}`));
-    expect(effects).toEqual([...before.map((_, n) => `before ${n}`), ...later.flat()]);
+    // A program of release 0.2 may charge for each answer, or copy it to its own database.
+    const ofAnswer = [...before.map((_, n) => `before ${n}`), ...after.map((_, n) => `after ${n}`)];
+    expect(effects).toEqual(
+      Array(defaults === '0.2' ? 3 : 1)
+        .fill(ofAnswer)
+        .flat(),
+    );
   });
   await fc.assert(property, { numRuns: 6, endOnFailure: true, examples: [[[...KINDS], [...KINDS]]] });
 });
