@@ -77,6 +77,8 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     versionWatch(instance),
     ...conversationKeepers(instance),
     ...archiveServices(instance),
+    // Before the reaper, whose first pass announces the agents that died while no manager ran.
+    ...leftInboxes(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
     lockSweeper(instance),
     leftLocks(instance),
@@ -95,7 +97,6 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     // Before the gateway, which forwards the published tasks that had no queue.
     ingest(instance),
     gateway(instance, settling),
-    ...leftInboxes(instance),
     registryJournal(instance),
     ...partitionExtender(instance),
     ...(instance.ports.redis === undefined ? [] : [serverWatch(instance)]),
