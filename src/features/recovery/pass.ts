@@ -1,6 +1,6 @@
 // Runs the stages of a recovery under a lease. Each step is idempotent and the progress is stored, so another process
 // continues the pass if this one dies.
-import { repeat } from '../../base/async/service.js';
+import { inBackground, repeat } from '../../base/async/service.js';
 import type { Instance } from '../instance.js';
 import { pausesWork, STAGES } from './contract.js';
 import { RUN_STAGE } from './stages.js';
@@ -25,6 +25,9 @@ export async function runPass(deps: PassDeps): Promise<void> {
   const { id, ports, emitter } = instance;
   // First, so that a process never takes the lease if it cannot use the database, or may not write the configuration.
   const { pass, stage } = await store.checkWithDatabase(isManager);
+  // The manager's lease may be lost too. Without one, a replay would not wait for the restored dead letters.
+  if (isManager && store.known?.loss !== undefined)
+    inBackground(emitter, 'beat', ports.agents.beat(id, instance.config.MUSTER_LEASE_MS));
   if (stage === 'configuration' && partition === 0 && !isManager) await ports.configuration!.restore();
   const hold = (progress?: PassProgress): Promise<boolean> => store.hold(pass, id, LEASE_MS, progress);
   if (!(await hold())) return;

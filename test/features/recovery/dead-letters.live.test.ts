@@ -100,6 +100,7 @@ describeWithPostgres('dead letters after a loss of Redis', () => {
   it('of a workflow that the recovery has restored can be replayed', async () => {
     const task = await die('flow', 'bob');
     await lose([]);
+    expect(await w.client.instance.ports.agents.managers()).toHaveLength(1);
     isBankOpen = true;
     await letters.replay({ filter: { task } });
     await idle();
