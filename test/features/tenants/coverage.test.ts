@@ -30,7 +30,7 @@ const REDIS = {
     'orderCounter stopping probes chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
-    'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys',
+    'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
   ),
   ofTheInstallation: words(
     'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
