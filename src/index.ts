@@ -31,8 +31,9 @@ export {
 export type { Priority, PriorityInput } from './base/priority.js';
 export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions } from './client/client.js';
 export { type ConnectOptions, connect } from './client/connect.js';
-export type { CapabilityOptions } from './client/contract.js';
 export { serve } from './client/serve.js';
+export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
+export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
 export type { Artifacts } from './features/artifacts/client.js';
 export type { Artifact, ArtifactOptions } from './features/artifacts/contract.js';
 export type { BlobContent } from './features/blobs/contract.js';
@@ -81,13 +82,13 @@ export type { ReadOptions, Session, SessionOptions, Sessions } from './features/
 export type { Action, Finding, NewAction, NewFinding, SessionRecord } from './features/sessions/contract.js';
 export type { Budgets, RaiseOptions } from './features/tasks/budget/client.js';
 export type { Cancelled, CancelledTree } from './features/tasks/cancellation/sweep.js';
+export type { CapabilityOptions } from './features/tasks/capability-contract.js';
 export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './features/tasks/contract.js';
 export type { TaskTree, TreeNode, TreeTotals } from './features/tasks/tree-view/contract.js';
 export type { Untrusted } from './features/tasks/untrusted/contract.js';
 export type { LabelFilter, TaskListOptions } from './features/tasks/views/list.js';
 export type { ReadyForWork } from './features/tasks/views/ready.js';
 export type { Tenants } from './features/tenants/client.js';
-export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './features/tenants/contract.js';
 export type {
   Message,
   SendOptions,
@@ -96,8 +97,7 @@ export type {
   ThreadOptions,
   Threads,
 } from './features/threads/client.js';
-export type { VoteOptions, Votes } from './features/votes/client.js';
-export type { BallotSpec, Vote } from './features/votes/contract.js';
+export type { Votes } from './features/votes/client.js';
 export type {
   Conversation,
   ForkOptions,

@@ -8,6 +8,7 @@ const { differences } = require('./tree.cjs');
 const FOLDERS = [
   'base',
   'wire',
+  'core',
   'features',
   'telemetry',
   'manager',
@@ -45,6 +46,7 @@ const FEATURES = [
   'breakers',
   'registry',
   'access',
+  'server-users',
   'requests',
   'locks',
   'costs',
@@ -107,6 +109,17 @@ const DECLARATION =
   /^features\/(.+\/(contract|errors|events|metrics|keys)|archive\/refusal|catalog|emitter|spans)\.ts$/;
 const MEMORY_IMPLEMENTATION = /^testing\/|^features\/(tasks|admission)\/memory\/|\/memory-stores?\.ts$/;
 
+/** The core, without the files in its folders that serve modules. */
+const CORE = new RegExp(
+  `^(base|wire|core|agent|features/(${[
+    'tasks|admission|limits|schedules|output|registry|breakers|locks|budgets|costs|ledger|journal|blobs|values|events',
+    'dead-letters|formats|requests|access|pending-work|workflows|mismatches|artifacts|outcomes',
+  ].join('|')}))/`,
+);
+const NOT_CORE =
+  /^agent\/(http\/|agent\.|define)|(patterns|graph-thread|erased|stranded|model-steps|tool-(calls|failures))\.ts$/;
+const isCore = (file) => CORE.test(file) && !NOT_CORE.test(file);
+
 /** Holds the source of a sample repository in strings. */
 const SAMPLE = 'reference/demo-files.ts';
 const IMPORT =
@@ -149,11 +162,15 @@ module.exports = function lintImports(tree) {
       files.filter(isFeature).map(featureOf),
     ),
     'A file may not import from a later folder': importsWhere(
-      ({ file, target }) => folderRank(target) > folderRank(file),
+      ({ file, target }) => folderOf(file) !== 'core' && folderRank(target) > folderRank(file),
     ),
     'A feature may not import from a later feature, unless FEATURE_EXCEPTIONS lists the import': differences(
       Object.keys(FEATURE_EXCEPTIONS),
       importsWhere(importsLaterFeature),
+    ),
+    'The core may import only itself': differences(
+      ['core/ports/client.ts -> client/client.ts', 'features/breakers/counted.ts -> features/catalog.ts'],
+      importsWhere(({ file, target }) => isCore(file) && !isCore(target)),
     ),
     'Only memory implementations and src/testing/ may import the memory task store': importsWhere(
       ({ file, target }) => /^features\/(tasks|admission)\/memory\//.test(target) && !MEMORY_IMPLEMENTATION.test(file),

@@ -1,17 +1,17 @@
 // A draining agent takes no new work. It records this in the registry, so that callers and dispatchers stop choosing
 // it.
 import { reportFailure } from '../base/async/service.js';
-import type { Instance } from '../features/instance.js';
+import type { CoreInstance } from '../core/instance.js';
 import type { Intake } from './intake/intake.js';
 
 export class Draining {
   readonly #agent: string;
-  readonly #deps: { readonly instance: Instance; readonly intake: Intake };
+  readonly #deps: { readonly instance: CoreInstance; readonly intake: Intake };
   #on = false;
   /** The current state has not been stored in the registry yet. */
   #isUnstored = false;
 
-  constructor(agent: string, deps: { instance: Instance; intake: Intake }) {
+  constructor(agent: string, deps: { instance: CoreInstance; intake: Intake }) {
     this.#agent = agent;
     this.#deps = deps;
   }

@@ -18,8 +18,8 @@ import { digestOf } from '../base/json/digest.js';
 import type { StepRun } from '../features/output/segments.js';
 import { toolErrorLine } from '../features/tasks/rules/tool-errors.js';
 import { policyOf } from '../features/tasks/rules/verdict.js';
+import type { StepRole } from '../features/workflows/contract.js';
 import { Progress, type StepEntry } from '../features/workflows/history.js';
-import type { StepRole } from '../features/workflows/model-steps.js';
 import { inSameCall } from './enclosing.js';
 
 export interface Steps {

@@ -3,7 +3,7 @@ import { clip } from '../base/clip.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { formatDuration } from '../features/tasks/rules/waterfall.js';
 import { count, endSentence, list } from '../features/tasks/rules/why-snapshot.js';
-import { shownStep } from '../features/workflows/mismatch.js';
+import { shownStep } from '../features/workflows/model-steps.js';
 import type { CheckedWorkflow, CheckReport, FindingGroup, FindingKind } from './contract.js';
 import { joined, numberText, paragraph, plain, verb } from './lines.js';
 

@@ -11,7 +11,8 @@ import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { causesOf } from '../base/errors/retry-advice.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
 import { type Numbered, questionOf, type StepEntry } from '../features/workflows/history.js';
-import { type Mismatch, mismatchText, shownStep } from '../features/workflows/mismatch.js';
+import { type Mismatch, mismatchText } from '../features/workflows/mismatch.js';
+import { shownStep } from '../features/workflows/model-steps.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { CheckedWorkflow, Finding, FindingKind } from './contract.js';
 import { endOf, never, shortened } from './entries.js';
@@ -167,7 +168,7 @@ export class CheckTrial implements Case {
       const { kind, step } = mismatch;
       if (kind === 'unreached' && this.#restartsCode && this.#execution!.progress.waits.has(step)) continue;
       const outcome = kind === 'unreached' ? '' : isStrict ? ', so the workflow would be held' : ', and would run';
-      this.#add({ kind, step, message: `${mismatchText(mismatch)}${outcome}` });
+      this.#add({ kind, step, message: `${mismatchText(mismatch, shownStep)}${outcome}` });
     }
   }
 

@@ -18,8 +18,7 @@ import {
   questionOf,
   type StepEntry,
 } from '../features/workflows/history.js';
-import { shownStep } from '../features/workflows/mismatch.js';
-import { type ModelResult, parseAiStep } from '../features/workflows/model-steps.js';
+import { type ModelResult, parseAiStep, shownStep } from '../features/workflows/model-steps.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import { parsedInput } from '../features/workflows/tool-calls.js';
 import type { Action, RehearsedCall, Take } from './contract.js';

@@ -8,7 +8,7 @@ import type { Execution } from '../agent/durable/execution.js';
 import type { AiRole, Step, StepEnd } from '../agent/durable/step.js';
 import { type Cancel, systemClock } from '../base/time/clock.js';
 import { type Numbered, placeOf, type StepEntry } from '../features/workflows/history.js';
-import { shownStep } from '../features/workflows/mismatch.js';
+import { shownStep } from '../features/workflows/model-steps.js';
 import type { WorkflowRecord } from '../features/workflows/record.js';
 import type { Action } from './contract.js';
 import { endOf, never } from './entries.js';

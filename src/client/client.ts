@@ -13,6 +13,7 @@ import { currentTraceparent, isTracing } from '../base/telemetry/tracing.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
 import type { Await, WaitOptions } from '../base/waiting.js';
+import { approveSpan, requestSpan, submitSpan, submittedRun } from '../core/spans.js';
 import type { Artifacts } from '../features/artifacts/client.js';
 import type { Autonomy } from '../features/autonomy/client.js';
 import { type BreakerOptions, underBreaker } from '../features/breakers/dependency-call.js';
@@ -45,9 +46,9 @@ import { RequestFailed } from '../features/requests/errors.js';
 import { REQUEST_OPTIONS, type RequestOptions, type SentOptions } from '../features/requests/requests.js';
 import type { Schedules } from '../features/schedules/client.js';
 import type { Sessions } from '../features/sessions/client.js';
-import { approveSpan, requestSpan, submitSpan, submittedRun } from '../features/spans.js';
 import type { Budgets } from '../features/tasks/budget/client.js';
 import type { Cancelled, CancelledTree } from '../features/tasks/cancellation/sweep.js';
+import type { CapabilityContract } from '../features/tasks/capability-contract.js';
 import {
   type ApproveOptions,
   type RefuseOptions,
@@ -65,6 +66,7 @@ import { originOfParent } from '../features/tasks/parent.js';
 import { validateRunSpec } from '../features/tasks/prepare.js';
 import type { RunOutcome } from '../features/tasks/store-types.js';
 import type { TaskTree } from '../features/tasks/tree-view/contract.js';
+import { checkInput, failureOfOutcome, outcomeOf, withOutputTypes } from '../features/tasks/typed.js';
 import { CallerMark } from '../features/tasks/untrusted/caller.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';
 import { findGuard } from '../features/tasks/untrusted/guard.js';
@@ -80,8 +82,6 @@ import type { Threads } from '../features/threads/client.js';
 import type { Triggers } from '../features/triggers/client.js';
 import type { Votes } from '../features/votes/client.js';
 import type { Workflows } from '../features/workflows/client.js';
-import type { CapabilityContract } from './contract.js';
-import { checkInput, failureOfOutcome, outcomeOf, withOutputTypes } from './typed.js';
 import { waitWith } from './wait-options.js';
 
 export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
@@ -837,7 +837,7 @@ export class Client {
     const { root, durable } = options;
     const hear: TopicHandler = this.marks.listener(handler, {
       isShared: durable !== undefined,
-      tenantOf: tenantPassedOn,
+      tenantOf: (event) => tenantPassedOn(event, this.#instance.modules.eventNames),
     });
     if (root === undefined) return subscribe(this.#instance, pattern, hear, options);
     const { subscribeToTree } =

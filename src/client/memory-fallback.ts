@@ -2,8 +2,8 @@
 import { writeSync } from 'node:fs';
 import { InvalidConfig } from '../base/errors/errors.js';
 import { type Config, fromEnvironment } from '../base/process/config.js';
+import { createHandlerLog } from '../base/telemetry/handler-log.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
-import { createHandlerLog } from '../telemetry/handler-log.js';
 import type { LogLevel } from '../telemetry/log.js';
 
 /** Throws INVALID_CONFIG if the settings forbid the fallback. */

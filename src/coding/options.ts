@@ -4,8 +4,8 @@ import { z } from 'zod';
 import type { Flow } from '../agent/workflow/flow.js';
 import type { WorkflowOptions } from '../agent/workflow/workflow.js';
 import { name } from '../base/names.js';
-import type { CapabilityOptions } from '../client/contract.js';
 import { type Amounts, amounts } from '../features/budgets/contract.js';
+import type { CapabilityOptions } from '../features/tasks/capability-contract.js';
 import type { CodingResult } from './contract.js';
 
 const KINDS = [

@@ -1,6 +1,7 @@
 // Shared investigations, with their findings, proposed actions and questions, and votes.
+
+import type { Vote } from '../core/ports/votes/contract.js';
 import type { Finding, Action as Proposed, SessionRecord, SessionSummary } from '../features/sessions/contract.js';
-import type { Vote } from '../features/votes/contract.js';
 import { Action, Ago, ask, Code, Command, Mark, post, Table, WithData } from './components.js';
 import { count, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';

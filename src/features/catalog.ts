@@ -5,13 +5,13 @@ import * as generalErrors from '../base/errors/errors.js';
 import * as httpErrors from '../base/errors/http-errors.js';
 import type { ErrorTraits } from '../base/errors/muster-error.js';
 import { type NamesOf, namesBelow } from '../base/redis/keys.js';
-import type { Counts, EventKind } from '../base/telemetry/define-event.js';
+import type { Counts } from '../base/telemetry/define-event.js';
 import type { MetricSpec } from '../base/telemetry/define-metric.js';
-import { generalEvents } from '../base/telemetry/events.js';
 import type * as generalMetrics from '../base/telemetry/metrics.js';
+import { CORE_EVENTS, CORE_KEYS, type EventData } from '../core/catalog.js';
+import * as archiveErrors from '../core/ports/archive/errors.js';
+import * as recoveryErrors from '../core/ports/recovery/errors.js';
 import * as accessErrors from './access/errors.js';
-import { accessKeys } from './access/keys.js';
-import * as archiveErrors from './archive/errors.js';
 import { archiveEvents } from './archive/events.js';
 import { archiveKeys } from './archive/keys.js';
 import * as artifactErrors from './artifacts/errors.js';
@@ -25,49 +25,29 @@ import { riskKeys } from './autonomy/risk/keys.js';
 import { routingEvents } from './autonomy/routing/events.js';
 import { routingKeys } from './autonomy/routing/keys.js';
 import * as blobErrors from './blobs/errors.js';
-import { blobEvents } from './blobs/events.js';
-import { blobKeys } from './blobs/keys.js';
 import * as breakerErrors from './breakers/errors.js';
-import { breakerEvents } from './breakers/events.js';
-import { breakerKeys } from './breakers/keys.js';
 import type * as breakerMetrics from './breakers/metrics.js';
 import * as budgetErrors from './budgets/errors.js';
-import { budgetEvents } from './budgets/events.js';
-import { budgetKeys } from './budgets/keys.js';
 import { configurationKeys } from './configuration/keys.js';
 import * as conversationErrors from './conversations/errors.js';
 import { conversationKeys } from './conversations/keys.js';
 import { coordinationEvents } from './coordination/events.js';
 import { syncKeys } from './coordination/keys.js';
-import { costEvents } from './costs/events.js';
-import { costKeys } from './costs/keys.js';
 import * as letterErrors from './dead-letters/errors.js';
-import { letterEvents } from './dead-letters/events.js';
-import { letterKeys } from './dead-letters/keys.js';
 import type * as letterMetrics from './dead-letters/metrics.js';
-import { replayKeys } from './dead-letters/replays/keys.js';
 import * as subscriptionErrors from './events/errors.js';
-import { eventKeys } from './events/keys.js';
 import type * as eventMetrics from './events/metrics.js';
 import * as exposureErrors from './exposure/errors.js';
 import { exposureKeys } from './exposure/keys.js';
-import { formatKeys } from './formats/keys.js';
 import * as graphErrors from './graphs/errors.js';
 import { graphEvents } from './graphs/events.js';
 import { graphKeys } from './graphs/keys.js';
 import * as handoffErrors from './handoffs/errors.js';
 import { handoffEvents } from './handoffs/events.js';
-import { journalKeys } from './journal/keys.js';
-import { ledgerKeys } from './ledger/keys.js';
 import * as limitErrors from './limits/errors.js';
-import { limitEvents } from './limits/events.js';
-import { limitKeys } from './limits/keys.js';
 import type * as limitMetrics from './limits/metrics.js';
 import * as lockErrors from './locks/errors.js';
-import { lockEvents } from './locks/events.js';
-import { lockKeys } from './locks/keys.js';
 import type * as lockMetrics from './locks/metrics.js';
-import { mismatchKeys } from './mismatches/keys.js';
 import * as modelErrors from './models/errors.js';
 import { modelEvents } from './models/events.js';
 import { modelKeys } from './models/keys.js';
@@ -75,32 +55,21 @@ import * as notificationErrors from './notifications/errors.js';
 import { notificationEvents } from './notifications/events.js';
 import { notificationKeys } from './notifications/keys.js';
 import * as outputErrors from './output/errors.js';
-import { outputKeys } from './output/keys.js';
 import { overviewEvents } from './overview/events.js';
 import * as patternErrors from './patterns/errors.js';
-import * as recoveryErrors from './recovery/errors.js';
 import { recoveryEvents } from './recovery/events.js';
 import { recoveryKeys } from './recovery/keys.js';
 import * as registryErrors from './registry/errors.js';
-import { registryEvents } from './registry/events.js';
-import { registryKeys } from './registry/keys.js';
 import type * as registryMetrics from './registry/metrics.js';
 import * as requestErrors from './requests/errors.js';
-import { requestEvents } from './requests/events.js';
-import { requestKeys } from './requests/keys.js';
 import * as scheduleErrors from './schedules/errors.js';
-import { scheduleEvents } from './schedules/events.js';
-import { scheduleKeys } from './schedules/keys.js';
 import * as sessionErrors from './sessions/errors.js';
 import { sessionEvents } from './sessions/events.js';
 import { sessionKeys } from './sessions/keys.js';
 import * as taskErrors from './tasks/errors.js';
-import { taskEvents } from './tasks/events.js';
-import { taskKeys } from './tasks/keys.js';
 import type * as taskMetrics from './tasks/metrics.js';
 import { erasureKeys } from './tenants/data/keys.js';
 import * as tenantErrors from './tenants/errors.js';
-import { tenantKeys } from './tenants/keys.js';
 import * as threadErrors from './threads/errors.js';
 import { threadEvents } from './threads/events.js';
 import { threadKeys } from './threads/keys.js';
@@ -114,8 +83,6 @@ import * as voteErrors from './votes/errors.js';
 import { voteEvents } from './votes/events.js';
 import { voteKeys } from './votes/keys.js';
 import * as workflowErrors from './workflows/errors.js';
-import { workflowEvents } from './workflows/events.js';
-import { workflowKeys } from './workflows/keys.js';
 
 const errors = [
   generalErrors,
@@ -161,28 +128,11 @@ export const errorTable: ReadonlyMap<string, ErrorTraits> = new Map(
 
 /** Every kind of Redis key and channel: the source of docs/reference/redis-keys.md. */
 export const KEYS = {
-  ...taskKeys,
-  ...limitKeys,
-  ...scheduleKeys,
-  ...registryKeys,
-  ...formatKeys,
+  ...CORE_KEYS,
   ...configurationKeys,
-  ...breakerKeys,
-  ...lockKeys,
-  ...letterKeys,
-  ...replayKeys,
   ...sessionKeys,
-  ...journalKeys,
-  ...ledgerKeys,
-  ...eventKeys,
-  ...accessKeys,
-  ...requestKeys,
   ...voteKeys,
   ...syncKeys,
-  ...blobKeys,
-  ...budgetKeys,
-  ...tenantKeys,
-  ...costKeys,
   ...modelKeys,
   ...exposureKeys,
   ...graphKeys,
@@ -192,11 +142,8 @@ export const KEYS = {
   ...autonomyKeys,
   ...riskKeys,
   ...routingKeys,
-  ...workflowKeys,
-  ...mismatchKeys,
   ...triggerKeys,
   ...notificationKeys,
-  ...outputKeys,
   ...archiveKeys,
   ...recoveryKeys,
   ...erasureKeys,
@@ -213,14 +160,7 @@ export function keysFor(prefix: string): Keys {
 
 /** Every event: its data and its log line. */
 export const EVENTS = {
-  ...taskEvents,
-  ...limitEvents,
-  ...scheduleEvents,
-  ...registryEvents,
-  ...requestEvents,
-  ...breakerEvents,
-  ...lockEvents,
-  ...letterEvents,
+  ...CORE_EVENTS,
   ...sessionEvents,
   ...auditEvents,
   ...voteEvents,
@@ -229,19 +169,14 @@ export const EVENTS = {
   ...autonomyEvents,
   ...riskEvents,
   ...routingEvents,
-  ...workflowEvents,
   ...graphEvents,
   ...coordinationEvents,
   ...triggerEvents,
   ...notificationEvents,
-  ...costEvents,
   ...modelEvents,
-  ...budgetEvents,
-  ...blobEvents,
   ...archiveEvents,
   ...recoveryEvents,
   ...overviewEvents,
-  ...generalEvents,
 };
 
 /** The name of one of Muster's own events. docs/reference/events.md lists them. */
@@ -249,9 +184,11 @@ export type EventName = keyof typeof EVENTS;
 export const EVENT_NAMES = Object.keys(EVENTS) as readonly EventName[];
 
 /** The data of each event. */
-export type MusterEvents = {
-  readonly [N in EventName]: (typeof EVENTS)[N] extends EventKind<infer Data> ? Data : never;
-};
+export type MusterEvents = EventData<typeof EVENTS>;
+
+declare module '../core/catalog.js' {
+  interface EmittedEvents extends MusterEvents {}
+}
 
 /**
  * An event as published on `muster.event` with the routing key `event.<name>`, and as `muster events --json` prints it.
@@ -286,6 +223,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('./handoffs/metrics.js'),
     require('./autonomy/metrics.js'),
     require('./workflows/metrics.js'),
+    require('./graphs/metrics.js'),
     require('./triggers/metrics.js'),
     require('./costs/metrics.js'),
     require('./budgets/metrics.js'),

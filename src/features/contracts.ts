@@ -1,6 +1,7 @@
 // Every contract with other programs: its schema, direction and samples. `npm run generate` builds schemas/*.json and
 // docs/asyncapi.json from this list, and a test compares the samples, zod schemas and generated files.
 import { z } from 'zod';
+import { voteContract } from '../core/ports/votes/contract.js';
 import { AT, type Contract, capabilityExample, cardExample, PARAMETERS, RECORDS } from './contracts-of-records.js';
 import { limitContract } from './limits/contract.js';
 import { patternContract } from './patterns/contract.js';
@@ -10,7 +11,6 @@ import { scheduleSpec } from './schedules/contract.js';
 import { report, reportResponse, runResponse, startRequest } from './tasks/bus-only/contract.js';
 import { runSpec, taskMessage, taskOutcome } from './tasks/contract.js';
 import { messageContract, threadContract } from './threads/contract.js';
-import { voteContract } from './votes/contract.js';
 import { workflowContract } from './workflows/contract.js';
 
 export const SCHEMA_BASE = 'https://muster.example/schemas/';

@@ -1,379 +1,56 @@
-// The services of one process, or of one of several agents in a process: its name, its mailbox, and everything needed
-// to submit and run tasks.
+// The services of one process: the core, connected to the modules. A module's code is loaded on first use.
 
-import { Memoized } from '../base/async/memoized.js';
-import { reportFailure } from '../base/async/service.js';
-import { waitForAll } from '../base/async/wait-for-all.js';
-import type { Bus } from '../base/bus/port.js';
-import { Closed } from '../base/errors/errors.js';
-import { readCapabilities } from '../base/names.js';
-import type { ClientTls } from '../base/net/tls.js';
-import type { Postgres } from '../base/postgres/client.js';
-import { breakerRules, type Config } from '../base/process/config.js';
-import type { LogSink } from '../base/telemetry/log-sink.js';
-import type { Cancel, Clock, Names, Random } from '../base/time/clock.js';
-import { watchGates } from './admission/gate-watch.js';
+import type { Config } from '../base/process/config.js';
+import { CoreInstance, type ProcessPorts } from '../core/instance.js';
+import type { Modules } from '../core/ports/modules.js';
 import type { WorkflowAudit } from './audit/audit.js';
-import type { Blobs } from './blobs/blobs.js';
-import { Breakers } from './breakers/breakers.js';
-import { limitsOf } from './breakers/capability.js';
-import { createEmitter, type Emitter } from './emitter.js';
-import { EventFeed } from './events/publish.js';
-import type { FeedStore } from './events/store.js';
-import { newestFormat } from './formats/store.js';
-import { Handoffs } from './handoffs/client.js';
-import { currentActor } from './journal/actor.js';
-import type { LockKeeper } from './locks/keeper.js';
-import type { Wakeups } from './output/wakeups.js';
-import type { OutputWriter } from './output/writer.js';
-import { Registry } from './registry/registry.js';
-import { RequestBreakers } from './requests/breakers.js';
-import { Mailbox } from './requests/mailbox.js';
-import { Requests } from './requests/requests.js';
+import { EVENT_NAMES } from './catalog.js';
 import type { Stores } from './stores.js';
-import { TaskCommands } from './tasks/commands.js';
-import { ArrivalOrder } from './tasks/dispatch/arrival-order.js';
-import { AssignedSender } from './tasks/dispatch/assigned/sender.js';
-import { Dispatcher } from './tasks/dispatch/dispatcher.js';
-import { Unpacker } from './tasks/dispatch/packs/unpacker.js';
-import type { OfferWatch } from './tasks/dispatch/unoffered-warnings.js';
-import { Outcomes } from './tasks/outcomes.js';
-import { Watermark } from './tasks/watermark.js';
-import { Values } from './values/values.js';
-import type { WorkflowBackup } from './workflows/backup.js';
-import { historyRecorder } from './workflows/outside.js';
-
-/** The address of Redis, for threads that open their own connection. */
-export interface RedisPlace {
-  readonly url: string;
-  readonly tls: ClientTls;
-  /** Whether a failover may replace this Redis server. */
-  readonly hasFailover: boolean;
-  /** The prefix of each partition. Each partition has separate leases. */
-  readonly prefixes: readonly string[];
-}
 
 /** The stores and the bus that a process uses: on Redis and RabbitMQ, or in memory. */
-export interface Ports extends Stores {
-  readonly bus: Bus;
-  readonly feed: FeedStore;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly names: Names;
-  /** For the thread that renews leases; undefined in memory. */
-  readonly redis?: RedisPlace;
-  /** Set if MUSTER_POSTGRES_URL is set, but not in memory. */
-  readonly postgres?: Postgres;
-  /** Subscribes logs and metrics to an emitter. Called once per emitter. */
-  readonly observe: (emitter: Emitter) => void;
-  /** A destination for log lines besides stderr. */
-  readonly logSink?: LogSink;
-  /** The number of spans that could not be exported; undefined without tracing. */
-  readonly lostSpans?: () => number;
-  /** Bytes in use, by store; undefined in memory. */
-  readonly storageUse?: () => Promise<Record<string, number>>;
-  /** Set in the private world of a check or rehearsal: by task, its Trial (agent/durable/trial.ts). */
-  readonly trials?: ReadonlyMap<string, object>;
-  close(): Promise<void>;
-}
+export interface Ports extends Stores, ProcessPorts {}
 
-const REGISTRY_EVENTS: ReadonlySet<string> = new Set([
-  'agent.joined',
-  'agent.left',
-  'agent.draining',
-  'queue.paused',
-  'queue.resumed',
-]);
-
-/** How long close() waits for the broker to confirm dispatched tasks; a manager dispatches the rest. */
-const FLUSH_MS = 5000;
-
-export class Instance {
-  readonly id: string;
-  readonly ports: Ports;
-  readonly config: Config;
-  readonly emitter: Emitter;
-  readonly dispatcher: Dispatcher;
-  readonly arrivalOrder: ArrivalOrder;
-  readonly assigned: AssignedSender;
-  /** Agents take their tasks from here. */
-  readonly taskQueues: Unpacker;
-  readonly outcomes: Outcomes;
-  readonly values: Values;
-  readonly taskCommands: TaskCommands;
-  readonly watermark: Watermark;
-  /** Set with PostgreSQL. */
-  readonly backup: WorkflowBackup | undefined;
-  readonly mailbox: Mailbox;
-  readonly requests: Requests;
-  readonly registry: Registry;
-  readonly breakers: Breakers;
-  readonly #stopGateWatch: Cancel;
-  readonly #detachRecovery: Cancel | undefined;
-  /** The agent that runs on this instance; undefined for clients and managers. */
-  agentId: string | undefined;
-  /** The reasons why RabbitMQ rejects that agent's queues. The process is not ready while there are any. */
-  refusals: readonly string[] = [];
-  /** True on the leader: the one manager of a fleet that emits registry events. */
-  isLeader = false;
+export class Instance extends CoreInstance {
+  declare readonly ports: Ports;
   /** On a manager: the checks that have found a problem (overview/problems.ts). */
   failedChecks: readonly string[] = [];
-  /** Warns about submitted tasks that no agent can run; undefined if the log level hides warnings. */
-  offerWatch: OfferWatch | undefined;
-  readonly feed: EventFeed;
-  readonly #registryStarted = new Memoized(() => this.#startRegistry());
-  #locks: LockKeeper | undefined;
-  #blobs: Blobs | undefined;
-  #outputWriter: OutputWriter | undefined;
-  #outputWakeups: Wakeups | undefined;
-  #offRegistry: Cancel | undefined;
-  #unregisterFormat: Cancel | undefined;
-  #closing: Promise<void> | undefined;
-  readonly #end = new AbortController();
-
-  private constructor(ports: Ports, config: Config, id: string) {
-    const { bus, tasks, agents, clock } = ports;
-    const prefix = config.MUSTER_PREFIX;
-    this.id = id;
-    this.ports = ports;
-    this.config = config;
-    this.emitter = createEmitter(id, clock);
-    ports.observe(this.emitter);
-    const { emitter } = this;
-    this.assigned = new AssignedSender({
-      bus,
-      tasks,
-      clock,
-      prefix,
-      emitter,
-      instance: id,
-      retentionMs: async () => (await ports.retention.policy()).tasksMs,
-      dispatch: (ready) => this.dispatcher.dispatch(ready),
-      resubmit: (task) => this.taskCommands.submissions.storeAgain(task),
-    });
-    this.arrivalOrder = new ArrivalOrder(ports);
-    this.dispatcher = new Dispatcher({
-      bus,
-      tasks,
-      agents,
-      registry: () => this.agents(),
-      clock,
-      prefix,
-      cloudEvents: config.MUSTER_CLOUDEVENTS === 'binary',
-      emitter,
-      giveUp: (task, error) => this.taskCommands.giveUp(task, error),
-      assigned: this.assigned,
-      packs: readCapabilities(config.MUSTER_PACK),
-    });
-    this.taskQueues = new Unpacker({ bus, clock, prefix, emitter });
-    if (ports.postgres !== undefined) {
-      const { WorkflowBackup } = require('./workflows/backup.js') as typeof import('./workflows/backup.js');
-      this.backup = new WorkflowBackup(this);
-      this.#detachRecovery = ports.recovery?.attach(this);
-    }
-    this.values = new Values({ blobs: () => this.blobs, config, clock, emitter, ending: this.ending });
-    this.outcomes = new Outcomes({
-      values: this.values,
-      backup: this.backup,
-      tasks,
-      clock,
-      instance: id,
-      emitter,
-      onEnded: (task) => this.dispatcher.ended(task),
-    });
-    this.watermark = new Watermark(ports.clock, ports.redis && ((partition) => ports.overviews.memory(partition)));
-    this.taskCommands = new TaskCommands({
-      watermark: this.watermark,
-      bus,
-      budgets: ports.budgets,
-      charges: ports.charges,
-      journal: ports.journal,
-      values: this.values,
-      history: historyRecorder(this),
-      closeHandoffs: (task) =>
-        new Handoffs(this, id).closeExpired(task).catch((error) => reportFailure(emitter, 'close handoffs', error)),
-      backup: this.backup,
-      partitions: ports.partitions,
-      spreads: readCapabilities(config.MUSTER_SPREAD),
-      async isTenantLimited(tenant) {
-        const { limitOfTenant } = require('./tenants/read.js') as typeof import('./tenants/read.js');
-        return (await ports.tenants.find(tenant)) !== undefined && (await limitOfTenant(ports, tenant)) !== undefined;
-      },
-      tasks,
-      dispatcher: this.dispatcher,
-      outcomes: this.outcomes,
-      emitter,
-      names: ports.names,
-      instance: id,
-      limits: {
-        maxPayload: config.MUSTER_MAX_PAYLOAD,
-        maxHops: config.MUSTER_MAX_HOPS,
-        maxDescendants: config.MUSTER_MAX_DESCENDANTS,
-      },
-    });
-    this.mailbox = new Mailbox({ bus, prefix, instance: id, emitter, identity: config.MUSTER_IDENTITY });
-    this.registry = new Registry({
-      store: agents,
-      clock,
-      emit: (event, data) => {
-        // The process that joins, leaves or pauses emits that event itself. Only capability changes are detected by
-        // comparing registry states.
-        if (event === 'agent.changed' || !REGISTRY_EVENTS.has(event)) emitter.emit(event, data);
-      },
-      isLeader: () => this.isLeader,
-    });
-    this.breakers = new Breakers({
-      store: ports.breakers,
-      clock,
-      random: ports.random,
-      emitter,
-      instance: id,
-      rules: breakerRules(config),
-    });
-    const release = (): Promise<void> => this.taskCommands.releaseDue();
-    this.#stopGateWatch = watchGates({ known: this.breakers.known, clock, emitter, release });
-    const guard = new RequestBreakers({
-      breakers: this.breakers,
-      clock,
-      limitsOf: ({ agent, capability }) => limitsOf(this.registry.offered(agent, capability)),
-    });
-    this.requests = new Requests({ bus, clock, prefix, instance: id, emitter, names: ports.names, breakers: guard });
-    this.feed = new EventFeed({ bus, clock, prefix, emitter, hasAliases: config.MUSTER_EVENT_ALIASES === 'on' });
-    this.mailbox.add({
-      onResponse: (response) => this.requests.onResponse(response),
-      onControl: (command) => {
-        if (command.command === 'events_wanted') this.feed.wanted();
-      },
-    });
-  }
 
   /** Opens the mailbox and listens for outcomes. `name`: the agent id, 'client' or 'manager'. */
   static async open(ports: Ports, config: Config, name: string): Promise<Instance> {
-    const instance = new Instance(ports, config, `${name}-${ports.names.name(6)}`);
-    try {
-      // The format first: an instance that listens for outcomes without one is taken for an earlier version.
-      await waitForAll([instance.#registerFormat(), instance.mailbox.open(), instance.outcomes.start()]);
-    } catch (error) {
-      // Other instances may share the ports, so remove everything that this one registered.
-      await instance.close();
-      throw error;
-    }
+    const modules = connectModules(ports, () => instance);
+    const instance: Instance = new Instance(ports, config, `${name}-${ports.names.name(6)}`, modules);
+    await instance.start();
     return instance;
   }
 
-  async #registerFormat(): Promise<void> {
-    const { formats, postgres } = this.ports;
-    this.#unregisterFormat = await formats.register(this.id, newestFormat(postgres !== undefined));
-  }
-
-  /** The locks of this process. Loaded lazily, because most processes have none. */
-  get locks(): LockKeeper {
-    if (this.#locks === undefined) {
-      const { LockKeeper } = require('./locks/keeper.js') as typeof import('./locks/keeper.js');
-      const { emitter, ports, id, config } = this;
-      const { locks: store, clock, names } = ports;
-      this.#locks = new LockKeeper({ store, clock, names, emitter, instance: id, leaseMs: config.MUSTER_LEASE_MS });
-    }
-    return this.#locks;
-  }
-
-  /** The blob store. Loaded lazily, because most values are small. */
-  get blobs(): Blobs {
-    if (this.#blobs === undefined) {
-      const { Blobs } = require('./blobs/blobs.js') as typeof import('./blobs/blobs.js');
-      this.#blobs = new Blobs(this.ports, this.config);
-    }
-    return this.#blobs;
-  }
-
-  /** Writes the chunks and log lines of this process. Loaded lazily. */
-  get outputWriter(): OutputWriter {
-    if (this.#outputWriter === undefined) {
-      const { OutputWriter } = require('./output/writer.js') as typeof import('./output/writer.js');
-      const { output: store, clock } = this.ports;
-      this.#outputWriter = new OutputWriter({ store, clock, emitter: this.emitter, isClosed: () => this.closed });
-    }
-    return this.#outputWriter;
-  }
-
-  /** Wakes the readers of chunks and log lines. Loaded lazily. */
-  get outputWakeups(): Wakeups {
-    if (this.#outputWakeups === undefined) {
-      const { Wakeups } = require('./output/wakeups.js') as typeof import('./output/wakeups.js');
-      this.#outputWakeups = new Wakeups(this.ports.output, this.ports.clock, this.emitter);
-    }
-    return this.#outputWakeups;
-  }
-
-  /** Loaded lazily, because few processes run the audit. */
   workflowAudit(): WorkflowAudit {
     const { strandedWorkflows } = require('./workflows/stranded.js') as typeof import('./workflows/stranded.js');
     return strandedWorkflows(this);
   }
+}
 
-  /** The live view of the registry. Loaded lazily, because many clients do not need it. */
-  async agents(): Promise<Registry> {
-    await this.#registryStarted.get();
-    return this.registry;
-  }
-
-  async #startRegistry(): Promise<void> {
-    // Otherwise a request to a departed agent would wait for its full timeout, possibly minutes.
-    const off = await this.ports.agents.onChange((change) => {
-      if (change.kind === 'left') this.requests.lost(change.instance);
-    });
-    if (this.closed) {
-      off();
-      throw Closed(`Instance '${this.id}'`);
-    }
-    this.#offRegistry = off;
-    await this.registry.start();
-  }
-
-  /** The actor for this instance: the agent, or the person or program recorded in the journal. */
-  get identity(): string {
-    return this.agentId ?? currentActor(this.config);
-  }
-
-  /** Aborts with CLOSED when the instance closes, which ends waits and listeners. */
-  get ending(): AbortSignal {
-    return this.#end.signal;
-  }
-
-  get closed(): boolean {
-    return this.#closing !== undefined;
-  }
-
-  /** Flushes buffers, then stops all services. Pending calls reject with CLOSED. Does not close the ports. */
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
-  }
-
-  async #close(): Promise<void> {
-    await this.offerWatch?.stop();
-    await new Promise<void>((resolve) => {
-      const cancel = this.ports.clock.after(FLUSH_MS, resolve);
-      void Promise.all([this.dispatcher.flushed(), this.taskQueues.stop()]).then(() => {
-        cancel();
-        resolve();
-      });
-    });
-    const error = Closed(`Instance '${this.id}'`);
-    this.#end.abort(error);
-    this.dispatcher.stop();
-    this.outcomes.stop(error);
-    this.#unregisterFormat?.();
-    this.requests.stop(error);
-    await this.#locks?.stop(error);
-    this.feed.stop();
-    this.breakers.stop();
-    this.#stopGateWatch();
-    this.#offRegistry?.();
-    this.backup?.types.stop();
-    this.#detachRecovery?.();
-    // In the background: it ends with a read from Redis, which may be unavailable.
-    if (this.#registryStarted.made !== undefined) void this.registry.stop();
-    await this.mailbox.close();
-  }
+function connectModules(ports: Ports, instance: () => Instance): Modules {
+  return {
+    eventNames: EVENT_NAMES,
+    get stepNames() {
+      return require('./workflows/model-steps.js') as typeof import('./workflows/model-steps.js');
+    },
+    get votes() {
+      const { voteWaits } = require('./votes/waits.js') as typeof import('./votes/waits.js');
+      return voteWaits(ports.votes);
+    },
+    checkFork(id, message) {
+      const { refuseForkOfTurn } =
+        require('./conversations/turn-guards.js') as typeof import('./conversations/turn-guards.js');
+      refuseForkOfTurn(id, message);
+    },
+    closeHandoffs(task) {
+      const { Handoffs } = require('./handoffs/client.js') as typeof import('./handoffs/client.js');
+      return new Handoffs(instance(), instance().id).closeExpired(task);
+    },
+    async isTenantLimited(tenant) {
+      const { limitOfTenant } = require('./tenants/read.js') as typeof import('./tenants/read.js');
+      return (await ports.tenants.find(tenant)) !== undefined && (await limitOfTenant(ports, tenant)) !== undefined;
+    },
+  };
 }

@@ -5,6 +5,7 @@
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { MemoryExpiringStore } from '../base/expiring.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
+import type { Emitter } from '../core/emitter.js';
 import type { StreamGrant } from './access/contract.js';
 import { MemoryKeyStore } from './access/memory-store.js';
 import { MemoryAuditStore, type RegistryView } from './audit/memory-store.js';
@@ -17,10 +18,10 @@ import { MemoryBreakerStore, MemoryBreakerWorld } from './breakers/memory-store.
 import { isFleetWide } from './breakers/rules.js';
 import { MemoryBudgetStore } from './budgets/memory-store.js';
 import { MemoryConversationStore } from './conversations/memory-store.js';
+import { storedTurns } from './conversations/turn-guards.js';
 import { MemorySyncStore } from './coordination/memory-store.js';
 import { MemoryDeadLetterStore, MemoryLetterWorld } from './dead-letters/memory-store.js';
 import { MemoryReplayStore } from './dead-letters/replays/memory-store.js';
-import type { Emitter } from './emitter.js';
 import { MemoryFeed } from './events/memory-store.js';
 import { MemoryGuestStore } from './exposure/memory-store.js';
 import { memoryFormats } from './formats/memory-store.js';
@@ -252,6 +253,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     sessions: world.sessions,
     graphs: world.graphs,
     conversations: world.conversations,
+    turns: storedTurns(world.conversations),
     journal: world.journal,
     apiKeys: world.apiKeys,
     tenants: world.tenants,

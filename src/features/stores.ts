@@ -3,134 +3,68 @@
 
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
-import type { ExpiringStore } from '../base/expiring.js';
 import type { Postgres } from '../base/postgres/client.js';
 import type { Config } from '../base/process/config.js';
 import { redisExpiringStore } from '../base/redis/expiring.js';
 import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
 import { systemClock } from '../base/time/clock.js';
-import type { KeyStore, StreamTokenStore } from './access/store.js';
+import type { RetentionPolicy, RetentionStore } from '../core/ports/retention/store.js';
+import type { CoreStores, Reading } from '../core/stores.js';
 import type { Archive } from './archive/store.js';
 import { refusingArchived } from './archive/without-postgres.js';
 import type { AuditStore } from './audit/store.js';
 import type { RiskStore } from './autonomy/risk/store.js';
 import type { RoutingStore } from './autonomy/routing/store.js';
 import type { AutonomyStore } from './autonomy/store.js';
-import type { BlobIndex, BlobStore } from './blobs/store.js';
 import { RedisBreakerStore } from './breakers/redis-store.js';
-import type { BreakerStore } from './breakers/store.js';
-import type { BudgetStore } from './budgets/store.js';
 import type { Keys } from './catalog.js';
 import type { ConfigurationStore } from './configuration/store.js';
 import type { ConversationStore } from './conversations/store.js';
 import type { SyncStore } from './coordination/store.js';
-import type { ChargeStore, CostStore } from './costs/store.js';
-import type { ReplayStore } from './dead-letters/replays/store.js';
-import type { DeadLetterStore } from './dead-letters/store.js';
 import type { GuestStore } from './exposure/store.js';
 import { RedisFormatStore } from './formats/redis-store.js';
-import type { FormatStore } from './formats/store.js';
 import type { GraphStore } from './graphs/store.js';
 import type { Chain } from './journal/chain.js';
 import type { Journal } from './journal/store.js';
 import type { Outbox } from './ledger/outbox.js';
-import type { LimitStore } from './limits/store.js';
-import type { LockStore } from './locks/store.js';
-import type { MismatchStore } from './mismatches/store.js';
 import type { AnswerCache } from './models/store.js';
 import type { NotificationStore } from './notifications/store.js';
-import type { OutputStore } from './output/store.js';
 import type { OverviewStore } from './overview/store.js';
-import { type PendingWork, WORK_POLL_MS, workIndexes } from './pending-work/indexes.js';
+import { type PendingWork, WORK_POLL_MS, type WorkKind, workIndexes } from './pending-work/indexes.js';
 import { InstallationDatabase } from './recovery/database.js';
-import type { Database, Recovery, RecoveryStore } from './recovery/store.js';
 import { RedisAgentStore } from './registry/redis-store.js';
-import type { AgentStore } from './registry/store.js';
 import { RedisRetentionStore } from './retention/redis-store.js';
 import { DEFAULT_POLICY, following } from './retention/rules.js';
-import type { RetentionPolicy, RetentionStore } from './retention/store.js';
-import type { ScheduleStore } from './schedules/store.js';
 import type { SessionStore } from './sessions/store.js';
 import { redisTaskStore } from './tasks/redis/store.js';
-import type { TaskStore } from './tasks/store.js';
 import type { TenantData } from './tenants/data/store.js';
-import type { TenantStore } from './tenants/store.js';
 import type { ThreadStore } from './threads/store.js';
 import type { ThroughputStore } from './throughput/store.js';
 import type { TriggerStore } from './triggers/store.js';
 import type { Values } from './values/values.js';
 import type { VoteStore } from './votes/store.js';
-import type { WorkflowStore } from './workflows/store.js';
 
-/** The partitions of an installation in a Redis Cluster. */
-export interface Partitioning {
-  /** The number of partitions that this process knows. */
-  readonly count: number;
-  /** The number of partitions that receive new runs: those that all agents and managers know. */
-  readonly used: number;
-  /** The agents and managers that do not know a partition. Default: the last one. */
-  unaware(partition?: number): Promise<readonly string[]>;
-  /** For managers: records which partitions all agents and managers now know. */
-  extend(): Promise<void>;
-}
-
-export interface Stores {
-  /** undefined: the installation has one partition. */
-  readonly partitions?: Partitioning;
+export interface Stores extends CoreStores {
+  /** @internal */
+  readonly pendingWork?: PendingWork<WorkKind | 'votes' | 'risks'> | undefined;
   /** With partitions: copies the pauses and breakers of the first to the others. */
   readonly copyGates?: () => Promise<void>;
   /** Set only with PostgreSQL. */
   readonly configuration?: ConfigurationStore;
-  /** Unset in memory. */
-  readonly database?: Database;
-  /** With PostgreSQL, in a process that changes tasks. */
-  readonly recovery?: Recovery;
-  /** With PostgreSQL, by partition. */
-  readonly recoveries?: readonly RecoveryStore[];
-  /** @internal Unset in memory, where polls cost nothing, and with partitions, which must fail independently. */
-  readonly pendingWork?: PendingWork | undefined;
-  readonly retention: RetentionStore;
   /** With PostgreSQL: the archive of each partition. */
   readonly archives?: readonly Archive[];
   /** For the export and erasure of a tenant, by partition. Unset in memory. */
   readonly tenantData?: readonly TenantData[];
-  readonly tasks: TaskStore;
-  readonly schedules: ScheduleStore;
-  readonly limits: LimitStore;
-  readonly agents: AgentStore;
-  /** The stored formats that the connected processes read. */
-  readonly formats: FormatStore;
   /** Reads everything that is stored, for the audit. */
   readonly audits: AuditStore;
-  readonly breakers: BreakerStore;
-  readonly locks: LockStore;
-  readonly letters: DeadLetterStore;
-  readonly replays: ReplayStore;
   readonly sessions: SessionStore;
   readonly graphs: GraphStore;
   readonly conversations: ConversationStore;
-  readonly journal: Journal;
-  readonly apiKeys: KeyStore;
-  readonly streamTokens: StreamTokenStore;
-  /** The `reply_to` of the requests that HTTP agents have claimed. */
-  readonly returnAddresses: ExpiringStore<string>;
-  readonly tenants: TenantStore;
-  readonly blobIndex: BlobIndex;
-  /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
-  readonly blobStore?: BlobStore;
   readonly votes: VoteStore;
   readonly syncs: SyncStore;
-  readonly workflows: WorkflowStore;
-  readonly mismatches: MismatchStore;
-  readonly budgets: BudgetStore;
-  readonly costs: CostStore;
-  /** Set only with PostgreSQL. */
-  readonly charges?: ChargeStore;
   /** Answers of language models. */
   readonly answers: AnswerCache;
-  /** Chunks and log lines. */
-  readonly output: OutputStore;
   readonly threads: ThreadStore;
   readonly throughput: ThroughputStore;
   readonly autonomy: AutonomyStore;
@@ -146,13 +80,7 @@ export interface Stores {
 }
 
 /** For operations that only read Redis, and work without RabbitMQ. */
-export interface StoreReader extends Stores {
-  readonly config: Config;
-  readonly values: Pick<Values, 'load' | 'maxBytes'>;
-  /** Ms since 1970 on the Redis clock, for comparison with stored times. */
-  now(): Promise<number>;
-  broker(): Promise<'ready' | 'blocked' | 'unreachable'>;
-}
+export interface StoreReader extends Stores, Reading {}
 
 /** The part of an Instance that a StoreReader is made from. */
 interface ReaderDeps {
@@ -231,8 +159,8 @@ function storesOn(connections: StoreConnections): Stores {
   const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
   const options = following(retention, { idleMs: threadIdleMs });
   const poll = new KeyPoll(redis, systemClock, WORK_POLL_MS);
-  const indexes = workIndexes(keys);
-  return {
+  const indexes = { ...workIndexes(keys), votes: [keys.voteTimes], risks: [keys.riskRules, keys.trials] };
+  const stores: Stores = {
     pendingWork: { until: (kind, signal) => poll.untilAny(indexes[kind], signal) },
     retention,
     tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
@@ -298,6 +226,11 @@ function storesOn(connections: StoreConnections): Stores {
         require('./conversations/joined-store.js') as typeof import('./conversations/joined-store.js');
       const remainder = remainderIn(redis, keys.conversations('all'), keys.conversation, 'conversations');
       return joinConversationStores(new PostgresConversationStore(postgres, inRedis.notify), inRedis, remainder);
+    }),
+    turns: atFirstUse(() => {
+      const { storedTurns } =
+        require('./conversations/turn-guards.js') as typeof import('./conversations/turn-guards.js');
+      return storedTurns(stores.conversations);
     }),
     budgets: atFirstUse(() => {
       const { RedisBudgetStore } = require('./budgets/redis-store.js') as typeof import('./budgets/redis-store.js');
@@ -405,4 +338,5 @@ function storesOn(connections: StoreConnections): Stores {
       return new RedisOverviewStore(redis, keys);
     }),
   };
+  return stores;
 }

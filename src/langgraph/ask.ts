@@ -1,10 +1,11 @@
 // Calls an agent from a node of a graph.
+
 import { namedBy } from '../agent/durable/waits.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import { errorRecord } from '../base/errors/record.js';
 import { digestOf } from '../base/json/digest.js';
 import type { Client, SubmitOptions } from '../client/client.js';
-import type { CapabilityContract } from '../client/contract.js';
+import type { CapabilityContract } from '../features/tasks/capability-contract.js';
 import { MAX_STEP } from '../features/tasks/contract.js';
 import { hostOf, type NodeRuntime } from './contexts.js';
 

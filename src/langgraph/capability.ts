@@ -9,7 +9,7 @@ import type { Price } from '../ai/prices.js';
 import { NotSupported } from '../base/errors/errors.js';
 import { name as nameSchema } from '../base/names.js';
 import { validate } from '../base/validation/validate.js';
-import type { CapabilityOptions } from '../client/contract.js';
+import type { CapabilityOptions } from '../features/tasks/capability-contract.js';
 import { GRAPH_TAG } from '../features/tasks/rules/of-workflow.js';
 import { setHost } from './contexts.js';
 import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';

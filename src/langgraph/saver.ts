@@ -20,13 +20,13 @@ import { InvalidInput, NotSupported, PayloadTooLarge } from '../base/errors/erro
 import { systemRandom } from '../base/time/clock.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
+import { tenantName } from '../core/ports/tenants/contract.js';
 import { givenName, tenantPrefix } from '../features/graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from '../features/graphs/store.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../features/tasks/tenant-names.js';
 import { type Marked, marked } from '../features/tasks/untrusted/caller.js';
 import type { Untrusted } from '../features/tasks/untrusted/contract.js';
-import { tenantName } from '../features/tenants/contract.js';
 
 /**
  * The resolution of a version's random fraction, which keeps two branches from one checkpoint from giving the same

@@ -5,8 +5,8 @@
 import { reportFailure } from '../base/async/service.js';
 import { deadLetterQueue, malformedQueue, taskQueue } from '../base/bus/topology.js';
 import { NAME_PATTERN } from '../base/names.js';
-import { openManagement, vhostOf } from '../features/access/management.js';
 import type { Instance } from '../features/instance.js';
+import { openManagement, vhostOf } from '../features/server-users/management.js';
 
 export async function capabilitiesWithQueues(instance: Instance): Promise<string[]> {
   const { letters, agents } = instance.ports;

@@ -8,7 +8,7 @@ import { newTraceparent } from '../base/telemetry/tracing.js';
 import type { Cancel } from '../base/time/clock.js';
 import { isoTime } from '../base/time/clock.js';
 import type { Client } from '../client/client.js';
-import type { Handoff } from '../features/handoffs/contract.js';
+import type { Handoff } from '../core/ports/handoffs/contract.js';
 import { LeaseLost } from '../features/tasks/errors.js';
 import type { Origin } from '../features/tasks/origin.js';
 import { markOfResult, type Untrusted } from '../features/tasks/untrusted/contract.js';

@@ -1,8 +1,9 @@
 // The vote on an action that swarm.propose_action has proposed. The vote is advice: nothing here changes the status of
 // an action, so no ballot can replace a person's approval.
+
+import { MAX_QUESTION, type Vote } from '../core/ports/votes/contract.js';
 import type { Action } from '../features/sessions/contract.js';
 import { idOfKey } from '../features/tasks/prepare.js';
-import { MAX_QUESTION, type Vote } from '../features/votes/contract.js';
 import type { McpAgent } from './agent.js';
 
 /** Returns the action's vote. The first call opens it among the session's participants. */

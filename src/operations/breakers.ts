@@ -5,7 +5,7 @@ import { gives, page, takes } from '../base/validation/named-schemas.js';
 import { breaker, breakerName } from '../features/breakers/contract.js';
 import { BreakerNotFound } from '../features/breakers/errors.js';
 import { closeBreaker as close, openBreaker as open, toBreaker } from '../features/breakers/manage.js';
-import type { Change } from '../features/journaled.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('Breaker', breaker);

@@ -14,7 +14,7 @@ import {
 import type { HostRequest } from '../agent/http/steps/host.js';
 import { agentName, taskId } from '../base/names.js';
 import { gives, takes } from '../base/validation/named-schemas.js';
-import { handoffTerms } from '../features/handoffs/contract.js';
+import { handoffTerms } from '../core/ports/handoffs/contract.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
 import { instance, token } from './http-agents.js';
 import { type Caller, operation } from './operation.js';

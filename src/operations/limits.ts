@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { limitKey, limitKeyOrPattern } from '../base/names.js';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
 import { toLimit } from '../features/limits/client.js';
 import { BURST_PROBLEM, isBurstValid, limit, limitSpec, MAX_PAUSE_MS } from '../features/limits/contract.js';
 import { LimitNotFound } from '../features/limits/errors.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('Limit', limit);

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
 import {
   notificationRule,
   notificationRuleSpec,
@@ -10,6 +9,7 @@ import {
   ruleName,
 } from '../features/notifications/contract.js';
 import { toRule } from '../features/notifications/rules.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('NotificationRule', notificationRule);

@@ -6,9 +6,9 @@ import type { Connection, ShortLeases } from '../agent/http/short-leases.js';
 import { validate } from '../base/validation/validate.js';
 import type { Client } from '../client/client.js';
 import type { Owners, Role } from '../features/access/contract.js';
-import { type Change, journaled } from '../features/journaled.js';
 import type { StoreReader, Stores } from '../features/stores.js';
 import type { Origin } from '../features/tasks/origin.js';
+import { type Change, journaled } from './journaled.js';
 import type { Scoping } from './scoping.js';
 
 /** The declaration of an operation. `In`: its input together with the parameters of its path. */

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { InvalidInput } from '../base/errors/errors.js';
 import { durationMs } from '../base/time/duration.js';
 import { takes } from '../base/validation/named-schemas.js';
-import { journaled } from '../features/journaled.js';
-import { type PurgeReport, purgeReport } from '../features/retention/contract.js';
+import { type PurgeReport, purgeReport } from '../core/ports/retention/contract.js';
 import { type PurgeOptions, purge } from '../features/retention/purge.js';
+import { journaled } from './journaled.js';
 import { type Caller, operation } from './operation.js';
 
 const request = takes(

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { name } from '../base/names.js';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
 import { pauseRecord } from '../features/registry/contract.js';
 import { queues, setPaused } from '../features/tasks/views/queues.js';
+import type { Change } from './journaled.js';
 import { operation } from './operation.js';
 
 const queue = gives(

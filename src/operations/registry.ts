@@ -8,7 +8,6 @@ import { agentName, name, taskId } from '../base/names.js';
 import { flag, fromCursor, many, pageByKey, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import { isStoreUnavailable } from '../features/journal/record.js';
-import type { Change } from '../features/journaled.js';
 import {
   type AgentRecord,
   agentCard,
@@ -21,6 +20,7 @@ import { findAgent, setDraining } from '../features/registry/manage.js';
 import { matchAgents } from '../features/registry/search.js';
 import { removeFromRegistry } from '../features/tasks/recovery/remove-agent.js';
 import { instance as ownInstance } from './http-agents.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 

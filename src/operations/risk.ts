@@ -3,9 +3,10 @@ import { z } from 'zod';
 import { name, taskId } from '../base/names.js';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import { givenApproval, riskRule, riskTerms } from '../features/autonomy/risk/contract.js';
+import { riskRule, riskTerms } from '../features/autonomy/risk/contract.js';
 import { allowRisk, forbidRisk, markApprovalWrong } from '../features/autonomy/risk/manage.js';
-import type { Change } from '../features/journaled.js';
+import { givenApproval } from '../features/tasks/approvals/contract.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('RiskRule', riskRule);

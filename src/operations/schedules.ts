@@ -4,11 +4,11 @@ import { digestOf } from '../base/json/digest.js';
 import { taskId } from '../base/names.js';
 import { pageByKey, pageQuery, tenantFilter } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
 import { nextMoments } from '../features/schedules/client.js';
 import { schedule, scheduleName, scheduleSpec } from '../features/schedules/contract.js';
 import { ScheduleNotFound } from '../features/schedules/errors.js';
 import { schedulesOf, toSchedule } from '../features/schedules/prepare.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const spec = takes('ScheduleSpec', scheduleSpec);

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { limitKey } from '../base/names.js';
 import { fromCursor, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
 import { toSession, toSummary } from '../features/sessions/client.js';
 import * as contract from '../features/sessions/contract.js';
 import { SessionNotFound } from '../features/sessions/errors.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const summary = gives('SessionSummary', contract.sessionSummary);

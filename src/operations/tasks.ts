@@ -13,7 +13,6 @@ import { timestamp } from '../base/time/timestamp.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
 import type { Client } from '../client/client.js';
 import { ownCost } from '../features/costs/read.js';
-import type { Change } from '../features/journaled.js';
 import { logsOfFailure } from '../features/output/logs/read.js';
 import { countContinuing } from '../features/tasks/cancellation/members.js';
 import { submitTask } from '../features/tasks/client.js';
@@ -32,6 +31,7 @@ import { withRoot } from '../features/tasks/views/list.js';
 import { readyForWork } from '../features/tasks/views/ready.js';
 import { explain } from '../features/tasks/views/why.js';
 import { VALUE_ERRORS } from '../features/values/errors.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 import { listOf, OF_DESCENDANTS, OF_TASK, workOf } from './scoping.js';
 

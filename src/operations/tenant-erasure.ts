@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { flag } from '../base/paging.js';
 import { takes } from '../base/validation/named-schemas.js';
-import { tenantName } from '../features/tenants/contract.js';
+import { tenantName } from '../core/ports/tenants/contract.js';
 import { erasure } from '../features/tenants/data/contract.js';
 import { eraseInBackground, findErasure, startErasure } from '../features/tenants/data/erase.js';
 import { ErasureNotFound } from '../features/tenants/errors.js';

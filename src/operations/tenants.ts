@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
-import { createdTenant, newTenant, tenant, tenantChanges, tenantName } from '../features/tenants/contract.js';
+import { createdTenant, newTenant, tenant, tenantChanges, tenantName } from '../core/ports/tenants/contract.js';
 import { describeTenants, limitOfTenant, readTenant } from '../features/tenants/read.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 import { OF_TENANT } from './scoping.js';
 

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import { pageByKey, pageQuery } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
-import type { Change } from '../features/journaled.js';
 import { RUN_PATTERN } from '../features/tasks/rules/of-pattern.js';
 import {
   type EventTrigger,
@@ -15,6 +14,7 @@ import {
 import { TriggerNotFound } from '../features/triggers/errors.js';
 import { isWatched } from '../features/triggers/rules.js';
 import { allTriggers, findTrigger, tryTrigger } from '../features/triggers/views.js';
+import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 
 const stored = gives('Trigger', trigger);

@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { runId } from '../base/names.js';
 import { chronologicalCursor, flag, fromCursor, pageQuery, toCursor } from '../base/paging.js';
 import { gives, page, takes } from '../base/validation/named-schemas.js';
+import { ballotSpec, vote, voteSpec } from '../core/ports/votes/contract.js';
 import { toVote } from '../features/votes/client.js';
-import { ballotSpec, vote, voteSpec } from '../features/votes/contract.js';
 import { VoteNotFound } from '../features/votes/errors.js';
 import { isAgent, operation, storeQuery } from './operation.js';
 

@@ -5,10 +5,11 @@
 import { splitTaskId } from '../base/names.js';
 import type { LineLevel } from '../base/telemetry/define-event.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
+import { both, type LogDestination, stream } from '../base/telemetry/log-streams.js';
 import { redact } from '../base/telemetry/redact.js';
 import { currentTraceparent, traceIdOf } from '../base/telemetry/tracing.js';
+import type { EventListener } from '../core/emitter.js';
 import { EVENT_NAMES, EVENTS, type EventName, type EventRecord } from '../features/catalog.js';
-import type { EventListener } from '../features/emitter.js';
 
 export type LogLevel = LineLevel | 'silent';
 const WEIGHT: Readonly<Record<LogLevel, number>> = { debug: 20, info: 30, warn: 40, error: 50, silent: 60 };
@@ -16,8 +17,8 @@ const WEIGHT: Readonly<Record<LogLevel, number>> = { debug: 20, info: 30, warn: 
 export interface LogOptions {
   /** The lowest level to write. Default: info. */
   readonly level?: LogLevel;
-  /** A file descriptor, a path, or anything with write(line). Default 2, stderr. */
-  readonly destination?: number | string | { write(line: string): void };
+  /** Default: 2, which is stderr. */
+  readonly destination?: LogDestination;
   /** A second destination for all lines. */
   readonly also?: LogSink;
   /** Added to every line, such as the agent's id. */
@@ -85,30 +86,4 @@ export function createLog(options: LogOptions = {}): EventListener {
     if (WEIGHT[level] < least) return;
     logger[level]({ time: record.at, ...fields, ...logLine(record) });
   };
-}
-
-/** Writes each line to both destinations. */
-export function both(
-  first: import('pino').DestinationStream,
-  second: LogSink | undefined,
-): import('pino').DestinationStream {
-  if (second === undefined) return first;
-  return {
-    write(line) {
-      first.write(line);
-      second.write(line);
-    },
-  };
-}
-
-/** Opens the log destination. Writing to it never throws. */
-export function stream(
-  destination: Exclude<LogOptions['destination'], undefined>,
-  pino: typeof import('pino').pino,
-): import('pino').DestinationStream {
-  if (typeof destination === 'object') return destination;
-  const file = pino.destination({ dest: destination, sync: true, mkdir: true });
-  // With a closed pipe or a full disk, lines are dropped and the process continues.
-  file.on('error', () => {});
-  return file;
 }

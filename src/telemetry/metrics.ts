@@ -15,8 +15,8 @@ import {
 import { scrapeFailures } from '../base/telemetry/metrics.js';
 import { sampledTraceId } from '../base/telemetry/tracing.js';
 import type { Clock } from '../base/time/clock.js';
+import type { EventListener } from '../core/emitter.js';
 import { type EventRecord, type GaugeSources, loadMetrics } from '../features/catalog.js';
-import type { EventListener } from '../features/emitter.js';
 import { type Exposition, exposition, type OpenRegistry } from './exposition.js';
 
 export interface MetricsOptions {

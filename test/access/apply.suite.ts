@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { loadConfig } from '../../src/base/process/config.js';
-import { openManagement } from '../../src/features/access/management.js';
+import { openManagement } from '../../src/features/server-users/management.js';
 import { type Environment, json, muster } from '../cli/terminal.js';
 import { strangerAt } from '../support/amqp.js';
 import { eventually } from '../support/eventually.js';

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Redis } from 'ioredis';
-import { CLUSTER_COMMANDS, COMMANDS, MORE_COMMANDS } from '../../src/features/access/redis-users.js';
+import { CLUSTER_COMMANDS, COMMANDS, MORE_COMMANDS } from '../../src/features/server-users/redis-users.js';
 
 const src = path.resolve(__dirname, '../../src');
 const known = new Set(new Redis({ lazyConnect: true }).getBuiltinCommands());

@@ -1,7 +1,7 @@
 // For random workflows and random edits, the check predicts exactly what a deployment then does.
 import { agent, capability, type Flow, workflow } from 'muster';
 import { Chance, type CheckedWorkflow, checkWorkflows } from 'muster/testing';
-import { shownStep } from '../../src/features/workflows/mismatch.js';
+import { shownStep } from '../../src/features/workflows/model-steps.js';
 import { readProgress } from '../../src/features/workflows/read-progress.js';
 import { seeds } from '../agent/equivalence/seeds.js';
 import { offer, stopAgents, useManualWorld, world } from '../agent/manual-workflows.js';

@@ -5,7 +5,7 @@ import { settings } from '../../src/base/process/config.js';
 import { variableOf } from '../../src/cli/commands/access/secrets-file.js';
 import { createProgram } from '../../src/cli/main.js';
 import { poolUser, senderProblem } from '../../src/features/access/identity.js';
-import { readRoster } from '../../src/features/access/roster.js';
+import { readRoster } from '../../src/features/server-users/roster.js';
 import { deployableAgents } from '../../src/reference/agents.js';
 
 /** Variables that the OpenTelemetry SDK reads itself. */

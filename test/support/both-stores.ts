@@ -4,11 +4,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
 import { type Reply, runScript } from '../../src/base/redis/script.js';
+import type { Reviewed } from '../../src/core/ports/retention/contract.js';
 import type { Keys } from '../../src/features/catalog.js';
 import { MemoryLockStore, MemoryLockWorld } from '../../src/features/locks/memory-store.js';
 import { type WorkKind, workIndexes } from '../../src/features/pending-work/indexes.js';
 import { MemoryRegistryWorld } from '../../src/features/registry/memory-world.js';
-import type { Reviewed } from '../../src/features/retention/contract.js';
 import type { StoredSchedule } from '../../src/features/schedules/store.js';
 import { handoffsOf } from '../../src/features/tasks/memory/handoffs.js';
 import { locksOf, useLocks } from '../../src/features/tasks/memory/locks.js';

@@ -11,7 +11,7 @@ import type { Flow } from '../../src/agent/workflow/flow.js';
 import { workflow } from '../../src/agent/workflow/workflow.js';
 import { Client } from '../../src/client/client.js';
 import { configOf, openPorts } from '../../src/client/connect.js';
-import type { Emitter } from '../../src/features/emitter.js';
+import type { Emitter } from '../../src/core/emitter.js';
 import { Instance, type Ports } from '../../src/features/instance.js';
 import type { LockMode } from '../../src/features/locks/contract.js';
 import type { RunSpec } from '../../src/features/tasks/contract.js';

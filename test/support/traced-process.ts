@@ -4,7 +4,7 @@ import { setImmediate as tick } from 'node:timers/promises';
 import { Throttled } from '../../src/base/errors/errors.js';
 import { addSpanEvent, currentTraceparent, withSpan } from '../../src/base/telemetry/tracing.js';
 import { type Clock, systemRandom } from '../../src/base/time/clock.js';
-import { dispatchSpan, processSpan, requestSpan, serveSpan, submitSpan } from '../../src/features/spans.js';
+import { dispatchSpan, processSpan, requestSpan, serveSpan, submitSpan } from '../../src/core/spans.js';
 import { startTracing, type TracingOptions } from '../../src/telemetry/tracing-sdk.js';
 
 export interface TracedProcess {

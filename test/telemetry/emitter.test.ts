@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/base/time/clock.js';
+import { createEmitter } from '../../src/core/emitter.js';
 import type { EventRecord } from '../../src/features/catalog.js';
-import { createEmitter } from '../../src/features/emitter.js';
 
 function clockAt(now: () => number): Clock {
   return { now, monotonic: () => 0, after: () => () => {} };

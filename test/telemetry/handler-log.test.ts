@@ -1,6 +1,6 @@
 // The handler logger accepts its arguments in either order, and never throws.
 import fc from 'fast-check';
-import { createHandlerLog, type Log } from '../../src/telemetry/handler-log.js';
+import { createHandlerLog, type Log } from '../../src/base/telemetry/handler-log.js';
 
 /** The lines that `use` writes. They also go to stderr. */
 function linesOf(use: (log: Log) => void, level = 'info'): Record<string, unknown>[] {

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
+import { createHandlerLog } from '../../src/base/telemetry/handler-log.js';
 import { redact, redactBody, redactText } from '../../src/base/telemetry/redact.js';
 import { EVENT_NAMES, type EventName, type EventRecord } from '../../src/features/catalog.js';
-import { createHandlerLog } from '../../src/telemetry/handler-log.js';
 import { createLog, type LogLevel, logLine } from '../../src/telemetry/log.js';
 
 const root = path.resolve(__dirname, '../..');
@@ -446,7 +446,7 @@ it.each([
 it('writes any value that a handler logs, and never throws', () => {
   const program = `
     require('./test/support/register.cjs');
-    const { createHandlerLog } = require('./src/telemetry/handler-log.ts');
+    const { createHandlerLog } = require('./src/base/telemetry/handler-log.ts');
     const log = createHandlerLog('info', {});
     const own = { time: '12:30', at: new Date(0), err: new Error('full') };
     own.self = own;

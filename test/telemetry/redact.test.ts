@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { redactorFor } from '../../src/base/telemetry/own-secrets.js';
 import { redact, redactPayload, redactText } from '../../src/base/telemetry/redact.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { createEmitter } from '../../src/features/emitter.js';
+import { createEmitter } from '../../src/core/emitter.js';
 
 const NAMES = [
   'aws secret access key',

@@ -12,7 +12,6 @@ import {
   traceIdOf,
   withSpan,
 } from '../../src/base/telemetry/tracing.js';
-import type { EventRecord } from '../../src/features/catalog.js';
 import {
   approveSpan,
   dispatchSpan,
@@ -22,7 +21,8 @@ import {
   submitSpan,
   tracedEvents,
   traceEvents,
-} from '../../src/features/spans.js';
+} from '../../src/core/spans.js';
+import type { EventRecord } from '../../src/features/catalog.js';
 import { startTracing } from '../../src/telemetry/tracing-sdk.js';
 
 const parent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';

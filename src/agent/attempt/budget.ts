@@ -6,13 +6,13 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { type Amounts, amounts, type ReserveOptions } from '../../features/budgets/contract.js';
 import { type Reservation, releaseInAll } from '../../features/budgets/reservations.js';
 import { isSpent, leftOf, stalledError, tightest } from '../../features/budgets/rules.js';
 import { spend } from '../../features/budgets/spend.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
 import type { Charge, Spender } from '../../features/costs/rules.js';
-import type { Instance } from '../../features/instance.js';
 import { BudgetPolicy, type BudgetPolicyDeps, type BudgetStop } from '../../features/tasks/budget/policy.js';
 import type { BudgetedAttempt } from '../../features/tasks/budget/question.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
@@ -31,7 +31,7 @@ const DRAIN_POLL_MS = 20;
 const RELEASE_BATCH_SIZE = 250;
 
 export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until' | 'capsCompensation'> {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly attempt: BudgetedAttempt;
   /** Depends on the step whose code is calling. */
   readonly spender: () => Spender;

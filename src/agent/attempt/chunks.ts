@@ -7,7 +7,7 @@ import { untilStored } from '../../base/async/retry-call.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { checkJson, stringify } from '../../base/json/encode.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { MAX_CHUNK_BYTES } from '../../features/output/contract.js';
 import { OutputTooLarge } from '../../features/output/errors.js';
 import { DISCARDED_FACTOR, ITEM_OVERHEAD } from '../../features/output/rules.js';
@@ -18,7 +18,7 @@ import { type Appender, BATCH_BYTES, type Refusal } from '../../features/output/
 const MIN_RESERVE = 1024;
 
 export interface ChunksDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly author: Author;
   readonly capability: string;
   readonly schema: z.ZodType | undefined;

@@ -1,21 +1,22 @@
 // The context that a handler receives: its task, an AbortSignal, a workspace, progress reporting, steps and a client.
 
 import type { Priority } from '../../base/priority.js';
-import type { Client, TaskHandle } from '../../client/client.js';
-import type { CapabilityContract } from '../../client/contract.js';
+import type { Log } from '../../base/telemetry/handler-log.js';
+import type { Client } from '../../core/ports/client.js';
+import type { Handoff } from '../../core/ports/handoffs/contract.js';
+import type { Vote } from '../../core/ports/votes/contract.js';
 import type { Artifact, ArtifactOptions } from '../../features/artifacts/contract.js';
 import type { BlobContent } from '../../features/blobs/contract.js';
 import type { BreakerOptions } from '../../features/breakers/dependency-call.js';
 import type { Amounts, ReserveOptions } from '../../features/budgets/contract.js';
 import type { Reservation } from '../../features/budgets/reservations.js';
 import type { UsageOptions } from '../../features/costs/contract.js';
-import type { Handoff } from '../../features/handoffs/contract.js';
 import type { LockOptions } from '../../features/locks/client.js';
 import type { HeldLock } from '../../features/locks/keeper.js';
 import type { OutcomeOptions, RecentOutcome } from '../../features/outcomes/contract.js';
+import type { CapabilityContract } from '../../features/tasks/capability-contract.js';
+import type { TaskHandle } from '../../features/tasks/client.js';
 import type { Untrusted } from '../../features/tasks/untrusted/contract.js';
-import type { Vote } from '../../features/votes/contract.js';
-import type { Log } from '../../telemetry/handler-log.js';
 import type { AskCallerOptions } from '../durable/ask-caller.js';
 import type { ResultOptions } from '../durable/context-steps.js';
 import type { HandOffOptions } from '../durable/hand-off.js';

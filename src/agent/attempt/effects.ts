@@ -7,7 +7,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { exceeds } from '../../base/json/encode.js';
 import { jsonLoss } from '../../base/json/loss.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import { MAX_EFFECTS } from '../../features/tasks/rules/reserved-keys.js';
 import type { TaskStore } from '../../features/tasks/store.js';

@@ -3,7 +3,7 @@
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { LimitStore } from '../../features/limits/store.js';
 import type { TaskCommands } from '../../features/tasks/commands.js';
 import type { Grant } from '../../features/tasks/store-types.js';

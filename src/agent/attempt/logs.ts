@@ -1,14 +1,14 @@
 // Stores the lines of context.log with the task. Logging never waits, and a line that cannot be stored never fails the
 // task.
 import { reportFailure } from '../../base/async/service.js';
+import type { HandlerLine, LineKeeper } from '../../base/telemetry/handler-log.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { LogLevel } from '../../features/output/logs/contract.js';
 import { encodeLine, isAtLeast } from '../../features/output/logs/rules.js';
 import { MAX_LOG_LINES } from '../../features/output/rules.js';
 import type { Author, Items } from '../../features/output/store.js';
 import { type Appender, BATCH_BYTES } from '../../features/output/writer.js';
-import type { HandlerLine, LineKeeper } from '../../telemetry/handler-log.js';
 
 /** How long the end of an attempt waits for its lines. Writing continues after that. */
 const FLUSH_MS = 1000;
@@ -16,7 +16,7 @@ const FLUSH_MS = 1000;
 const RETRY_MS = 60_000;
 
 export interface AttemptLogsDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly author: Author;
   readonly agent: string;
   /** The step whose code is calling. */

@@ -12,7 +12,7 @@ import { NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { StepRun } from '../../features/output/segments.js';
 import { MAX_STEP } from '../../features/tasks/contract.js';
 import { CallNotRepeatable, LeaseLost } from '../../features/tasks/errors.js';

@@ -8,7 +8,7 @@ import { inBackground } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Outcomes } from '../../features/tasks/outcomes.js';
 import { isIdOfKey } from '../../features/tasks/prepare.js';
 import {

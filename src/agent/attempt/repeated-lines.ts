@@ -1,6 +1,6 @@
 // A plain handler runs from its start each time it resumes after a wait. The lines that it logs again on the way are
 // stored only once. They are compared by content, since the code really runs, and may have something new to say.
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { readLogs } from '../../features/output/logs/read.js';
 import type { StoredLine } from '../../features/output/logs/rules.js';
 import type { Author, Items } from '../../features/output/store.js';
@@ -9,7 +9,7 @@ const contentOf = ({ level, message, fields }: Omit<StoredLine, 'at'>): string =
   JSON.stringify([level, message, fields]);
 
 /** Resolves to a filter for the lines of this attempt, which accepts those that are new. */
-export async function newLinesFilter(instance: Instance, { id }: Author): Promise<(line: Items) => boolean> {
+export async function newLinesFilter(instance: CoreInstance, { id }: Author): Promise<(line: Items) => boolean> {
   // A task without a history has never waited.
   if ((await instance.ports.workflows.find(id)) === undefined) return () => true;
   const stored = new Map<string, number>();

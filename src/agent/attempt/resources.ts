@@ -1,7 +1,7 @@
 // What a handler has opened through its context. Each resource is created on first use, since most handlers use none.
 // The executor finishes and releases them.
 
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { TaskSteps } from '../durable/task-steps.js';
 import type { Directory } from '../workspace/directory.js';
 import type { Workspace } from '../workspace/workspace.js';

@@ -2,7 +2,7 @@
 import { markHandled } from '../../base/async/mark-handled.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Await } from '../../base/waiting.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { LockHolder } from '../../features/locks/keeper.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { Origin } from '../../features/tasks/origin.js';
@@ -13,7 +13,7 @@ import type { Host, Suspension } from '../durable/host.js';
 import type { Lifetime } from './lifetime.js';
 
 export interface AcquiringDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly attempt: GuardedAttempt;
   /** Repeats a call during an outage. */
   readonly retry: <T>(call: () => Promise<T>) => Promise<T>;

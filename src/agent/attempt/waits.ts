@@ -7,7 +7,7 @@ import { inBackground, reportFailure } from '../../base/async/service.js';
 import { toPriority } from '../../base/priority.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { HeldLock } from '../../features/locks/keeper.js';
 import { occupiedError } from '../../features/locks/rules.js';
 import type { Outcomes } from '../../features/tasks/outcomes.js';

@@ -1,7 +1,7 @@
 // The activity of a workflow, for display: its steps in progress and the agents involved. It is stored with the next
 // write.
 import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { isInternal, type StepEntry, type WaitEntry } from '../../features/workflows/history.js';
 import type { Change, ShownWait } from '../../features/workflows/store.js';
 import type { History } from './history.js';
@@ -12,7 +12,7 @@ export const MAX_NAMED = 100;
 const MAX_AGENTS = 100;
 
 export class Activity {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #history: History;
   readonly #onError: (error: unknown) => void;
   /** By step, in start order: its start time, or its wait. */
@@ -22,7 +22,7 @@ export class Activity {
   #last: readonly [name: string, since: number] | undefined;
   #cancelTimer: Cancel | undefined;
 
-  constructor(instance: Instance, history: History, onError: (error: unknown) => void) {
+  constructor(instance: CoreInstance, history: History, onError: (error: unknown) => void) {
     this.#instance = instance;
     this.#history = history;
     this.#onError = onError;

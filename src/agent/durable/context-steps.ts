@@ -6,13 +6,13 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { extended } from '../../base/extended.js';
 import { canonical } from '../../base/json/digest.js';
 import { checkOptions } from '../../base/validation/options.js';
-import type { Client } from '../../client/client.js';
-import { failureOfOutcome, outcomeOf } from '../../client/typed.js';
+import type { EngineClient } from '../../core/ports/client.js';
+import type { Vote } from '../../core/ports/votes/contract.js';
 import type { RecentOutcome } from '../../features/outcomes/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../features/tasks/client.js';
 import type { TaskMessage, TaskOutcome } from '../../features/tasks/contract.js';
 import { runIdOfKey } from '../../features/tasks/prepare.js';
-import type { Vote } from '../../features/votes/contract.js';
+import { failureOfOutcome, outcomeOf } from '../../features/tasks/typed.js';
 import type { Context } from '../attempt/context.js';
 import { type AskCallerOptions, askCallerStep, withoutCaller } from './ask-caller.js';
 import { failedWith } from './failures.js';
@@ -44,7 +44,7 @@ export interface ContextStepsDeps {
   /** The task whose history has the steps. */
   readonly id: string;
   readonly engine: Engine;
-  readonly client: Client;
+  readonly client: EngineClient;
   /** The message of that task. Unset if no step can start. */
   readonly message?: Pick<TaskMessage, 'labels' | 'parent'>;
   /** The key under which a step is recorded. Default: the one that the code gives. */
@@ -233,7 +233,7 @@ export type OwnSubtaskOptions = SubtaskOptions & { readonly [BEFORE_SUBMIT]?: (i
 
 /** Submits the task of a step under the given idempotency key. */
 export function submission(
-  client: Client,
+  client: EngineClient,
   named: Named,
   input: unknown,
   { [BEFORE_SUBMIT]: beforeSubmit, ...options }: OwnSubtaskOptions,

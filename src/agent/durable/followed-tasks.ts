@@ -6,7 +6,7 @@
 
 import { Cache } from '../../base/cache.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Host } from './host.js';
 
 /** The tasks per call of the store. */
@@ -18,10 +18,10 @@ const CACHE_LIMITS = { maxBytes: 32 * 1024 * 1024, maxAgeMs: 60_000 };
 const TASK_BYTES = 160;
 
 /** By attempt. They outlast the turns of an HTTP agent. */
-const caches = new WeakMap<Instance, Cache<FollowedTasks>>();
+const caches = new WeakMap<CoreInstance, Cache<FollowedTasks>>();
 
 export class FollowedTasks {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #attempt: string;
   readonly #reader: string;
   readonly #ends = new Map<string, number>();
@@ -38,7 +38,7 @@ export class FollowedTasks {
     return caches.get(instance)?.get(attempt) ?? new FollowedTasks(instance, id, attempt);
   }
 
-  private constructor(instance: Instance, reader: string, attempt: string) {
+  private constructor(instance: CoreInstance, reader: string, attempt: string) {
     this.#instance = instance;
     this.#reader = reader;
     this.#attempt = attempt;
@@ -105,7 +105,7 @@ export class FollowedTasks {
   }
 }
 
-function cacheOf(instance: Instance): Cache<FollowedTasks> {
+function cacheOf(instance: CoreInstance): Cache<FollowedTasks> {
   const existing = caches.get(instance);
   if (existing !== undefined) return existing;
   const cache = new Cache<FollowedTasks>(instance.ports.clock, CACHE_LIMITS);

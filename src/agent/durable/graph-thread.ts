@@ -1,5 +1,6 @@
 // Takes over the thread of a task's graph from earlier attempts, for agents of the SDK and of the HTTP API alike.
 import { NotSupported } from '../../base/errors/errors.js';
+import type { Client } from '../../core/ports/client.js';
 import { GraphChanged } from '../../features/graphs/errors.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
@@ -19,7 +20,7 @@ export async function openGraphThread(
     client,
     effects,
     message,
-  }: Pick<Host, 'id' | 'token' | 'client' | 'effects'> & { readonly message: TaskMessage },
+  }: Pick<Host, 'id' | 'token' | 'effects'> & { readonly client: Client; readonly message: TaskMessage },
   { name, version }: { readonly name: string; readonly version: string },
   retry: <T>(call: () => Promise<T>) => Promise<T>,
 ): Promise<string> {

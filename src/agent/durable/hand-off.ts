@@ -2,7 +2,7 @@
 
 import type { Json } from '../../base/json/value.js';
 import { validate } from '../../base/validation/validate.js';
-import { type Handoff, handoffTerms, readHandoffId } from '../../features/handoffs/contract.js';
+import { type Handoff, handoffTerms, readHandoffId } from '../../core/ports/handoffs/contract.js';
 import { handoffKeyOf } from '../../features/tasks/rules/reserved-keys.js';
 import type { Marked } from '../../features/tasks/untrusted/caller.js';
 import { shortKey } from './context-steps.js';

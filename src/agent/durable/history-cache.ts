@@ -1,6 +1,6 @@
 // The histories of tasks that an agent suspended recently. If one resumes on the same agent, only new entries are read.
 import { Cache } from '../../base/cache.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Progress } from '../../features/workflows/history.js';
 
 const LIMITS = { maxBytes: 64 * 1024 * 1024, maxAgeMs: 3_600_000 };
@@ -19,14 +19,14 @@ export interface CachedHistory {
   readonly blobBytes: number;
 }
 
-const caches = new WeakMap<Instance, Cache<CachedHistory>>();
+const caches = new WeakMap<CoreInstance, Cache<CachedHistory>>();
 
 /** Removes the history from the cache, since the attempt that takes it changes it. */
-export const takeHistory = (instance: Instance, id: string): CachedHistory | undefined =>
+export const takeHistory = (instance: CoreInstance, id: string): CachedHistory | undefined =>
   caches.get(instance)?.take(id);
 
 /** `storedBytes`: the size of its entries as UTF-8. A character may take twice as much in memory. */
-export function keepHistory(instance: Instance, id: string, history: CachedHistory, storedBytes: number): void {
+export function keepHistory(instance: CoreInstance, id: string, history: CachedHistory, storedBytes: number): void {
   const cache = caches.get(instance) ?? new Cache(instance.ports.clock, LIMITS);
   caches.set(instance, cache);
   cache.set(id, history, PROGRESS_BYTES + 2 * (storedBytes + history.blobBytes + history.lastEntry.length));

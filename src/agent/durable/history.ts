@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { levelField } from '../../base/defaults.js';
-import type { HistoryMark } from '../../features/recovery/store.js';
+import type { HistoryMark } from '../../core/ports/recovery/store.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
 import type { ObservedTask } from '../../features/tasks/store-types.js';
 import { passedOn } from '../../features/tasks/untrusted/contract.js';

@@ -2,7 +2,7 @@
 
 import type { DefaultsLevel } from '../../base/defaults.js';
 import type { Await } from '../../base/waiting.js';
-import type { Client } from '../../client/client.js';
+import type { EngineClient } from '../../core/ports/client.js';
 import type { StepRun } from '../../features/output/segments.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import type { AttemptEnd } from '../../features/tasks/rules/verdict.js';
@@ -57,7 +57,7 @@ export interface Host {
   >;
   /** The trace context of the task's submission. */
   readonly traceparent: string;
-  readonly client: Client;
+  readonly client: EngineClient;
   readonly log: Log;
   /** Aborts when the attempt ends, for whatever reason. */
   readonly signal: AbortSignal;

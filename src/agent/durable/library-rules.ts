@@ -1,6 +1,6 @@
 // What a library that is built on steps, such as `muster/ai`, may add to the engine.
 
-import type { Handoff } from '../../features/handoffs/contract.js';
+import type { Handoff } from '../../core/ports/handoffs/contract.js';
 import type { Step } from './step.js';
 
 /** An error of nested() or completion() fails the attempt. */

@@ -6,7 +6,7 @@ import { inBackground, reportFailure } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { LockMode } from '../../features/locks/contract.js';
 import { Deadlock } from '../../features/locks/errors.js';
 import type { AcquireOptions, LockHolder } from '../../features/locks/keeper.js';
@@ -66,7 +66,7 @@ export class LockTickets {
   /** Keeps the workflow from suspending. Set when its code starts. */
   hold: () => Cancel = () => () => undefined;
   readonly #host: Host;
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #holder: LockHolder;
   readonly #opened: Opened;
   readonly #watched = new Map<string, Watched>();

@@ -5,7 +5,7 @@
 // alone would not do, because messages can fill the history again.
 
 import { inBackground } from '../../base/async/service.js';
-import type { HistoryMark } from '../../features/recovery/store.js';
+import type { HistoryMark } from '../../core/ports/recovery/store.js';
 import type { StoredAnswer } from '../../features/tasks/rules/approvals.js';
 import { APPROVAL, LOST_STEPS_APPROVAL, REFUSAL } from '../../features/tasks/rules/reserved-keys.js';
 import { recoveryStoreOf } from '../../features/workflows/conclusions.js';

@@ -1,6 +1,8 @@
 // Reports what fit.ts finds: once per step, in the history, in the task's log and to operators.
+
+import type { StepNames } from '../../core/ports/modules.js';
 import { WorkflowHeld } from '../../features/workflows/errors.js';
-import { type Mismatch, mismatchText, shownStep } from '../../features/workflows/mismatch.js';
+import { type Mismatch, mismatchText } from '../../features/workflows/mismatch.js';
 import { reportMismatches } from '../../features/workflows/report-mismatch.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -14,12 +16,16 @@ const CONSEQUENCES = {
 };
 
 /** For the task's log. `before`: how many mismatches the attempt has reported already. */
-export const mismatchLines = (found: readonly Mismatch[], before: number): string[] =>
+export const mismatchLines = (
+  found: readonly Mismatch[],
+  before: number,
+  shownStep: StepNames['shownStep'],
+): string[] =>
   found
     .slice(0, Math.max(0, MAX_LINES + 1 - before))
     .map((mismatch, index) =>
       before + index < MAX_LINES
-        ? `The code has changed: ${mismatchText(mismatch)}. ${CONSEQUENCES[mismatch.kind]}.`
+        ? `The code has changed: ${mismatchText(mismatch, shownStep)}. ${CONSEQUENCES[mismatch.kind]}.`
         : 'The code has changed in further steps, which are not logged.',
     );
 
@@ -40,9 +46,10 @@ export class Mismatches {
   }
 
   report(found: readonly Mismatch[]): void {
-    const { history, warn, onError } = this.#deps;
+    const { host, history, warn, onError } = this.#deps;
     history.append([{ kind: 'final', steps: [], mismatches: found }]).catch(onError);
-    for (const line of mismatchLines(found, this.#lines)) warn(line);
+    const { shownStep } = host.client.instance.modules.stepNames;
+    for (const line of mismatchLines(found, this.#lines, shownStep)) warn(line);
     this.#lines += found.length;
     this.#announce(found, false);
   }
@@ -52,6 +59,7 @@ export class Mismatches {
     const { host, history, warn, onError } = this.#deps;
     const { step } = found[0]!;
     const isApproval = history.progress.steps.get(step)?.kind === 'approval';
+    const { shownStep } = host.client.instance.modules.stepNames;
     const error = WorkflowHeld(host.capability, shownStep(step), next && shownStep(next), isApproval);
     if (history.progress.heldAt !== step) {
       history.append([{ kind: 'final', steps: [], heldAt: step }]).catch(onError);

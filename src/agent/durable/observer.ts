@@ -10,8 +10,6 @@ import { WAIT_CYCLES } from '../../features/tasks/rules/reserved-keys.js';
 import type { RequestedApproval, TaskTimes } from '../../features/tasks/store-types.js';
 import { marked } from '../../features/tasks/untrusted/caller.js';
 import { markOfResult } from '../../features/tasks/untrusted/contract.js';
-import { findVote } from '../../features/votes/client.js';
-import { VoteNotFound } from '../../features/votes/errors.js';
 import { type MessageEntry, type Numbered, questionOf } from '../../features/workflows/history.js';
 import type { Agenda, Selection } from './agenda.js';
 import {
@@ -167,9 +165,11 @@ export class Observer {
 
   async #ofVote({ entry }: OpenWait, step: VoteStep<unknown>, now: number): Promise<Finding> {
     const id = entry.target!;
+    const { votes } = this.#host.client.instance.modules;
     // Not through the client, which would mark the task before the step has a result.
-    const vote = await this.#view.call(() => findVote(this.#host.client.instance.ports.votes, id));
-    if (vote === undefined) return 'create' in step.target ? 'missing' : { at: now, end: failedWith(VoteNotFound(id)) };
+    const vote = await this.#view.call(() => votes.read(id));
+    if (vote === undefined)
+      return 'create' in step.target ? 'missing' : { at: now, end: failedWith(votes.notFound(id)) };
     this.closings.set(id, Date.parse(vote.closes_at));
     if (vote.ended_at === undefined) return undefined;
     return { at: Date.parse(vote.ended_at), end: { output: vote, ...marked(vote.untrusted) } };

@@ -4,7 +4,7 @@ import { retryCall } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { STORE_OUTAGES } from '../../base/errors/store-outage.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Host } from './host.js';
 
 const MAX_CAUSES = 10;
@@ -29,7 +29,7 @@ export function isOutage(thrown: unknown): boolean {
 
 /** Repeats a call during an outage. Rejects with the outage once `signal` has aborted. */
 export function throughOutages<T>(
-  { ports, emitter }: Instance,
+  { ports, emitter }: CoreInstance,
   signal: AbortSignal,
   call: () => T | Promise<T>,
 ): Promise<T> {

@@ -81,20 +81,20 @@ export class Registrar {
     if (step.kind === 'task')
       return (followed.endOf(entry.target!) ?? (await view.reserve(entry.target!))) !== undefined;
     if (step.kind !== 'vote') return true;
-    return (await view.call(() => host.client.instance.ports.votes.find(entry.target!))) !== undefined;
+    return (await view.call(() => host.client.instance.modules.votes.openedAt(entry.target!))) !== undefined;
   }
 
   /** Subscribes to the end of a wait. Events and approvals wake the task itself. */
   async subscribe({ step, entry }: OpenWait): Promise<void> {
     const { host, view, poke } = this.#deps;
-    const { outcomes, ports } = host.client.instance;
+    const { outcomes, modules } = host.client.instance;
     const id = entry.target!;
     if (step.kind === 'task') this.#subscribed(step.name, outcomes.onNotice(id, poke));
     if (step.kind === 'lock') this.#subscribed(step.name, await step.subscribe(id, poke));
     if (step.kind !== 'vote') return;
     const onEnded = (ended: string): void => (ended === id ? poke() : undefined);
-    this.#subscribed(step.name, await view.call(() => ports.votes.onEnded(onEnded)));
-    await view.call(() => ports.votes.keep(id, host.id, true));
+    this.#subscribed(step.name, await view.call(() => modules.votes.onEnded(onEnded)));
+    await view.call(() => modules.votes.keep(id, host.id, true));
   }
 
   #subscribed(name: string, off: Cancel): void {
@@ -129,7 +129,7 @@ export class Registrar {
     });
     const id = wait.entry.target!;
     if (wait.step.kind !== 'task') {
-      await view.call(() => host.client.instance.ports.votes.keep(id, host.id, true));
+      await view.call(() => host.client.instance.modules.votes.keep(id, host.id, true));
       return 'created';
     }
     const times = await view.reserve(id);
@@ -160,8 +160,8 @@ export class Registrar {
     const { id, client } = this.#deps.host;
     this.#subscriptions.get(wait.step)?.();
     this.#subscriptions.delete(wait.step);
-    const { emitter, ports } = client.instance;
-    if (wait.for === 'vote') inBackground(emitter, 'release a vote', ports.votes.keep(wait.target!, id, false));
+    const { emitter, modules } = client.instance;
+    if (wait.for === 'vote') inBackground(emitter, 'release a vote', modules.votes.keep(wait.target!, id, false));
   }
 
   stop(): void {
@@ -218,7 +218,7 @@ export class Registrar {
     const createdAt =
       step.kind === 'task'
         ? (await view.reserve(id))?.submittedAt
-        : (await view.call(() => host.client.instance.ports.votes.find(id)))?.openedAt;
+        : await view.call(() => host.client.instance.modules.votes.openedAt(id));
     // Ids in other partitions are never used again, and the clocks of partitions differ.
     const isOfEarlierTask = createdAt !== undefined && createdAt < this.#bornAt && partitionOf(host.id) === 0;
     const ids = this.#renewalsOf(step, isOfEarlierTask ? keyOfReusedId : key).map((each) => idOf(step, each));

@@ -2,7 +2,7 @@
 
 import { NotSupported } from '../../base/errors/errors.js';
 import { sleep } from '../../base/time/clock.js';
-import type { Client } from '../../client/client.js';
+import type { Client } from '../../core/ports/client.js';
 import type { Context } from '../attempt/context.js';
 import { checkedKey, checkInputs, submission, type WaitingSteps, withStep } from './context-steps.js';
 import { checkSleep, type Named, namedBy, type SubtaskOptions } from './waits.js';

@@ -1,6 +1,8 @@
 // The roles of the steps that one attempt begins. A step is the application's own unless a library says otherwise.
+
+import type { StepRole } from '../../features/workflows/contract.js';
 import type { Entry } from '../../features/workflows/history.js';
-import { impliedRole, type StepRole } from '../../features/workflows/model-steps.js';
+import { impliedRole } from '../../features/workflows/release-0.2/implied-role.js';
 
 export class Roles {
   readonly #declared = new Map<string, StepRole>();

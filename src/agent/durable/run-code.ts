@@ -4,7 +4,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { advisedMs, backoffMs, DEFAULT_RETRY, type RetryPolicy, rateLimitedMs } from '../../base/async/retry.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import { adviceOf, adviceWithSource, IMPOSED } from '../../base/errors/retry-advice.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { pauseLimit } from '../../features/tasks/attempts/pause-limit.js';
 import { deferringCause } from '../../features/tasks/attempts/settle.js';
 import { DEFERRING_CODES, isDeclaredFinal, shouldRetry } from '../../features/tasks/rules/verdict.js';
@@ -67,7 +67,7 @@ export type Tries = Pick<RetryEntry, 'attempts' | 'rateLimited'>;
  * undefined: the code is not retried.
  */
 export async function planRetry(
-  { ports, emitter }: Pick<Instance, 'ports' | 'emitter'>,
+  { ports, emitter }: Pick<CoreInstance, 'ports' | 'emitter'>,
   error: unknown,
   policy: RetryPolicy | undefined,
   { attempts, rateLimited }: Tries,

@@ -4,7 +4,7 @@ import type { z } from 'zod';
 import type { RetryPolicy } from '../../base/async/retry.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { TaskOutcome } from '../../features/tasks/contract.js';
-import type { StateData, StepKind } from '../../features/workflows/contract.js';
+import type { StateData, StepKind, StepRole } from '../../features/workflows/contract.js';
 import type {
   Asked,
   CallerQuestion,
@@ -13,7 +13,6 @@ import type {
   StepEntry,
   WaitEntry,
 } from '../../features/workflows/history.js';
-import type { StepRole } from '../../features/workflows/model-steps.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
 

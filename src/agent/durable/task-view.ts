@@ -1,6 +1,6 @@
 // What an attempt reads from the task store while it waits, and the store's clock. The clocks of agents differ, and
 // each attempt may run on another agent, so every time in a history is by this clock.
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { ObservedTask, RequestedApproval, TaskTimes } from '../../features/tasks/store-types.js';
 import { lose } from './history.js';
 import type { Host } from './host.js';
@@ -8,7 +8,7 @@ import { throughOutages } from './outage.js';
 
 export class TaskView {
   readonly #host: Host;
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   /**
    * How far the store's clock is ahead of the monotonic clock, in ms. An upper bound, so that no sleep is too short.
    */

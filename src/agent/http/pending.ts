@@ -2,12 +2,12 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { toMessageId } from '../../base/names.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { Vote } from '../../core/ports/votes/contract.js';
 import type { Instance } from '../../features/instance.js';
 import type { MessageRecord } from '../../features/threads/contract.js';
 import { toMessage } from '../../features/threads/records.js';
 import type { UnreadCursor } from '../../features/threads/store.js';
 import { toVote } from '../../features/votes/client.js';
-import type { Vote } from '../../features/votes/contract.js';
 import type { StoredVote } from '../../features/votes/store.js';
 
 const PAGE_SIZE = 100;

@@ -5,7 +5,7 @@
 import { reportAndWait } from '../../base/async/retry-call.js';
 import type { Delivery, Subscription } from '../../base/bus/port.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { TaskQueues } from '../../features/tasks/dispatch/packs/unpacker.js';
 
 /** A poll that waits for messages from one or more queues. */

@@ -7,7 +7,7 @@ import type { Bus } from '../../base/bus/port.js';
 import { capabilityReturns, capabilityTopology, inboxReturns, inboxTopology } from '../../base/bus/topology.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { sleep } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { declareQueues, declareReturns } from '../../features/tasks/dispatch/agent-queues.js';
 
 const POLL_MS = 250;
@@ -19,7 +19,7 @@ const PROGRESS_MS = 10_000;
  * agents, which belong to no process: managers restore their queues after a reconnect.
  */
 export async function declareAgentQueues(
-  instance: Instance,
+  instance: CoreInstance,
   agentId: string,
   capabilities: readonly string[],
   how?: 'once',
@@ -35,7 +35,11 @@ export async function declareAgentQueues(
     );
 }
 
-function progressOf({ ports: { clock }, emitter }: Instance, agent: string, total: number): (declared: number) => void {
+function progressOf(
+  { ports: { clock }, emitter }: CoreInstance,
+  agent: string,
+  total: number,
+): (declared: number) => void {
   let reportedAt = clock.monotonic();
   return (declared) => {
     if (clock.monotonic() - reportedAt < PROGRESS_MS) return;
@@ -49,7 +53,7 @@ function progressOf({ ports: { clock }, emitter }: Instance, agent: string, tota
  * after a timeout.
  */
 export async function waitForAgentQueues(
-  instance: Instance,
+  instance: CoreInstance,
   agentId: string,
   capabilities: readonly string[],
 ): Promise<void> {
@@ -67,7 +71,7 @@ export async function waitForAgentQueues(
   }
 }
 
-const queuePortsOf = ({ ports: { bus, agents, clock }, config }: Instance) => ({
+const queuePortsOf = ({ ports: { bus, agents, clock }, config }: CoreInstance) => ({
   bus,
   agents,
   clock,
@@ -77,7 +81,7 @@ const queuePortsOf = ({ ports: { bus, agents, clock }, config }: Instance) => ({
 /** By capability: how many agents in this process read its queues. */
 const users = new WeakMap<Bus, Map<string, number>>();
 
-function countUsers({ ports: { bus } }: Instance, capabilities: readonly string[], change: 1 | -1): void {
+function countUsers({ ports: { bus } }: CoreInstance, capabilities: readonly string[], change: 1 | -1): void {
   const counts = users.get(bus) ?? new Map<string, number>();
   users.set(bus, counts);
   for (const name of capabilities) {
@@ -88,7 +92,7 @@ function countUsers({ ports: { bus } }: Instance, capabilities: readonly string[
 }
 
 /** Call it when an agent has left, so that a reconnect does not redeclare queues that no agent in this process uses. */
-export function leaveAgentQueues(instance: Instance, agentId: string, capabilities: readonly string[]): void {
+export function leaveAgentQueues(instance: CoreInstance, agentId: string, capabilities: readonly string[]): void {
   const { bus } = instance.ports;
   const prefix = instance.config.MUSTER_PREFIX;
   countUsers(instance, capabilities, -1);
@@ -103,7 +107,7 @@ export function leaveAgentQueues(instance: Instance, agentId: string, capabiliti
 
 /** Redeclares deleted queues. Rejects with TOPOLOGY_MISSING if only a manager may declare them and none has yet. */
 export async function restoreAgentQueues(
-  instance: Instance,
+  instance: CoreInstance,
   agentId: string,
   capabilities: readonly string[],
 ): Promise<void> {
@@ -115,7 +119,12 @@ export async function restoreAgentQueues(
  * Creates the retry bindings in the background, so that the agent starts sooner. Until they exist, a manager forwards
  * retries.
  */
-export function bindReturns(instance: Instance, agentId: string, capabilities: readonly string[], how?: 'once'): void {
+export function bindReturns(
+  instance: CoreInstance,
+  agentId: string,
+  capabilities: readonly string[],
+  how?: 'once',
+): void {
   if (instance.config.MUSTER_TOPOLOGY !== 'create') return;
   declareReturns(queuePortsOf(instance), agentId, capabilities, how).catch((error) => {
     // The agent stopped during the declaration.

@@ -8,8 +8,8 @@ import { assignedTopology, exchangeName, taskKey, taskQueue } from '../../base/b
 import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
 import { type PriorityClass, toClass } from '../../base/priority.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
-import type { ProcessPlace } from '../../features/spans.js';
+import type { CoreInstance } from '../../core/instance.js';
+import type { ProcessPlace } from '../../core/spans.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { TaskMessage } from '../../features/tasks/contract.js';
 import { type AssignedTask, decodeTasks } from '../../features/tasks/dispatch/assigned/message.js';
@@ -26,7 +26,7 @@ const LENT_DELAY_MS = 1000;
 const REWRITE_MS = 30_000;
 
 export interface AssignedSourceDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly agentId: string;
   readonly defaults: DefaultsLevel;
   readonly capabilities: readonly string[];

@@ -3,7 +3,7 @@
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { PAUSE_NOTICE } from '../../features/limits/store.js';
 import { keyOf, type NamedLimit } from '../../features/limits/uses.js';
 import type { Grant } from '../../features/tasks/store-types.js';
@@ -17,14 +17,14 @@ const MAX_DOUBTED = 10_000;
 const TRUST_MS = 1000;
 
 export class ClaimVerifier {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #doubted = new Set<string>();
   #doubtAllUntil = 0;
   #doubtLimitsUntil = 0;
   readonly #stopListening: Cancel;
   #isClosed = false;
 
-  constructor(instance: Instance) {
+  constructor(instance: CoreInstance) {
     this.#instance = instance;
     this.#stopListening = instance.outcomes.onNotice(PAUSE_NOTICE, () => {
       this.#doubtLimitsUntil = instance.ports.clock.monotonic() + DOUBT_LIMITS_MS;

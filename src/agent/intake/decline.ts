@@ -1,12 +1,12 @@
 // Returns claimed tasks that have not started to their queues. A declined claim does not count as an attempt.
 
 import type { Delivery } from '../../base/bus/port.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Grant } from '../../features/tasks/store-types.js';
 
 /** `delivery`: the message by which the task was claimed, if any. */
 export async function decline(
-  instance: Instance,
+  instance: CoreInstance,
   { id, token }: Pick<Grant, 'id' | 'token'>,
   delivery?: Delivery,
 ): Promise<void> {
@@ -24,7 +24,7 @@ export async function decline(
 }
 
 /** Declines whatever the store still lists for this agent: assigned tasks whose message is late or lost. */
-export async function declineAll(instance: Instance): Promise<void> {
+export async function declineAll(instance: CoreInstance): Promise<void> {
   const { ports, id: holder } = instance;
   for (const id of await ports.tasks.held(holder)) {
     const token = await ports.tasks.token(id, holder);

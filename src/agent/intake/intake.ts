@@ -4,7 +4,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { inBackground } from '../../base/async/service.js';
 import { toClass } from '../../base/priority.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { ExecutorDeps } from '../attempt/executor.js';
 import type { Offer } from '../capability.js';
 import { AssignedSource } from './assigned-source.js';
@@ -22,7 +22,7 @@ import { Scheduler } from './scheduler.js';
 import { TaskRunner } from './task-runner.js';
 
 export interface IntakeOptions {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly agentId: string;
   readonly agentName: string;
   readonly offers: ReadonlyMap<string, Offer>;
@@ -39,7 +39,7 @@ export interface IntakeOptions {
 export class Intake {
   readonly gates: OpenCapabilities;
   readonly runner: TaskRunner;
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #tasks = new LocalTasks();
   readonly #scheduler: Scheduler;
   readonly #queues: QueueSource;

@@ -4,7 +4,7 @@
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { AgentStore } from '../../features/registry/store.js';
 
 /** Most waits are shorter than this, and are not reported. */

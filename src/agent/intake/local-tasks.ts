@@ -10,7 +10,7 @@
 import { InFlightMap } from '../../base/async/in-flight-map.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { PriorityClass } from '../../base/priority.js';
-import type { ProcessPlace } from '../../features/spans.js';
+import type { ProcessPlace } from '../../core/spans.js';
 import type { ClaimedTask } from '../../features/tasks/attempts/claim.js';
 import type { Attempt } from '../attempt/attempt.js';
 

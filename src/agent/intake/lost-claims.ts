@@ -4,7 +4,7 @@
 
 import { repeat, type Service } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../../features/instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { handBack } from '../../features/tasks/attempts/settle.js';
 
 const CHECK_MS = 5000;
@@ -18,7 +18,7 @@ export interface LostClaimsDeps {
   readonly onHandedBack: (id: string) => void;
 }
 
-export function lostClaims(instance: Instance, { isOurs, onHandedBack }: LostClaimsDeps): Service {
+export function lostClaims(instance: CoreInstance, { isOurs, onHandedBack }: LostClaimsDeps): Service {
   const { ports, emitter, id: holder } = instance;
   const { tasks, clock } = ports;
   /** By task: when it was first found missing, on the monotonic clock. */

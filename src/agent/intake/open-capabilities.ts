@@ -4,13 +4,13 @@
 
 import { inBackground, repeat, reportFailure, type Service } from '../../base/async/service.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { isProbeStuck } from '../../features/admission/stuck-probe.js';
 import { breakerRulesWith, count, openOf, ownProbeIn, reserveProbes } from '../../features/breakers/capability.js';
 import type { CountedResult } from '../../features/breakers/counted.js';
 import { Repeats } from '../../features/breakers/repeats.js';
 import { agentBreaker } from '../../features/breakers/rules.js';
 import type { Probe } from '../../features/breakers/store.js';
-import type { Instance } from '../../features/instance.js';
 import { CapabilityPaused } from '../../features/registry/errors.js';
 import type { RegistryChange } from '../../features/registry/store.js';
 import type { EndedAttempt } from '../../features/tasks/attempts/settle.js';
@@ -28,7 +28,7 @@ const PAUSED_RETRY_MS = 5000;
 const DATABASE_CHECK_MS = 1000;
 
 export interface OpenCapabilitiesDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly agentId: string;
   readonly offers: ReadonlyMap<string, Offer>;
   readonly scheduler: Scheduler;

@@ -7,9 +7,10 @@ import { exchangeName } from '../../base/bus/topology.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
 import { toClass } from '../../base/priority.js';
 import { sleep } from '../../base/time/clock.js';
+import type { CoreInstance } from '../../core/instance.js';
+import { tenantLimitKey } from '../../core/ports/tenants/contract.js';
+import { type ProcessPlace, processSpan } from '../../core/spans.js';
 import { graceMsOf, hasGraceIfCancelled } from '../../features/admission/grace.js';
-import type { Instance } from '../../features/instance.js';
-import { type ProcessPlace, processSpan } from '../../features/spans.js';
 import {
   type ClaimedTask,
   type Claimer,
@@ -20,7 +21,6 @@ import {
 } from '../../features/tasks/attempts/claim.js';
 import { dispatchReleased } from '../../features/tasks/attempts/settle.js';
 import { LeaseLost } from '../../features/tasks/errors.js';
-import { tenantLimitKey } from '../../features/tenants/contract.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { OfferedTask } from '../attempt/offered-task.js';
 import type { ClaimVerifier } from './claim-verifier.js';
@@ -35,7 +35,7 @@ const ACK_AFTER_MS = 600_000;
 const ENDED_POLL_MS = 50;
 
 export interface TaskRunnerDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly tasks: LocalTasks;
   readonly scheduler: Scheduler;
   readonly verifier: ClaimVerifier;

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { RedisPlace } from '../../features/instance.js';
+import type { RedisPlace } from '../../core/instance.js';
 
 /** One thread serves all leases with the same duration in the same Redis. */
 export interface LeaseConfig {

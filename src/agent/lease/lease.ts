@@ -3,8 +3,8 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../../features/emitter.js';
-import type { RedisPlace } from '../../features/instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { RedisPlace } from '../../core/instance.js';
 import type { AgentStore } from '../../features/registry/store.js';
 import { attachToThread, type LeaseListener, type ThreadRenewal } from './lease-threads.js';
 import { renew } from './renewal.js';

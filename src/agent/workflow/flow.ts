@@ -1,9 +1,8 @@
 // The `flow` object that workflow code receives. Its steps are recorded by name.
 import type { z } from 'zod';
 import type { RetryPolicy } from '../../base/async/retry.js';
-import type { CapabilityContract } from '../../client/contract.js';
-import type { VoteOptions } from '../../features/votes/client.js';
-import type { Vote } from '../../features/votes/contract.js';
+import type { Vote, VoteOptions } from '../../core/ports/votes/contract.js';
+import type { CapabilityContract } from '../../features/tasks/capability-contract.js';
 import type { StateData } from '../../features/workflows/contract.js';
 import type { Context } from '../attempt/context.js';
 import type { Stored } from '../durable/values.js';

@@ -3,10 +3,10 @@
 
 import { NotSupported } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
+import { mutedWhile } from '../../base/telemetry/handler-log.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Progress, StepEntry } from '../../features/workflows/history.js';
 import type { StoredWorkflow } from '../../features/workflows/store.js';
-import { mutedWhile } from '../../telemetry/handler-log.js';
 import type { Attempt } from '../attempt/attempt.js';
 import { dependenciesOf } from '../attempt/dependencies.js';
 import { ContextSteps } from '../durable/context-steps.js';

@@ -4,7 +4,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { name as nameSchema } from '../../base/names.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { CapabilityContract } from '../../client/contract.js';
+import type { CapabilityContract } from '../../features/tasks/capability-contract.js';
 import { FIRST_VERSION, WORKFLOW_TAG } from '../../features/workflows/rules.js';
 import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';

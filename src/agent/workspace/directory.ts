@@ -7,7 +7,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { reportFailure } from '../../base/async/service.js';
-import type { Emitter } from '../../features/emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 
 /** No id contains '@', so these names cannot be those of another workspace. */
 const ownerFile = (path: string): string => `${path}@owner`;

@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { z } from 'zod';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { ARTIFACT_PREFIX, type BlobContent, type BlobRef } from '../../features/blobs/contract.js';
-import type { Instance } from '../../features/instance.js';
 import { type FileChange, fileChange, type SavedFiles } from '../../features/workflows/saved-files.js';
 import { pack, unpack } from './archive.js';
 import type { Loaded } from './restorer.js';
@@ -28,11 +28,11 @@ export const unsavedChange = (written: string[], why: string): FileChange => ({
 });
 
 export class Storage {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #task: string;
   #inlineBytes = 0;
 
-  constructor(instance: Instance, task: string) {
+  constructor(instance: CoreInstance, task: string) {
     this.#instance = instance;
     this.#task = task;
   }

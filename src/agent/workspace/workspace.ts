@@ -5,8 +5,8 @@
 // own files again, so it finds at every point what it found the first time.
 import { basename } from 'node:path';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
-import type { Emitter } from '../../features/emitter.js';
-import type { Instance } from '../../features/instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { WorkspaceLost } from '../../features/workflows/errors.js';
 import { byPlace, type Numbered, type Progress, type StepEntry } from '../../features/workflows/history.js';
 import type { FileChange, SavedFiles } from '../../features/workflows/saved-files.js';
@@ -20,7 +20,7 @@ export interface WorkspaceHost {
   readonly id: string;
   readonly signal: AbortSignal;
   readonly log: Log;
-  readonly client: { readonly instance: Instance };
+  readonly client: { readonly instance: CoreInstance };
 }
 
 /** The files of one step, ready to be applied. */

@@ -2,7 +2,7 @@
 import { type Message, type Part, Role, TaskState, type TaskStatus } from '@a2a-js/sdk';
 import { digestOf } from '../../base/json/digest.js';
 import { isoTime } from '../../base/time/clock.js';
-import { RETRYABLE_KEY } from '../../features/exposure/contract.js';
+import { RETRYABLE_KEY } from '../../core/ports/exposure/contract.js';
 import { publicError } from '../../features/exposure/rules.js';
 import { isFinal, type Task } from '../../features/tasks/contract.js';
 import { APPROVAL } from '../../features/tasks/rules/reserved-keys.js';

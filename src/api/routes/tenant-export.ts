@@ -1,6 +1,6 @@
 // The export of a tenant as an NDJSON stream.
 import { z } from 'zod';
-import { tenantName } from '../../features/tenants/contract.js';
+import { tenantName } from '../../core/ports/tenants/contract.js';
 import { exportTenant as writeExport } from '../../features/tenants/data/export.js';
 import { dataOf } from '../../features/tenants/data/visit.js';
 import { actorOf } from '../actor.js';

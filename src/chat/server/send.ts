@@ -1,11 +1,7 @@
 // Turns a message, an edit, a request for a new answer or the results of a page's tools into a turn.
 import { clip } from '../../base/clip.js';
-import {
-  type ChatMessage,
-  CONVERSATION_LABEL,
-  ORDER_KEY_PREFIX,
-  type Turn,
-} from '../../features/conversations/contract.js';
+import { CONVERSATION_LABEL } from '../../core/ports/reserved-names.js';
+import { type ChatMessage, ORDER_KEY_PREFIX, type Turn } from '../../features/conversations/contract.js';
 import { ConversationBusy } from '../../features/conversations/errors.js';
 import {
   memoryOf,

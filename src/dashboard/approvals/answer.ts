@@ -1,6 +1,7 @@
 // What the inbox shows of a request, and the API calls that decide it. Pure functions.
-import type { ApprovalQuestion, InboxItem } from '../../features/approvals/contract.js';
+import type { InboxItem } from '../../features/approvals/contract.js';
 import { actionText } from '../../features/sessions/rules.js';
+import type { ApprovalQuestion } from '../../features/tasks/approvals/contract.js';
 import { quoted } from '../schema-form.js';
 
 /** One thing to approve or refuse. */

@@ -1,6 +1,6 @@
 // The bar above a list: the tenant whose work it shows, and that tenant's budget.
 import { useState } from 'preact/hooks';
-import type { Tenant } from '../../features/tenants/contract.js';
+import type { Tenant } from '../../core/ports/tenants/contract.js';
 import { caller } from '../api.js';
 import { formatTime, WithData } from '../components.js';
 import { costText } from '../format.js';

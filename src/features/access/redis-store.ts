@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { z } from 'zod';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { isDenied, withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import { isKeyOf, type KeyRecord, type KeyStore, keyRecord } from './store.js';
 
 const CHANGE = loadScript('features/access', 'change');
@@ -14,7 +14,7 @@ export class RedisKeyStore implements KeyStore {
   readonly #key: string;
   readonly #index: string;
 
-  constructor(redis: Redis, keys: Keys) {
+  constructor(redis: Redis, keys: CoreKeys) {
     this.#redis = redis;
     this.#key = keys.accessKeys;
     this.#index = keys.tenantKeys;

@@ -3,8 +3,8 @@
 // partition. It also covers tasks that were claimed early.
 import { errorRecord } from '../../base/errors/record.js';
 import { LimitsSpread, partitionOf } from '../../base/partitions.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { budgetsOf } from '../budgets/tenant.js';
-import type { Instance } from '../instance.js';
 import type { ClaimedTask } from '../tasks/attempts/claim.js';
 import { unstarted } from '../tasks/attempts/settle.js';
 import { admitUnderBudget } from '../tasks/budget/gate.js';
@@ -33,7 +33,7 @@ export const needsAdmission = (task: Claimed): boolean =>
 
 /** Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE. */
 export async function admitAttempt(
-  instance: Instance,
+  instance: CoreInstance,
   task: Claimed,
   agent: GuardedAttempt['agent'],
 ): Promise<Admission> {

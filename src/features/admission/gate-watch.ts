@@ -2,9 +2,9 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { KnownBreakers } from '../breakers/known.js';
 import { isFleetWide } from '../breakers/rules.js';
-import type { Emitter } from '../emitter.js';
 
 /** A manager, if there is one, usually acts first. */
 const AFTER_CHANGE_MS = 100;

@@ -1,7 +1,7 @@
 // Detects a breaker's probe that cannot end, because an open breaker holds back a task that it needs.
 import { reportFailure } from '../../base/async/service.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { openOf } from '../breakers/capability.js';
-import type { Instance } from '../instance.js';
 import { membersOf } from '../tasks/cancellation/members.js';
 import type { TreeTask } from '../tasks/store-types.js';
 
@@ -17,7 +17,7 @@ const WAITING: readonly TreeTask['status'][] = ['ready', 'retrying', 'limited'];
 
 /** Never rejects. */
 export async function isProbeStuck(
-  instance: Instance,
+  instance: CoreInstance,
   { id, root, agent, awaited = [] }: ProbingAttempt,
 ): Promise<boolean> {
   const { ports, breakers, emitter } = instance;

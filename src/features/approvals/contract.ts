@@ -1,28 +1,9 @@
 // Schemas of the approvals inbox: everything that waits for a person, and the decisions that were made.
 import { z } from 'zod';
-import { json } from '../../base/json/value.js';
 import { taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
 import { action } from '../sessions/contract.js';
-
-export const approvalQuestion = gives(
-  'ApprovalQuestion',
-  z.strictObject({
-    kind: z.enum(['start', 'question', 'tool', 'budget', 'untrusted']).meta({
-      description:
-        'start: the task needs approval to run. question: a handler, workflow or graph asks. tool: a model calls a tool. budget: a spent budget asks for more. untrusted: a guarded capability got work from outside the fleet.',
-    }),
-    key: z.string().meta({ description: 'Pass it as `key` to approve or refuse.' }),
-    question: z.string().optional().meta({ description: 'Pass it as `question`, so that no other one is answered.' }),
-    /** The risk of the action, from 0 (harmless) to 1. */
-    risk: z.number().optional(),
-    schema: json.optional().meta({ description: 'The JSON Schema of the `data` of an approval.' }),
-    needs_data: z.boolean().optional().meta({ description: 'True if an approval without `data` is rejected.' }),
-    /** When the request expires. */
-    expires_at: z.string().optional(),
-  }),
-);
-export type ApprovalQuestion = z.infer<typeof approvalQuestion>;
+import { approvalQuestion } from '../tasks/approvals/contract.js';
 
 const common = {
   id: z.string().meta({ description: 'The id of the task, or `<session>/<action>`.' }),

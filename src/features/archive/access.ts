@@ -1,9 +1,9 @@
 // The two rules by which a store hides the archive: a read falls through to it, and a change first restores the tree.
 
 import { StoreUnavailable } from '../../base/errors/errors.js';
+import { refusedId } from '../../core/ports/archive/refusal.js';
 import type { Location, Marks } from './marks.js';
 import type { ArchiveReader } from './reader.js';
-import { refusedId } from './refusal.js';
 import type { ArchivedTree } from './tree.js';
 
 /** A tree is archived again only after MUSTER_ARCHIVE_AFTER_MS, so a second try almost always succeeds. */

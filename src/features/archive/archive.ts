@@ -3,10 +3,10 @@
 import type { Redis } from 'ioredis';
 import type { Postgres } from '../../base/postgres/client.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { pausesWork } from '../../core/ports/recovery/contract.js';
+import type { RecoveryStore, TaskFacts } from '../../core/ports/recovery/store.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import type { Keys } from '../catalog.js';
-import { pausesWork } from '../recovery/contract.js';
-import type { RecoveryStore, TaskFacts } from '../recovery/store.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
 import type { TaskStore } from '../tasks/store.js';
 import { Marks } from './marks.js';
 import { unpack } from './packing.js';

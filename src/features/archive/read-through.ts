@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import { overlay } from '../../base/overlay.js';
 import type { Postgres } from '../../base/postgres/client.js';
+import type { RecoveryStore } from '../../core/ports/recovery/store.js';
 import { toStoredBudget } from '../budgets/fields.js';
 import type { BudgetStore } from '../budgets/store.js';
 import type { Keys } from '../catalog.js';
@@ -10,7 +11,6 @@ import { rowsOfTask, toStepRow } from '../costs/redis-store.js';
 import { totalOf } from '../costs/rules.js';
 import type { CostStore } from '../costs/store.js';
 import type { OutputStore } from '../output/store.js';
-import type { RecoveryStore } from '../recovery/store.js';
 import type { Stores } from '../stores.js';
 import { ArchiveAccess } from './access.js';
 import { PostgresArchive } from './archive.js';

@@ -5,7 +5,7 @@ import { Cache } from '../../base/cache.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { splitTaskId } from '../../base/names.js';
 import { systemClock } from '../../base/time/clock.js';
-import type { RecoveryStore } from '../recovery/store.js';
+import type { RecoveryStore } from '../../core/ports/recovery/store.js';
 import type { Location, Marks } from './marks.js';
 import { ArchivedOutput, joinOutput } from './output.js';
 import { unpack } from './packing.js';

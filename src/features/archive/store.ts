@@ -1,6 +1,6 @@
 // The interface of the archive. Invariant: a finished tree is in Redis or, once it is marked there, whole in PostgreSQL.
 // The other stores read it from either place, and restore it before they change it (read-through.ts).
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 
 export interface Archiving {
   readonly trees: number;

@@ -2,11 +2,11 @@
 
 import type { Redis } from 'ioredis';
 import { overlay } from '../../base/overlay.js';
+import { Archived } from '../../core/ports/archive/errors.js';
+import { refusalOf } from '../../core/ports/archive/refusal.js';
 import type { Keys } from '../catalog.js';
 import type { TaskStore } from '../tasks/store.js';
-import { Archived } from './errors.js';
 import { Marks } from './marks.js';
-import { refusalOf } from './refusal.js';
 
 export function refusingArchived(live: TaskStore, redis: Redis, keys: Keys): TaskStore {
   const marks = new Marks(redis, keys);

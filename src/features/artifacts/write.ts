@@ -4,9 +4,9 @@ import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { validate } from '../../base/validation/validate.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { chunksOf, isWhole } from '../blobs/content.js';
 import { ARTIFACT_PREFIX, type BlobContent, type BlobRef } from '../blobs/contract.js';
-import type { Instance } from '../instance.js';
 import { type Artifact, type ArtifactOptions, artifactName, DEFAULT_TYPE, mediaType } from './contract.js';
 import { ArtifactTooLarge } from './errors.js';
 import { appendRecord, checkRoom, readRecords } from './records.js';
@@ -28,7 +28,7 @@ const described = z.strictObject({ name: artifactName, type: mediaType.optional(
  * gets an equal reference and adds nothing. A Node stream is destroyed if it is not read to its end.
  */
 export async function writeArtifact(
-  instance: Instance,
+  instance: CoreInstance,
   attempt: WritingAttempt,
   name: string,
   content: BlobContent,
@@ -52,7 +52,7 @@ export async function writeArtifact(
 }
 
 async function write(
-  instance: Instance,
+  instance: CoreInstance,
   attempt: WritingAttempt,
   about: Omit<Artifact, keyof BlobRef>,
   content: BlobContent,

@@ -4,8 +4,8 @@
 
 import type { Bus } from '../../base/bus/port.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { DeadLetterStore } from '../dead-letters/store.js';
-import type { Emitter } from '../emitter.js';
 import type { AgentStore } from '../registry/store.js';
 import type { TaskCommands } from '../tasks/commands.js';
 import { isConfirmed } from '../tasks/rules/outbox.js';

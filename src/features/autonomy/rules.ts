@@ -2,13 +2,12 @@
 
 import { splitTaskId } from '../../base/names.js';
 import { NONE } from '../../base/telemetry/define-metric.js';
+import { RULE } from '../../core/ports/reserved-names.js';
 import type { EventData } from '../events/parse-event.js';
 import { type Autonomy, type AutonomySeries, HUMAN_ACTIONS, type HumanAction, TARGET } from './contract.js';
 import { type Counts, DAY_MS, type Marks, type Series } from './store.js';
 
 const MAX_TYPES = 200;
-/** The prefix of the identity under which a rule approves. */
-export const RULE = 'rule:';
 
 /** An event reduced to what matters here: a person acted on a task, or a task or run ended. */
 export type Signal =

@@ -7,7 +7,7 @@ import { show, splitTaskId, TASK_ID_PATTERN } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
 import { isDenied } from '../../base/redis/store-errors.js';
 import { randomName } from '../../base/time/clock.js';
-import type { Stores } from '../stores.js';
+import type { CoreStores } from '../../core/stores.js';
 import { chunksOf, gathered } from './content.js';
 import { type BlobContent, type BlobRef, blobRef, rootOfBlob } from './contract.js';
 import {
@@ -36,7 +36,7 @@ export class Blobs {
   /** The store in memory, or that of MUSTER_BLOBS once it is opened. */
   #own: BlobStore | undefined;
 
-  constructor({ blobIndex, blobStore }: Pick<Stores, 'blobIndex' | 'blobStore'>, config: Config) {
+  constructor({ blobIndex, blobStore }: Pick<CoreStores, 'blobIndex' | 'blobStore'>, config: Config) {
     this.#index = blobIndex;
     this.#own = blobStore;
     this.#config = config;

@@ -2,7 +2,7 @@
 import type { Redis } from 'ioredis';
 import { type Argument, loadScript, type Reply, runScript, type Script } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import {
   type BlobIndex,
   type BlobLocation,
@@ -18,11 +18,11 @@ const locate = loadScript('features/blobs', 'locate');
 
 export class RedisBlobIndex implements BlobIndex {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #now: (() => number) | undefined;
 
   /** `now`: for tests only, the current time for the scripts. */
-  constructor(redis: Redis, keys: Keys, now?: () => number) {
+  constructor(redis: Redis, keys: CoreKeys, now?: () => number) {
     this.#redis = redis;
     this.#keys = keys;
     this.#now = now;

@@ -7,7 +7,7 @@ import { waitForAll } from '../../base/async/wait-for-all.js';
 import { splitTaskId } from '../../base/names.js';
 import { isKnown, partitionOf } from '../../base/partitions.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { BLOB_KEY, rootOfBlob } from './contract.js';
 import type { BlobStore, DueTree, TreeUse } from './store.js';
 
@@ -17,9 +17,9 @@ const BATCH = 20;
 /** A task that Redis lost is restored when its message is claimed, which may be much later. */
 export const LOST_TREE_MS = 30 * 86_400_000;
 
-type Deps = Pick<Instance, 'ports' | 'blobs' | 'emitter'>;
+type Deps = Pick<CoreInstance, 'ports' | 'blobs' | 'emitter'>;
 
-export function blobSweeper(instance: Instance): Service {
+export function blobSweeper(instance: CoreInstance): Service {
   const { ports, config, emitter } = instance;
   const isConfigured = config.MUSTER_BLOBS !== undefined && ports.blobStore === undefined;
   let announced = new Memoized(() => instance.blobs.announce());

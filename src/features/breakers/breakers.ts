@@ -6,7 +6,7 @@ import { reportFailure } from '../../base/async/service.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import type { BreakerRules } from '../../base/process/config.js';
 import type { Cancel, Clock, Random } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import { briefError, Circuit, type CircuitDeps } from './circuit.js';
 import { concernsCaller } from './counted.js';
 import { HeldFailures } from './held-failures.js';

@@ -3,7 +3,7 @@
 import { name as nameSchema } from '../../base/names.js';
 import type { BreakerRules } from '../../base/process/config.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { breakerRulesWith } from './capability.js';
 import { breakerLimits } from './contract.js';
 
@@ -20,7 +20,7 @@ export interface BreakerOptions extends Partial<BreakerRules> {
 
 /** Makes the call, or rejects with CIRCUIT_OPEN without making it while the breaker is open. */
 export async function underBreaker<T>(
-  instance: Instance,
+  instance: CoreInstance,
   name: string,
   call: () => T | Promise<T>,
   options: BreakerOptions = {},

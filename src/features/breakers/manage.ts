@@ -1,6 +1,6 @@
 // Operator actions on circuit breakers, for the CLI and the HTTP API: show, open and close.
 
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Breaker } from './contract.js';
 import { tenantOf } from './contract.js';
 import { capabilityOf, isFleetWide, triedIn } from './rules.js';
@@ -39,7 +39,7 @@ export function scopeOf(name: string): 'outside' | 'capability' | 'agent' | 'ten
 
 /** Blocks the calls fleet-wide, for `forMs` or until an operator closes the breaker. */
 export async function openBreaker(
-  { breakers, ports }: Instance,
+  { breakers, ports }: CoreInstance,
   name: string,
   order: { readonly by: string; readonly reason: string; readonly forMs?: number },
 ): Promise<BreakerAnswer> {
@@ -50,7 +50,7 @@ export async function openBreaker(
 
 /** Closes the breaker and resets its trip count. The result lacks `changed` if it was already closed. */
 export async function closeBreaker(
-  { breakers, ports, taskCommands }: Instance,
+  { breakers, ports, taskCommands }: CoreInstance,
   name: string,
   order: { readonly by: string; readonly reason: string },
 ): Promise<BreakerAnswer> {

@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { Channels } from '../../base/redis/channels.js';
 import { type Argument, jsonForLua, loadReader, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { BreakerAnswer, BreakerChange, BreakerReport, BreakerStore, ProbeAnswer } from './store.js';
 
 const script = (name: string) => loadScript('features/breakers', name, ['common']);
@@ -20,12 +20,12 @@ const REPORTS_PER_CALL = 100;
 
 export class RedisBreakerStore implements BreakerStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #now: (() => number) | undefined;
   readonly #changes: Channels<BreakerChange>;
 
   /** `subscriber` is a second connection, in subscribe mode. Tests set `now` to override the scripts' clock, in ms. */
-  constructor(redis: Redis, subscriber: Redis, keys: Keys, options: { readonly now?: () => number } = {}) {
+  constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, options: { readonly now?: () => number } = {}) {
     this.#redis = redis;
     this.#changes = new Channels(subscriber, (text) => [JSON.parse(text)]);
     this.#keys = keys;

@@ -3,7 +3,7 @@
 
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import type { Cancel, Clock, Random } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Circuit, Counted } from './circuit.js';
 import type { KnownBreakers } from './known.js';
 import type { BreakerAnswer, BreakerReport, BreakerStore } from './store.js';

@@ -3,18 +3,18 @@
 // Invariant: unknown usage is not zero. A reservation for a call that may have been sent ends with a charge: the usage
 // that its holder reports, or else its estimate.
 import { agentOf, keepsStoreConnection } from '../../base/instances.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreStores } from '../../core/stores.js';
 import { announceCharge } from '../costs/record.js';
 import { asEstimated } from '../costs/rules.js';
-import type { Emitter } from '../emitter.js';
 import { isStoreUnavailable } from '../journal/record.js';
-import type { Stores } from '../stores.js';
 import { storeCharge } from './spend.js';
 import type { StoredReservation } from './store.js';
 import { tenantOfBudget } from './tenant.js';
 
 const SWEEP_SIZE = 200;
 
-export type SweptStores = Pick<Stores, 'budgets' | 'tasks' | 'agents' | 'schedules'>;
+export type SweptStores = Pick<CoreStores, 'budgets' | 'tasks' | 'agents' | 'schedules'>;
 type Fate = 'kept' | 'released' | 'charged';
 
 export interface Sweep {

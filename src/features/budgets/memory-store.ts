@@ -1,9 +1,9 @@
 // The in-memory BudgetStore, and the model of its scripts. It lives only as long as the process, so nothing expires.
 import { type Clock, systemClock } from '../../base/time/clock.js';
+import type { TenantRecord } from '../../core/ports/tenants/contract.js';
 import { MemoryCostStore } from '../costs/memory-store.js';
 import { addAmounts, type Charge } from '../costs/rules.js';
 import type { Decision, RecordDecision } from '../journal/decisions.js';
-import type { TenantRecord } from '../tenants/contract.js';
 import { type Amounts, exact, type OnBudgetSpent } from './contract.js';
 import { amountOf, fitOf, suspends } from './rules.js';
 import {

@@ -3,8 +3,8 @@ import type { Redis } from 'ioredis';
 import { type Argument, loadScript, runScript, type Script } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
-import { unlessArchived } from '../archive/refusal.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
+import { unlessArchived } from '../../core/ports/archive/refusal.js';
 import { chargeForLua } from '../costs/redis-store.js';
 import { type Charge, dayOf, REPEAT_WINDOW_MS } from '../costs/rules.js';
 import type { TreeRecord } from '../costs/store.js';
@@ -32,12 +32,12 @@ const descend = loadScript('features/budgets', 'descend', [ARCHIVE_MARKS, 'desce
 
 export class RedisBudgetStore implements BudgetStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #hasPostgres: boolean;
   readonly #clock: Clock;
 
   /** With `hasPostgres`, charges and changes of limits are added to the outbox. */
-  constructor(redis: Redis, keys: Keys, { hasPostgres = false, clock = systemClock } = {}) {
+  constructor(redis: Redis, keys: CoreKeys, { hasPostgres = false, clock = systemClock } = {}) {
     this.#clock = clock;
     this.#hasPostgres = hasPostgres;
     this.#redis = redis;

@@ -2,9 +2,9 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
 import { sleep } from '../../base/time/clock.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { UsageOptions } from '../costs/contract.js';
 import { addAmounts } from '../costs/rules.js';
-import type { Instance } from '../instance.js';
 import { endAbandoned } from './abandoned.js';
 import type { Amounts } from './contract.js';
 import { fitOf } from './rules.js';
@@ -43,7 +43,7 @@ export async function releaseInAll(budgets: BudgetStore, payer: Payer, ids: read
 
 /** Stores the reservation in all of these budgets, or in none: it then resolves to the refusal. Safe to repeat. */
 export async function reserveInAll(
-  { ports, emitter }: Instance,
+  { ports, emitter }: CoreInstance,
   budgetIds: readonly string[],
   reservation: StoredReservation,
   forced: ReadonlySet<string>,
@@ -73,10 +73,10 @@ interface Waiter extends RoomWait {
 }
 
 /** By instance and root. All waiters of a process share one poll per root. */
-const waiting = new WeakMap<Instance, Map<string, Set<Waiter>>>();
+const waiting = new WeakMap<CoreInstance, Map<string, Set<Waiter>>>();
 
 /** Resolves to true when reserving is worth another try, and to false if the wait gave up or was aborted. */
-export function waitForRoom(instance: Instance, root: string, wait: RoomWait): Promise<boolean> {
+export function waitForRoom(instance: CoreInstance, root: string, wait: RoomWait): Promise<boolean> {
   const roots = waiting.get(instance) ?? new Map<string, Set<Waiter>>();
   waiting.set(instance, roots);
   const isPolled = roots.has(root);
@@ -102,7 +102,7 @@ export function waitForRoom(instance: Instance, root: string, wait: RoomWait): P
   });
 }
 
-async function poll({ ports, emitter }: Instance, root: string, waiters: ReadonlySet<Waiter>): Promise<void> {
+async function poll({ ports, emitter }: CoreInstance, root: string, waiters: ReadonlySet<Waiter>): Promise<void> {
   const { budgets, clock } = ports;
   let [ended, changedAt, sweptAt] = [-1, clock.monotonic(), Number.NEGATIVE_INFINITY];
   while (waiters.size > 0) {

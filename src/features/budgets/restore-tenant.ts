@@ -1,8 +1,9 @@
 // Brings the usage of a tenant's budget up to its recorded charges, which have what Redis has lost, and what was spent
 // before usage was counted by tenant.
+
+import type { Per } from '../../core/ports/tenants/contract.js';
 import { type CostStores, readCosts } from '../costs/read.js';
 import { dayOf } from '../costs/rules.js';
-import type { Per } from '../tenants/contract.js';
 import { periodOf } from './tenant.js';
 
 /** A pass misses the charges that arrive during it, and the next pass adds them. */

@@ -1,8 +1,9 @@
 // The interface of the budget store.
+
+import type { Per } from '../../core/ports/tenants/contract.js';
 import type { Charge, Estimate } from '../costs/rules.js';
 import type { TreeRecord } from '../costs/store.js';
 import type { Decision } from '../journal/decisions.js';
-import type { Per } from '../tenants/contract.js';
 import type { Amounts, OnBudgetSpent } from './contract.js';
 
 /** One wording of the question for more, and the limits that approving it sets. */

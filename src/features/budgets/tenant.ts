@@ -1,7 +1,8 @@
 // The budget of a tenant: an ordinary budget whose limits are in the tenant's record, and whose usage is counted per
 // UTC day and month. Reservations belong to no period: they count against the current one until they are settled.
+
+import type { Per, TenantRecord } from '../../core/ports/tenants/contract.js';
 import { dayOf } from '../costs/rules.js';
-import type { Per, TenantRecord } from '../tenants/contract.js';
 import type { Amounts } from './contract.js';
 import type { StoredBudget } from './store.js';
 

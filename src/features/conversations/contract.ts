@@ -160,5 +160,3 @@ export type Transcript = z.infer<typeof transcript>;
 
 /** Precedes the id of a conversation in the order key of its turns. */
 export const ORDER_KEY_PREFIX = 'chat:';
-/** The label of a turn's tasks that holds the id of its conversation. */
-export const CONVERSATION_LABEL = 'conversation';

@@ -9,13 +9,13 @@ import type { Participant } from '../../base/participant.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Await } from '../../base/waiting.js';
+import { voteSpec } from '../../core/ports/votes/contract.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { nameTaken, newName } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import type { Votes } from '../votes/client.js';
 import { announceEnded } from '../votes/closer.js';
-import { voteSpec } from '../votes/contract.js';
 import type { RoundRef, RoundState } from './store.js';
 
 export interface SyncOptions {

@@ -1,7 +1,7 @@
 // client.costs(): the usage that handlers reported, summed by task, step, capability, model, label or day.
 import { z } from 'zod';
 import { validate } from '../../base/validation/validate.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { type CostReport, costQuery } from './contract.js';
 import { readCosts } from './read.js';
 import { dayOf } from './rules.js';
@@ -28,7 +28,7 @@ const clientQuery = costQuery.extend({ label: z.record(z.string(), z.string().nu
 const toDay = (day: Date | string | undefined): unknown =>
   day instanceof Date && !Number.isNaN(day.getTime()) ? dayOf(day.getTime()) : day;
 
-export async function queryCosts({ ports }: Instance, { root, from, to, ...rest }: CostQuery): Promise<CostReport> {
+export async function queryCosts({ ports }: CoreInstance, { root, from, to, ...rest }: CostQuery): Promise<CostReport> {
   const given = { ...rest, root: typeof root === 'object' ? root?.id : root, from: toDay(from), to: toDay(to) };
   const { label, ...query } = validate(clientQuery, given, 'The query');
   return readCosts(ports, query, label, ports.clock.now());

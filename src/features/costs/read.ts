@@ -2,10 +2,10 @@
 import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { splitTaskId } from '../../base/names.js';
+import type { CoreStores } from '../../core/stores.js';
 import { endAbandoned, type SweptStores } from '../budgets/abandoned.js';
 import type { Amounts } from '../budgets/contract.js';
 import { tenantBudget } from '../budgets/tenant.js';
-import type { Stores } from '../stores.js';
 import type { Task } from '../tasks/contract.js';
 import { TaskNotFound } from '../tasks/errors.js';
 import type { CostReport, costQuery } from './contract.js';
@@ -15,7 +15,7 @@ import { DAY_MS, dayOf, isInSteps, KEPT_DAYS, rowOf, spenderOf } from './rules.j
 const DEFAULT_DAYS = 30;
 
 type Query = Omit<z.output<typeof costQuery>, 'label'>;
-export type CostStores = Pick<Stores, 'costs' | 'charges'> & SweptStores;
+export type CostStores = Pick<CoreStores, 'costs' | 'charges'> & SweptStores;
 
 /** Throws INVALID_INPUT, or TASK_NOT_FOUND for an unknown `root`. */
 export async function readCosts(
@@ -75,7 +75,7 @@ async function addDays({ costs, charges }: CostStores, query: Query, labels: Lab
 }
 
 /** The field `cost` of a task's view: what the task itself has reported, if anything. */
-export async function ownCost({ costs }: Pick<Stores, 'costs'>, task: Task): Promise<{ cost?: Amounts }> {
+export async function ownCost({ costs }: Pick<CoreStores, 'costs'>, task: Task): Promise<{ cost?: Amounts }> {
   const cost = (await costs.ofTasks(spenderOf(task).root, [task.id])).get(task.id);
   return cost === undefined ? {} : { cost };
 }

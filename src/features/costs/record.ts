@@ -1,8 +1,8 @@
 // Stores a report of usage exactly once, and announces it.
 import { untilStored } from '../../base/async/retry-call.js';
 import type { Clock, Names } from '../../base/time/clock.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../budgets/contract.js';
-import type { Emitter } from '../emitter.js';
 import { asEstimated, type Charge, REPEAT_WINDOW_MS, type Spender } from './rules.js';
 import { misspeltUnits } from './units.js';
 

@@ -2,8 +2,8 @@
 import type { Redis } from 'ioredis';
 import { jsonForLua } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { Amounts } from '../budgets/contract.js';
-import type { Keys } from '../catalog.js';
 import {
   type Charge,
   type CostRow,
@@ -47,9 +47,9 @@ export function chargeForLua(charge: Charge): string {
 
 export class RedisCostStore implements CostStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
 
-  constructor(redis: Redis, keys: Keys) {
+  constructor(redis: Redis, keys: CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
   }

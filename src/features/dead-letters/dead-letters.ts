@@ -1,6 +1,6 @@
 // The dead-letter operations behind the CLI and the HTTP API.
 import { deadLetterQueue } from '../../base/bus/topology.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { currentActor } from '../journal/actor.js';
 import { reportsOf } from '../tasks/bus-only/reports.js';
 import { type ArrivalOptions, waitForLetters } from './arrivals.js';
@@ -46,23 +46,23 @@ export type Rebuilt = Omit<ScanResult, 'isWhole'> & { readonly incomplete?: true
 
 /** All operations on dead letters. Each change is written to the journal under `actor`. */
 export class DeadLetters {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #deps: LetterDeps;
   #coming = 0;
 
-  private constructor(instance: Instance, deps: LetterDeps) {
+  private constructor(instance: CoreInstance, deps: LetterDeps) {
     this.#instance = instance;
     this.#deps = deps;
   }
 
-  static async of(instance: Instance, actor = currentActor(instance.config)): Promise<DeadLetters> {
+  static async of(instance: CoreInstance, actor = currentActor(instance.config)): Promise<DeadLetters> {
     const { ports, taskCommands, outcomes, emitter, config, values } = instance;
     const { bus, tasks, agents, workflows, schedules, letters, journal, clock, random, names } = ports;
     const common = { bus, tasks, agents, clock, random, emitter, taskCommands, prefix: config.MUSTER_PREFIX };
     const reports = await reportsOf(instance);
     const maxPayload = config.MUSTER_MAX_PAYLOAD;
     const deps = { ...common, workflows, letters, names, journal, outcomes, reports, maxPayload, values, actor };
-    return new DeadLetters(instance, { ...deps, schedules, conversations: ports.conversations });
+    return new DeadLetters(instance, { ...deps, schedules, turns: ports.turns });
   }
 
   /** Number of dead tasks that the last selection missed because no manager published or indexed their dead letters. */
@@ -181,7 +181,7 @@ export class DeadLetters {
 }
 
 /** Creates the reconciler of the index and the queues. */
-export function indexSyncOf(instance: Instance): IndexSync {
+export function indexSyncOf(instance: CoreInstance): IndexSync {
   return new IndexSync({
     ...instance.ports,
     emitter: instance.emitter,

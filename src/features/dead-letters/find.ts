@@ -3,8 +3,8 @@
 import type { Bus, IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { Clock, Names, Random } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Journal, NewJournalEntry } from '../journal/store.js';
 import type { AgentStore } from '../registry/store.js';
 import type { Reports } from '../tasks/bus-only/reports.js';
@@ -22,9 +22,9 @@ export interface LetterDeps {
   readonly bus: Bus;
   readonly tasks: TaskStore;
   readonly agents: AgentStore;
-  readonly workflows: Instance['ports']['workflows'];
-  readonly conversations: Instance['ports']['conversations'];
-  readonly schedules: Instance['ports']['schedules'];
+  readonly workflows: CoreInstance['ports']['workflows'];
+  readonly turns: CoreInstance['ports']['turns'];
+  readonly schedules: CoreInstance['ports']['schedules'];
   readonly letters: DeadLetterStore;
   readonly journal: Journal;
   readonly clock: Clock;

@@ -1,6 +1,6 @@
 // Reports the pauses and open circuit breakers that keep replayed tasks from starting.
 import { errorRecord } from '../../base/errors/record.js';
-import type { StoreReader } from '../stores.js';
+import type { CoreReader } from '../../core/stores.js';
 import { explain } from '../tasks/views/why.js';
 import type { DeadLetter } from './contract.js';
 
@@ -16,7 +16,7 @@ export class Holds {
   };
 
   /** What `muster task why` says about the groups that are held. Nothing if the store has become unavailable. */
-  async describe(stores: StoreReader): Promise<string[]> {
+  async describe(stores: CoreReader): Promise<string[]> {
     try {
       const explained = await Promise.all([...this.#latest.values()].map((task) => explain(stores, task)));
       const held = explained.filter(({ reason }) => reason === 'capability_paused' || reason === 'breaker_open');

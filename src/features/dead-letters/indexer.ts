@@ -8,8 +8,8 @@ import type { Bus, Delivery, Subscription } from '../../base/bus/port.js';
 import { deadLetterTopology, lettersQueue } from '../../base/bus/topology.js';
 import { Malformed } from '../../base/errors/errors.js';
 import type { Clock, Names } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { AgentStore } from '../registry/store.js';
 import { deadLetterMalformed } from '../tasks/attempts/dead-letter.js';
 import type { TaskCommands } from '../tasks/commands.js';
@@ -38,7 +38,7 @@ export interface LetterIndexerDeps {
   readonly emitter: Emitter;
 }
 
-export function letterIndexer({ ports, taskCommands, emitter, id, config }: Instance): Service {
+export function letterIndexer({ ports, taskCommands, emitter, id, config }: CoreInstance): Service {
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
   return new LetterIndexer({ ...ports, taskCommands, emitter, prefix, maxPayload, instance: id });
 }

@@ -5,8 +5,8 @@
 import { inBackground, listener, type Service } from '../../base/async/service.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { parametersSchema } from '../registry/short-schema.js';
 import type { DeadLetterStore, Success } from './store.js';
 
@@ -67,7 +67,7 @@ export function recordSuccesses(
  * Records the successes of agents that connect only to RabbitMQ or only over HTTP. Runs on managers, which receive
  * those results.
  */
-export function successRecorder(instance: Instance): Service {
+export function successRecorder(instance: CoreInstance): Service {
   const runsOn = (capability: string, agent: string) => {
     const schema = instance.registry.offered(agent, capability)?.parameters;
     return { version: instance.registry.get(agent)?.version, schema };

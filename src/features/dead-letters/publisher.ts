@@ -12,8 +12,8 @@ import { deadLetterQueue, deadLetterTopology } from '../../base/bus/topology.js'
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { whenPending } from '../pending-work/indexes.js';
 import { type DeadTask, deadLetterIdOf, deadLetterMessage } from '../tasks/attempts/dead-letter.js';
 import type { Task } from '../tasks/contract.js';
@@ -58,7 +58,7 @@ interface Published {
 }
 
 /** Runs on every manager. The store reserves each dead task for one manager at a time. */
-export function letterPublisher({ ports, emitter, config, registry }: Instance): Service {
+export function letterPublisher({ ports, emitter, config, registry }: CoreInstance): Service {
   const versionOf = (holder: string): string | undefined => registry.holding(holder)?.version;
   const publisher = new DeadLetterPublisher({ ...ports, emitter, prefix: config.MUSTER_PREFIX, versionOf });
   const turn = async (signal: AbortSignal): Promise<void> => {

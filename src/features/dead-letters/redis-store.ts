@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import { type Argument, loadReader, loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { DeadLetter } from './contract.js';
 import {
   type DeadLetterStore,
@@ -33,11 +33,11 @@ const BATCH = 250;
 
 export class RedisDeadLetterStore implements DeadLetterStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #now: (() => number) | undefined;
 
   /** `now` (tests only) replaces the Redis clock in the scripts, in ms. */
-  constructor(redis: Redis, keys: Keys, now?: () => number) {
+  constructor(redis: Redis, keys: CoreKeys, now?: () => number) {
     this.#redis = redis;
     this.#keys = keys;
     this.#now = now;

@@ -2,7 +2,7 @@
 // letters, and indexes those that are missing.
 
 import type { Names } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { DeadLetter } from './contract.js';
 import { isNameless, letterMessage, ownHeaders } from './letter.js';
 import type { DeadLetterStore } from './store.js';

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { json } from '../../base/json/value.js';
 import { taskId } from '../../base/names.js';
 import { gives } from '../../base/validation/named-schemas.js';
-import { approvalQuestion } from '../approvals/contract.js';
 import { artifact } from '../artifacts/contract.js';
 import { budget } from '../budgets/contract.js';
 import { cost } from '../costs/contract.js';
 import { CALL_OUTCOMES, CHOICE_REASONS } from '../models/contract.js';
+import { approvalQuestion } from '../tasks/approvals/contract.js';
 import { shownTask, why } from '../tasks/views/contract.js';
 import { workflow, workflowStep } from '../workflows/contract.js';
 

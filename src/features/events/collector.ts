@@ -9,7 +9,7 @@ import { Malformed } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { isTopic } from '../../base/names.js';
 import { type Clock, sleep } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import { announceSubscriber, EVENT_NUMBER } from './publish.js';
 import { RESERVED_NAMES, sourceOf } from './rules.js';
 import type { FeedStore, NewFeedEvent } from './store.js';

@@ -6,9 +6,9 @@
 import type { Bus } from '../../base/bus/port.js';
 import { broadcastAddress, eventKey, exchangeName } from '../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
+import type { EmittedName, EmittedRecord } from '../../core/catalog.js';
+import type { Emitter } from '../../core/emitter.js';
 import { withEventAliases } from '../../wire/events.js';
-import { EVENT_NAMES, type EventName, type EventRecord } from '../catalog.js';
-import type { Emitter } from '../emitter.js';
 
 /** The header that carries an event's sequence number within its source. */
 export const EVENT_NUMBER = 'x-muster-number';
@@ -19,7 +19,7 @@ const PROBE_MS = 100;
 /** The maximum number of events of one kind buffered during a probe. Further events are dropped. */
 const MAX_WAITING = 1000;
 /** Used only for logs and metrics. These events are so frequent that they would push all others out of the feed. */
-const LOCAL: ReadonlySet<EventName> = new Set([
+const LOCAL: ReadonlySet<EmittedName> = new Set([
   'registry.lookup',
   'http.served',
   'loop.failed',
@@ -28,23 +28,24 @@ const LOCAL: ReadonlySet<EventName> = new Set([
 ]);
 
 /** False for Muster's own events that never reach the broker. */
-export const isPublished = (topic: string): boolean => !LOCAL.has(topic as EventName);
+export const isPublished = (topic: string): boolean => !LOCAL.has(topic as EmittedName);
 
 type Listening = 'unknown' | 'probing' | 'yes' | { readonly mutedUntil: number };
 interface Kind {
   listening: Listening;
-  readonly waiting: EventRecord[];
+  readonly waiting: EmittedRecord[];
 }
 
 interface FeedDeps {
   readonly bus: Pick<Bus, 'state' | 'send' | 'onReturn'>;
   readonly clock: Clock;
   readonly prefix: string;
+  readonly eventNames: readonly string[];
   readonly hasAliases?: boolean;
 }
 
 export class EventFeed {
-  readonly #kinds = new Map<EventName, Kind>();
+  readonly #kinds = new Map<string, Kind>();
   readonly #deps: FeedDeps;
   readonly #off: readonly Cancel[];
   #number = 0;
@@ -52,7 +53,8 @@ export class EventFeed {
 
   constructor(deps: FeedDeps & { readonly emitter: Emitter }) {
     this.#deps = deps;
-    for (const name of EVENT_NAMES) if (!LOCAL.has(name)) this.#kinds.set(name, { listening: 'unknown', waiting: [] });
+    for (const name of deps.eventNames)
+      if (isPublished(name)) this.#kinds.set(name, { listening: 'unknown', waiting: [] });
     const exchange = exchangeName(deps.prefix, 'event');
     this.#off = [
       deps.emitter.on(
@@ -60,12 +62,12 @@ export class EventFeed {
         (event) => this.#wants(event),
       ),
       deps.bus.onReturn((message) => {
-        if (message.exchange === exchange) this.#mute(message.type as EventName);
+        if (message.exchange === exchange) this.#mute(message.type as EmittedName);
       }),
     ];
   }
 
-  #wants(event: EventName): boolean {
+  #wants(event: EmittedName): boolean {
     const listening = this.#kinds.get(event)?.listening;
     if (listening === undefined) return false;
     const open = typeof listening === 'string' || this.#deps.clock.monotonic() >= listening.mutedUntil;
@@ -79,7 +81,7 @@ export class EventFeed {
     return this.#number;
   }
 
-  #forward(record: EventRecord): void {
+  #forward(record: EmittedRecord): void {
     const kind = this.#kinds.get(record.event);
     if (kind === undefined) return;
     if (this.#deps.bus.state !== 'ready') {
@@ -104,7 +106,7 @@ export class EventFeed {
     });
   }
 
-  #send(record: EventRecord): void {
+  #send(record: EmittedRecord): void {
     const { bus, prefix } = this.#deps;
     const message = {
       exchange: exchangeName(prefix, 'event'),
@@ -127,7 +129,7 @@ export class EventFeed {
    * Called when the broker returns an event for lack of a subscriber. Another instance on the same bus may have sent
    * it.
    */
-  #mute(event: EventName): void {
+  #mute(event: EmittedName): void {
     const kind = this.#kinds.get(event);
     const now = this.#deps.clock.monotonic();
     // The event was sent before the last subscriber announced itself, so its return proves nothing.

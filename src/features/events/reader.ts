@@ -7,7 +7,7 @@ import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure } from '../../base/async/service.js';
 import { stringBytes } from '../../base/cache.js';
 import { type Cancel, type Clock, sleep } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { FeedEntry, FeedGap, FeedPlace, FeedStore } from './store.js';
 
 /** What a reader gets: entries in order, or a gap. */

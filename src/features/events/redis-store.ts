@@ -5,7 +5,7 @@ import { Memoized } from '../../base/async/memoized.js';
 import { readAll } from '../../base/redis/commands.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import { placeOf, seqOf } from './rules.js';
 import type { FeedEntry, FeedPlace, FeedStore, NewFeedEvent } from './store.js';
 
@@ -25,12 +25,12 @@ export interface FeedStoreOptions {
 
 export class RedisFeedStore implements FeedStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #options: FeedStoreOptions;
   /** A separate connection, since a blocking read holds it up. */
   readonly #waiting: Memoized<Redis>;
 
-  constructor(redis: Redis, keys: Keys, options: FeedStoreOptions) {
+  constructor(redis: Redis, keys: CoreKeys, options: FeedStoreOptions) {
     this.#redis = redis;
     this.#keys = keys;
     this.#options = options;

@@ -6,9 +6,8 @@ import { eventKey, exchangeName, subscriptionQueue } from '../../base/bus/topolo
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
 import { encodeBody } from '../../base/json/encode.js';
 import { isTopic, isTopicPattern, limitKey, NAME_PATTERN } from '../../base/names.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { primaryNamesOf } from '../../wire/events.js';
-import { EVENT_NAMES } from '../catalog.js';
-import type { Instance } from '../instance.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import { announceSubscriber, EVENT_NUMBER } from './publish.js';
 import { RESERVED_NAMES } from './rules.js';
@@ -43,13 +42,14 @@ export interface Subscribed {
  * The tenant of the work that reacts to an event. Muster's own events pass none on: an alert about a spent budget must
  * not be stopped by that budget.
  */
-export const tenantPassedOn = ({ event, tenant }: { event?: unknown; tenant?: unknown }): string | undefined =>
-  tenant === undefined || (EVENT_NAMES as readonly unknown[]).includes(event)
-    ? undefined
-    : limitKey.safeParse(tenant).data;
+export const tenantPassedOn = (
+  { event, tenant }: { event?: unknown; tenant?: unknown },
+  ownEvents: readonly unknown[],
+): string | undefined =>
+  tenant === undefined || ownEvents.includes(event) ? undefined : limitKey.safeParse(tenant).data;
 
 export async function publishTopic(
-  instance: Instance,
+  instance: CoreInstance,
   topic: string,
   data: unknown,
   about: Pick<TopicEvent, 'root' | 'tenant' | 'by' | 'untrusted'> = {},
@@ -60,7 +60,7 @@ export async function publishTopic(
       `${JSON.stringify(topic.slice(0, 40))}: use lower-case words joined by dots, at most 200 characters`,
     );
   }
-  if ((EVENT_NAMES as readonly string[]).includes(topic))
+  if (instance.modules.eventNames.includes(topic))
     throw InvalidInput('The topic', `'${topic}' is one of Muster's own events`);
   if (RESERVED_NAMES.includes(topic)) throw InvalidInput('The topic', `'${topic}' is reserved for the event feed`);
   const { ports, config, id } = instance;
@@ -82,7 +82,7 @@ export async function publishTopic(
 }
 
 export async function subscribe(
-  instance: Instance,
+  instance: CoreInstance,
   pattern: string,
   handler: TopicHandler,
   options: { durable?: string },
@@ -127,7 +127,7 @@ interface SubscriptionOptions {
 
 /** Declares the queue of a subscription, and asks all processes to publish their events. Rejects with INVALID_INPUT. */
 export async function declareSubscription(
-  instance: Instance,
+  instance: CoreInstance,
   queue: string,
   pattern: string,
   { isDurable, expiresMs, how }: SubscriptionOptions,

@@ -1,8 +1,8 @@
 // Polls for changes. Most changes are notified by Redis, which triggers checkNow(), but a disconnect loses
 // notifications.
 import { repeat } from '../../base/async/service.js';
-import type { Wants } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Wants } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 
 const POLL_MS = 30_000;
 /** The delay of a second check after a reconnect, by which time the subscriber connection has recovered too. */
@@ -16,7 +16,7 @@ export interface Watch {
 }
 
 /** Runs one check at a time. Also checks as soon as Redis recovers from an outage. */
-export function watch(name: string, check: () => Promise<void>, { ports, emitter }: Instance): Watch {
+export function watch(name: string, check: () => Promise<void>, { ports, emitter }: CoreInstance): Watch {
   let nextMs: number | undefined;
   const turn = async (): Promise<number | undefined> => {
     nextMs = undefined;

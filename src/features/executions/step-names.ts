@@ -1,6 +1,6 @@
 // Derives the kind and the readable name of a step from its name in the history. Pure functions.
 import { isInternal } from '../workflows/history.js';
-import { impliedRole } from '../workflows/model-steps.js';
+import { impliedRole } from '../workflows/release-0.2/implied-role.js';
 import type { ExecutionNode } from './contract.js';
 import type { StepRecord } from './step-record.js';
 

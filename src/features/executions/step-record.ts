@@ -1,7 +1,6 @@
 // The times and the end of one step, as a history gives them.
 
-import type { StepKind } from '../workflows/contract.js';
-import type { StepRole } from '../workflows/model-steps.js';
+import type { StepKind, StepRole } from '../workflows/contract.js';
 import type { Cause } from './causes.js';
 
 /** A stretch in which a step ran or waited. Times are Unix ms. */

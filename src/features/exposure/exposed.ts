@@ -1,6 +1,7 @@
 // The capabilities that callers outside the fleet may start. A capability stays exposed while its agents restart.
+
+import type { Protocol } from '../../core/ports/exposure/contract.js';
 import type { Instance } from '../instance.js';
-import type { Protocol } from './contract.js';
 import { NotExposed } from './errors.js';
 import { currentRecords, type ExposedCapability, exposedAs } from './rules.js';
 

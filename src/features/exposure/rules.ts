@@ -1,9 +1,16 @@
 // Decides which capabilities are exposed, who owns a task, and what its owner is told.
 import { digestOf } from '../../base/json/digest.js';
+import {
+  CALLER_LABEL,
+  type Detail,
+  exposure,
+  NO_CALLER,
+  PROTOCOL_LABEL,
+  type Protocol,
+} from '../../core/ports/exposure/contract.js';
 import type { Amounts } from '../budgets/contract.js';
 import type { AgentRecord, CapabilityRecord } from '../registry/contract.js';
 import type { Task } from '../tasks/contract.js';
-import { CALLER_LABEL, type Detail, exposure, PROTOCOL_LABEL, type Protocol } from './contract.js';
 
 /** `parameters` and `result` are JSON Schemas. */
 export interface ExposedCapability
@@ -53,8 +60,6 @@ export function guestKey(caller: string): string {
 /** A handler marks an error as meant for the caller by giving it a code with this prefix. */
 const PUBLIC = 'PUBLIC_';
 
-/** Why askCaller() is refused. */
-export const NO_CALLER = 'This task was not started over A2A, so it has no caller to ask';
 const CANNOT_ASK =
   'The tool needs to ask its caller a question, which is not possible over MCP. ' +
   'Call it again with more complete input, or over A2A.';

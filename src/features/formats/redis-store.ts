@@ -6,7 +6,7 @@ import { Channels } from '../../base/redis/channels.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { FormatStore, Reader } from './store.js';
 
 /** A process that disappeared counts for this long, in ms. Longer than the 2 s between two attempts to reconnect. */
@@ -18,14 +18,14 @@ const copyEvent = loadScript('features/formats', 'copy-event');
 
 export class RedisFormatStore implements FormatStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #clock: Clock;
   readonly #channels: Channels<never>;
   /** When each process was last seen connected (monotonic, ms). */
   readonly #seen = new Map<string, Reader & { readonly at: number }>();
   #reconnectedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(redis: Redis, subscriber: Redis, keys: Keys, clock: Clock = systemClock) {
+  constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, clock: Clock = systemClock) {
     this.#redis = redis;
     this.#keys = keys;
     this.#clock = clock;

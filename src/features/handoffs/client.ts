@@ -7,6 +7,13 @@ import { checkJson } from '../../base/json/encode.js';
 import { isoTime } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import {
+  type Handoff,
+  type HandoffTerms,
+  handoffTerms,
+  readHandoffId,
+  toHandoffId,
+} from '../../core/ports/handoffs/contract.js';
 import type { Instance } from '../instance.js';
 import { isProcessOf } from '../registry/contract.js';
 import { LeaseLost, TaskNotFound } from '../tasks/errors.js';
@@ -15,7 +22,6 @@ import type { StoredHandoff, Transfer } from '../tasks/store-types.js';
 import { CallerMark, type Marked, marked, markOfTasks } from '../tasks/untrusted/caller.js';
 import { Threads } from '../threads/client.js';
 import { MAX_METADATA } from '../threads/contract.js';
-import { type Handoff, type HandoffTerms, handoffTerms, readHandoffId, toHandoffId } from './contract.js';
 import { HandoffNotFound, HandoffOver, NotAsked, TooManyHandoffs } from './errors.js';
 
 /** The stored JSON of a request and its response. */

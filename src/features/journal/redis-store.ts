@@ -5,7 +5,7 @@ import { waitForAll } from '../../base/async/wait-for-all.js';
 import { StoreUnavailable } from '../../base/errors/errors.js';
 import { type Argument, loadScript, type Reply, runScript, type Script } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import { flusher } from '../ledger/flusher.js';
 import { type Applied, drainer, type Outbox } from '../ledger/outbox.js';
 import { RedisOutbox } from '../ledger/redis-outbox.js';
@@ -44,7 +44,7 @@ export interface RedisJournalOptions {
 
 export class RedisJournal implements Journal, Chain {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #maxEntries: number;
   readonly #isCopied: boolean;
   readonly #outbox: Outbox;
@@ -54,7 +54,7 @@ export class RedisJournal implements Journal, Chain {
   /** The Redis users of agents and publishers have no access to the journal. Managers store their decisions. */
   readonly mayRead = new Memoized(async () => (await this.#run(MAINTAIN, 'may-read')) === 1);
 
-  constructor(redis: Redis, keys: Keys, maxEntries = MAX_ENTRIES, options: RedisJournalOptions = {}) {
+  constructor(redis: Redis, keys: CoreKeys, maxEntries = MAX_ENTRIES, options: RedisJournalOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#maxEntries = maxEntries;

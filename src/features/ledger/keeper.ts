@@ -1,12 +1,12 @@
 // The services of a manager that store pending decisions and charges, and delete old ones.
 import { repeat, type Service } from '../../base/async/service.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 
 /** Without an outage, this is the longest time that an entry exists only in Redis. */
 const DRAIN_MS = 250;
 const EXPIRE_MS = 600_000;
 
-export function ledgerKeeper({ ports, emitter, config }: Instance): Service[] {
+export function ledgerKeeper({ ports, emitter, config }: CoreInstance): Service[] {
   const { journal, charges, retention, clock, redis } = ports;
   // In memory, a decision is appended immediately, and nothing outlives the process.
   if (redis === undefined) return [];

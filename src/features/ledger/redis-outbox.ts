@@ -2,16 +2,16 @@
 import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { Outbox, OutboxEntry, Topic } from './outbox.js';
 
 const ADD = loadScript('features/ledger', 'add', ['outbox']);
 
 export class RedisOutbox implements Outbox {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
 
-  constructor(redis: Redis, keys: Keys) {
+  constructor(redis: Redis, keys: CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
   }

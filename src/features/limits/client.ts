@@ -3,7 +3,7 @@
 import { limitKey, limitKeyOrPattern } from '../../base/names.js';
 import { PRIORITIES } from '../../base/priority.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { type Limit, limitSpec, pauseMs, readRate, writeRate } from './contract.js';
 import { LimitNotFound } from './errors.js';
 import type { LimitState } from './store.js';
@@ -20,10 +20,10 @@ export interface LimitOptions {
 
 /** Concurrency and rate limits, as `client.limits`. See docs/guides/limits.md. */
 export class Limits {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
 
   /** Use client.limits. */
-  constructor(instance: Instance) {
+  constructor(instance: CoreInstance) {
     this.#instance = instance;
   }
 

@@ -4,7 +4,7 @@ import type { PriorityClass } from '../../base/priority.js';
 import { readHash, type Values } from '../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { TaskStoreOptions } from '../tasks/redis/connection.js';
 import { readyTasks } from '../tasks/redis/replies.js';
 import { LIMITS_AND_LOCKS } from '../tasks/redis/scripts.js';
@@ -49,10 +49,10 @@ type Stored = Readonly<Record<string, string>>;
 
 export class RedisLimitStore implements LimitStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #now: TaskStoreOptions['now'];
 
-  constructor(redis: Redis, keys: Keys, options: TaskStoreOptions = {}) {
+  constructor(redis: Redis, keys: CoreKeys, options: TaskStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#now = options.now;

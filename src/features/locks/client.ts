@@ -4,7 +4,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { currentActor } from '../journal/actor.js';
 import { currentWork } from '../tasks/untrusted/work.js';
 import { type Lock, type LockMode, lockModes, lockName } from './contract.js';
@@ -61,7 +61,7 @@ export function checkAcquireOptions(lock: string, options: LockOptions = {}): Om
 
 /** Named locks, as `client.locks`. See docs/guides/locks.md. */
 export class Locks {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #holder: LockHolder;
   /** Tickets acquired without a callback, and their locks. */
   readonly #open = new Map<string, string>();
@@ -74,7 +74,7 @@ export class Locks {
   #isShared = false;
 
   /** Use client.locks. */
-  constructor(instance: Instance, holder: LockHolder = UNBOUND) {
+  constructor(instance: CoreInstance, holder: LockHolder = UNBOUND) {
     this.#instance = instance;
     this.#holder = holder;
   }

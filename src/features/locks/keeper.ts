@@ -7,7 +7,7 @@ import { inBackground, type Loop, repeat } from '../../base/async/service.js';
 import { Closed } from '../../base/errors/errors.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Cancel, Clock, Names } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { LockOptions } from './client.js';
 import type { LockMode } from './contract.js';
 import { Deadlock } from './errors.js';

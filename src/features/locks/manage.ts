@@ -2,7 +2,7 @@
 
 import { agentOf } from '../../base/instances.js';
 import { sleep } from '../../base/time/clock.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { recorded } from '../journal/record.js';
 import { type Lock, readResource } from './contract.js';
 import { LockNotFound } from './errors.js';
@@ -36,7 +36,7 @@ export function toLock({ lock, holders, waiting, line }: LockState): Lock {
  * with LOCK_NOT_FOUND if none is held.
  */
 export function freeLocks(
-  instance: Instance,
+  instance: CoreInstance,
   choice: LockChoice,
   order: { readonly by: string; readonly reason: string },
 ): Promise<readonly string[]> {

@@ -8,7 +8,7 @@ import { readHash } from '../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { LockMode } from './contract.js';
 import { TICKET } from './keys.js';
 import {
@@ -68,7 +68,7 @@ type StoredNotice =
 
 export class RedisLockStore implements LockStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #now: (() => number) | undefined;
   readonly #notices: Channels<LockNotice>;
   readonly #connectionListeners = new Set<(state: NoticeConnection) => void>();
@@ -77,7 +77,7 @@ export class RedisLockStore implements LockStore {
    * `redis` runs commands, and `subscriber` is a second connection in subscribe mode. `now` (tests only) replaces the
    * Redis clock in the scripts, in ms.
    */
-  constructor(redis: Redis, subscriber: Redis, keys: Keys, options: { readonly now?: () => number } = {}) {
+  constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, options: { readonly now?: () => number } = {}) {
     this.#redis = redis;
     this.#notices = new Channels(subscriber, (text) => [noticeOf(JSON.parse(text))]);
     this.#keys = keys;

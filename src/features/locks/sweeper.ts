@@ -1,16 +1,16 @@
 // Releases expired locks, and those of dead processes. Runs on every manager.
 import { repeat, type Service } from '../../base/async/service.js';
 import { partitionOf } from '../../base/partitions.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 
 const TURN_MS = 500;
 const LEFT_MS = 60_000;
 const PAGE = 100;
 const ENDED: readonly string[] = ['completed', 'dead', 'cancelled'];
 
-type EndedTask = NonNullable<Awaited<ReturnType<Instance['ports']['tasks']['find']>>>;
+type EndedTask = NonNullable<Awaited<ReturnType<CoreInstance['ports']['tasks']['find']>>>;
 
-export function lockSweeper({ ports, emitter }: Instance): Service {
+export function lockSweeper({ ports, emitter }: CoreInstance): Service {
   const turn = async (): Promise<void> => {
     for (const { cause, lock, instance: holder, task } of await ports.locks.sweep()) {
       // A forced release is reported by the process that requested it.
@@ -24,7 +24,7 @@ export function lockSweeper({ ports, emitter }: Instance): Service {
  * Releases locks that finished tasks still hold. This happens if an earlier version of Muster finished the task, or the
  * task is in a different partition from the locks.
  */
-export function leftLocks(instance: Instance): Service {
+export function leftLocks(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
   const options = { clock: ports.clock, emitter, everyMs: LEFT_MS, startsWithWait: true };
   return repeat('left locks', (signal) => freeLeftLocks(instance, signal), options);
@@ -38,7 +38,7 @@ function hasLeft({ id, status, defaults, finished_at: at = '' }: EndedTask, now:
 
 /** Releases the tickets that a task owns if the task has ended or is gone. */
 export async function releaseIfEnded(
-  { locks, tasks, clock }: Pick<Instance['ports'], 'locks' | 'tasks' | 'clock'>,
+  { locks, tasks, clock }: Pick<CoreInstance['ports'], 'locks' | 'tasks' | 'clock'>,
   id: string,
 ): Promise<void> {
   // Read first, so that tickets which the task takes after a replay are not included.
@@ -48,7 +48,7 @@ export async function releaseIfEnded(
   if (task === undefined || hasLeft(task, clock.now())) await locks.releaseOwned(id, owned);
 }
 
-export async function freeLeftLocks({ ports }: Instance, signal?: AbortSignal): Promise<void> {
+export async function freeLeftLocks({ ports }: CoreInstance, signal?: AbortSignal): Promise<void> {
   let page = await ports.locks.list({}, PAGE);
   while (page.length > 0 && signal?.aborted !== true) {
     for (const { lock, instance, task } of page.flatMap(({ holders }) => holders)) {

@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { writeAll } from '../../base/redis/commands.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { WorkflowStoreOptions } from '../workflows/redis-store.js';
 import {
   KEPT_MS,
@@ -23,10 +23,10 @@ type Row = [type: string, count: number, id: string, at: string, behind: string 
 
 export class RedisMismatchStore implements MismatchStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #options: WorkflowStoreOptions;
 
-  constructor(redis: Redis, keys: Keys, options: WorkflowStoreOptions = {}) {
+  constructor(redis: Redis, keys: CoreKeys, options: WorkflowStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#options = options;

@@ -1,7 +1,7 @@
 // A manager service that counts the unfinished workflows whose version no live agent offers, so that the overview can
 // report them before they wake up, without reading any workflow. Only the leader counts.
 import { repeat, type Service } from '../../base/async/service.js';
-import type { Instance, Ports } from '../instance.js';
+import type { CoreInstance, CorePorts } from '../../core/instance.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { FIRST_VERSION } from '../workflows/rules.js';
 import type { StoredWorkflow } from '../workflows/store.js';
@@ -22,7 +22,7 @@ interface Count {
   readonly validUntil: number;
 }
 
-export function versionWatch(instance: Instance): Service {
+export function versionWatch(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
   const { clock, mismatches } = ports;
   let last: Count | undefined;
@@ -47,14 +47,14 @@ export function versionWatch(instance: Instance): Service {
 
 const textOf = (offered: OfferedVersions): string => JSON.stringify([...offered].sort());
 
-async function isCurrent({ clock, tasks }: Ports, count: Count, offered: OfferedVersions): Promise<boolean> {
+async function isCurrent({ clock, tasks }: CorePorts, count: Count, offered: OfferedVersions): Promise<boolean> {
   if (count.offers !== textOf(offered) || clock.monotonic() >= count.validUntil) return false;
   const examples = count.missing.map(({ example }) => example);
   if (examples.length === 0) return true;
   return (await tasks.findTreeTasks(examples)).filter(({ status }) => !isFinalState(status)).length === examples.length;
 }
 
-async function recount(ports: Ports, offered: OfferedVersions, signal: AbortSignal): Promise<Count> {
+async function recount(ports: CorePorts, offered: OfferedVersions, signal: AbortSignal): Promise<Count> {
   const missing = new Map<string, MissingVersion>();
   const places = offered.size === 0 ? [] : await ports.workflows.unfinished();
   for (let from = 0; from < places.length && !signal.aborted; from += PAGE) {
@@ -71,7 +71,7 @@ async function recount(ports: Ports, offered: OfferedVersions, signal: AbortSign
 
 /** One item per workflow. Only its task knows whether it has just ended, or was handed off to another capability. */
 async function missingAmong(
-  { tasks }: Ports,
+  { tasks }: CorePorts,
   offered: OfferedVersions,
   workflows: readonly StoredWorkflow[],
 ): Promise<MissingVersion[]> {

@@ -3,9 +3,6 @@ import { z } from 'zod';
 import { identity, name, taskId } from '../../base/names.js';
 import { secretName } from '../../base/process/secrets.js';
 
-/** The capability of the tasks that deliver notifications. Managers run them. */
-export const NOTIFY_CAPABILITY = 'muster-notify';
-
 export const NOTIFIED_EVENTS = ['approval.requested', 'task.dead', 'breaker.opened', 'budget.spent'] as const;
 export type NotifiedEvent = (typeof NOTIFIED_EVENTS)[number];
 

@@ -1,11 +1,12 @@
 // Runs the tasks that deliver notifications. Every manager takes them once a rule exists.
 import { reportFailure, type Service } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { NOTIFY_CAPABILITY } from '../../core/ports/reserved-names.js';
 import type { Instance } from '../instance.js';
 import { ManagerWorker } from '../tasks/attempts/manager-worker.js';
 import { failedWith, type SettleDeps } from '../tasks/attempts/settle.js';
 import type { AttemptEnd } from '../tasks/rules/verdict.js';
-import { NOTIFY_CAPABILITY, sealedNotification } from './contract.js';
+import { sealedNotification } from './contract.js';
 import { NotificationFailed } from './errors.js';
 import { post } from './post.js';
 import { isSealed } from './submit.js';

@@ -4,6 +4,7 @@ import type { ErrorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { splitTaskId } from '../../base/names.js';
 import { chronologicalKey } from '../../base/paging.js';
+import { NOTIFY_CAPABILITY } from '../../core/ports/reserved-names.js';
 import type { InboxItem } from '../approvals/contract.js';
 import { actionItems, taskItems } from '../approvals/inbox.js';
 import { tenantOf } from '../breakers/contract.js';
@@ -16,7 +17,6 @@ import type { Ports } from '../instance.js';
 import type { LetterAt } from '../overview/store.js';
 import { actionText } from '../sessions/rules.js';
 import { isCausedByBudget } from '../tasks/budget/client.js';
-import { NOTIFY_CAPABILITY } from './contract.js';
 import type { Occurrence } from './rules.js';
 
 const PAGE = 250;

@@ -1,9 +1,10 @@
 // Turns a notification into a task, and checks that a task came from its rule.
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { RetryPolicy } from '../../base/async/retry.js';
+import { NOTIFY_CAPABILITY } from '../../core/ports/reserved-names.js';
 import type { Instance } from '../instance.js';
 import { submitTask, toSpec } from '../tasks/client.js';
-import { NOTIFY_CAPABILITY, type Notification, type StoredRule, notification as schema } from './contract.js';
+import { type Notification, type StoredRule, notification as schema } from './contract.js';
 import { POST_TIMEOUT_MS } from './send.js';
 
 const RETRY: RetryPolicy = { max_attempts: 12, base_ms: 1000, factor: 3, cap_ms: 900_000 };

@@ -1,9 +1,8 @@
 // Which records are outcomes, and who may read them. Pure functions.
 import { clip } from '../../base/clip.js';
 import { redactText } from '../../base/telemetry/redact.js';
-import { RULE } from '../autonomy/rules.js';
-import { CONVERSATION_LABEL } from '../conversations/contract.js';
-import { CALLER_LABEL } from '../exposure/contract.js';
+import { CALLER_LABEL } from '../../core/ports/exposure/contract.js';
+import { CONVERSATION_LABEL, RULE } from '../../core/ports/reserved-names.js';
 import type { Task } from '../tasks/contract.js';
 import type { StoredAnswer } from '../tasks/rules/approvals.js';
 import { REFUSAL } from '../tasks/rules/reserved-keys.js';

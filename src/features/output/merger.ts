@@ -2,8 +2,8 @@
 // may not list the connected processes.
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
-import type { Instance } from '../instance.js';
-import type { Stores } from '../stores.js';
+import type { CoreInstance } from '../../core/instance.js';
+import type { CoreStores } from '../../core/stores.js';
 import { merge, refer, resultOf } from './merged.js';
 import type { ItemsRecord, Replacement, ResultRef, Unmerged } from './store.js';
 
@@ -20,7 +20,7 @@ const MAX_MERGED = 65_536;
 const MAX_ENTRIES = 256;
 const ENTRIES_PER_READ = 16;
 
-export function outputMerger({ ports, emitter }: Instance): Service {
+export function outputMerger({ ports, emitter }: CoreInstance): Service {
   const mergeAll = async (signal: AbortSignal): Promise<number | undefined> => {
     while (!signal.aborted) {
       if ((await ports.formats.behind(FORMAT)).length > 0) return AFTER_EARLIER_MS;
@@ -31,7 +31,7 @@ export function outputMerger({ ports, emitter }: Instance): Service {
   return repeat('merge output', mergeAll, { clock: ports.clock, emitter, everyMs: EVERY_MS, startsWithWait: true });
 }
 
-type Ports = Pick<Stores, 'output' | 'workflows'>;
+type Ports = Pick<CoreStores, 'output' | 'workflows'>;
 
 /** Resolves to whether there was anything to merge. After a failure, a task's chunks stay as they are. */
 export async function mergeSome(ports: Ports, ageMs: number): Promise<boolean> {

@@ -1,12 +1,12 @@
 // Lets a process read output with only a connection to Redis. It gets no notices, so its readers poll.
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import { createEmitter } from '../emitter.js';
-import type { Stores } from '../stores.js';
+import { createEmitter } from '../../core/emitter.js';
+import type { CoreStores } from '../../core/stores.js';
 import type { OutputSource } from './reader.js';
 
 const POLL_MS = 200;
 
-export function polledSource(stores: Stores, clock: Clock): OutputSource {
+export function polledSource(stores: CoreStores, clock: Clock): OutputSource {
   const id = 'reader';
   const listen = async (_topic: string, wake: (isPoll: boolean) => void): Promise<Cancel> => {
     let cancel: Cancel;

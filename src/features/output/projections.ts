@@ -1,11 +1,11 @@
 // What each audience is shown. Stores hold everything, and whatever serves a reader applies that reader's projection:
 // no route decides for itself what to hide.
 import { redactBody, redactPayload } from '../../base/telemetry/redact.js';
+import { CORE_EVENTS } from '../../core/catalog.js';
+import type { Detail } from '../../core/ports/exposure/contract.js';
 import type { Principal } from '../access/contract.js';
 import { isOnly } from '../access/rules.js';
-import { EVENTS } from '../catalog.js';
 import type { FeedEntry } from '../events/store.js';
-import type { Detail } from '../exposure/contract.js';
 import type { StreamEntry } from './contract.js';
 import { BUDGET, isMarker, PIECE, underOf } from './markers.js';
 
@@ -81,7 +81,7 @@ const ONLY_NAMES = /^(lock|limit|breaker)\./;
 const redactedEvents = new WeakMap<FeedEntry, FeedEntry>();
 
 export function projectEvent({ redacts }: Projection, entry: FeedEntry): FeedEntry {
-  if (!redacts || (ONLY_NAMES.test(entry.event) && Object.hasOwn(EVENTS, entry.event))) return entry;
+  if (!redacts || (ONLY_NAMES.test(entry.event) && Object.hasOwn(CORE_EVENTS, entry.event))) return entry;
   if (!redactedEvents.has(entry)) redactedEvents.set(entry, { ...entry, text: redactBody(entry.text) });
   return redactedEvents.get(entry)!;
 }

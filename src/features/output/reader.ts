@@ -4,8 +4,8 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Await } from '../../base/waiting.js';
-import type { Emitter } from '../emitter.js';
-import type { Stores } from '../stores.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreStores } from '../../core/stores.js';
 import type { Outcomes } from '../tasks/outcomes.js';
 import type { OnRead } from '../tasks/untrusted/caller.js';
 import type { EndEntry, StreamOptions } from './contract.js';
@@ -19,7 +19,7 @@ import { News, type Wakeups } from './wakeups.js';
 /** The part of an Instance that reading needs. */
 export interface OutputSource {
   readonly id: string;
-  readonly ports: Pick<Stores, 'tasks' | 'output' | 'workflows' | 'partitions'> & { readonly clock: Clock };
+  readonly ports: Pick<CoreStores, 'tasks' | 'output' | 'workflows' | 'partitions'> & { readonly clock: Clock };
   readonly emitter: Emitter;
   readonly closed: boolean;
   readonly ending: AbortSignal;

@@ -7,7 +7,7 @@ import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import { TASK } from '../tasks/keys.js';
 import { OUTPUT } from './keys.js';
 import { DISCARDED_FACTOR, MAX_LOG_LINES, RECHECK_MS, runsOf, sizeOf } from './rules.js';
@@ -41,12 +41,12 @@ const BATCH_SIZE = 100;
 
 export class RedisOutputStore implements OutputStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #channels: Channels<string>;
   readonly #options: { readonly retentionMs?: number };
 
   /** `retentionMs`: of tasks. Output is checked at least that often, so that it does not outlive its task for long. */
-  constructor(redis: Redis, subscriber: Redis, keys: Keys, options: { readonly retentionMs?: number } = {}) {
+  constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, options: { readonly retentionMs?: number } = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#channels = new Channels(subscriber, (text) => text.split(' '));

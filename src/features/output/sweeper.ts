@@ -1,10 +1,10 @@
 // The manager's service that deletes expired chunks, and the output of deleted tasks.
 import { repeat, type Service } from '../../base/async/service.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 
 const SWEEP_MS = 10_000;
 
-export function outputSweeper({ ports, config, emitter }: Instance): Service {
+export function outputSweeper({ ports, config, emitter }: CoreInstance): Service {
   const sweep = async (signal: AbortSignal): Promise<number> => {
     const { streamsMs, keepsAnswers } = await ports.retention.policy();
     while (await ports.output.sweep(streamsMs, keepsAnswers)) if (signal.aborted) break;

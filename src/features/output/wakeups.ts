@@ -2,7 +2,7 @@
 import { onAbort } from '../../base/async/on-abort.js';
 import { reportFailure } from '../../base/async/service.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { OutputStore } from './store.js';
 
 const POLL_MS = 2000;

@@ -1,7 +1,7 @@
 // Gathers the chunks and log lines of all attempts in a process, and writes them in rounds.
 import { untilStored } from '../../base/async/retry-call.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import { sizeOf } from './rules.js';
 import type { Author, Change, Channel, Items, OutputStore, SegmentNote, Written } from './store.js';
 

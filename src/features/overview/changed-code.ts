@@ -4,6 +4,7 @@ import { isMissing, offeredVersions } from '../mismatches/versions.js';
 import type { AgentRecord } from '../registry/contract.js';
 import { count, list } from '../tasks/rules/why-snapshot.js';
 import { mismatchText } from '../workflows/mismatch.js';
+import { shownStep } from '../workflows/model-steps.js';
 import type { Need } from './contract.js';
 import { type Deferred, type DeferredGroup, missingVersionOf } from './deferred.js';
 
@@ -34,7 +35,7 @@ const amount = (number: number, noun: string, isMore: boolean): string =>
 function mismatchNeed({ type, count: workflows, example, steps, at }: MismatchedType): Need {
   const isMore = workflows >= MAX_WORKFLOWS;
   const causes = KINDS.flatMap((kind) =>
-    steps[kind] === undefined ? [] : [mismatchText({ kind, step: steps[kind] })],
+    steps[kind] === undefined ? [] : [mismatchText({ kind, step: steps[kind] }, shownStep)],
   );
   return {
     kind: 'workflow_mismatch',

@@ -4,7 +4,7 @@ import { StoreUnreachable } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { Postgres } from '../../base/postgres/client.js';
 import { systemClock } from '../../base/time/clock.js';
-import type { Database } from '../recovery/store.js';
+import type { Database } from '../../core/ports/recovery/store.js';
 import { list } from '../tasks/rules/why-snapshot.js';
 import type { ServerProblem } from './server-rules.js';
 

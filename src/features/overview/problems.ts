@@ -3,8 +3,8 @@
 import type { Config } from '../../base/process/config.js';
 import { shellQuote } from '../../base/shell-quote.js';
 import { isoTime } from '../../base/time/clock.js';
+import { pausesWork, type RecoveryState, STAGES } from '../../core/ports/recovery/contract.js';
 import { formatProblems } from '../formats/rules.js';
-import { pausesWork, type RecoveryState, STAGES } from '../recovery/contract.js';
 import type { Stores } from '../stores.js';
 import { archiveProblems } from './archive.js';
 import { postgresProblems } from './postgres.js';

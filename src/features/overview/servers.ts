@@ -8,7 +8,7 @@ import { clientTls } from '../../base/net/tls.js';
 import type { Config } from '../../base/process/config.js';
 import { type HostPort, parseRedisUrl, placeText, type RedisAddress } from '../../base/redis/address.js';
 import { DirectConnector } from '../../base/redis/connectors.js';
-import { openManagement } from '../access/management.js';
+import { openManagement } from '../server-users/management.js';
 import {
   type BrokerNode,
   brokerProblems,

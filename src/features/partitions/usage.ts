@@ -5,8 +5,9 @@ import { retryCall } from '../../base/async/retry-call.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemClock } from '../../base/time/clock.js';
+import type { Partitioning } from '../../core/stores.js';
 import type { Keys } from '../catalog.js';
-import type { Partitioning, Stores } from '../stores.js';
+import type { Stores } from '../stores.js';
 import { EPOCH } from '../tasks/keys.js';
 
 /** How long a submitting process caches the number. */

@@ -1,6 +1,6 @@
 // Describes what is known about a value before a pattern runs, so that validation can reject paths that never have a
 // value.
-import { DECISIONS, vote } from '../votes/contract.js';
+import { DECISIONS, vote } from '../../core/ports/votes/contract.js';
 import type { PatternStep } from './contract.js';
 
 /**

@@ -4,15 +4,15 @@
 // which every restart, restore and failover causes, and when they find nothing.
 
 import { overlay } from '../../base/overlay.js';
+import { pausesWork } from '../../core/ports/recovery/contract.js';
+import { Recovering } from '../../core/ports/recovery/errors.js';
+import type { RecoveryStore } from '../../core/ports/recovery/store.js';
 import type { Stores } from '../stores.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { NewTask } from '../tasks/store-types.js';
 import { recoverStep } from '../workflows/recovery.js';
 import { withConfiguredReads } from './configured.js';
-import { pausesWork } from './contract.js';
 import { Coordinator } from './coordinator.js';
-import { Recovering } from './errors.js';
-import type { RecoveryStore } from './store.js';
 
 export function withRecovery(unguarded: Stores, report: (problem: string) => void): Stores {
   const recovery = new Coordinator(unguarded);

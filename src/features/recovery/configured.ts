@@ -1,11 +1,11 @@
 // Makes the reads of configuration wait for the first stage of a recovery.
 import { overlay } from '../../base/overlay.js';
+import type { Recovery } from '../../core/ports/recovery/store.js';
 import type { KeyStore } from '../access/store.js';
 import type { Kind } from '../configuration/store.js';
 import { savingKeys } from '../configuration/stores.js';
 import type { Stores } from '../stores.js';
 import type { Coordinator } from './coordinator.js';
-import type { Recovery } from './store.js';
 import { restoringTenants } from './tenant-budgets.js';
 
 type Method = (...args: unknown[]) => Promise<unknown>;

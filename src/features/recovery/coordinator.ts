@@ -6,12 +6,12 @@ import { errorMessage } from '../../base/errors/record.js';
 import { overlay } from '../../base/overlay.js';
 import { partitionOf } from '../../base/partitions.js';
 import { type Cancel, systemClock as clock, sleep } from '../../base/time/clock.js';
+import { pausesWork, type RecoveryState } from '../../core/ports/recovery/contract.js';
+import { Recovering } from '../../core/ports/recovery/errors.js';
+import type { Recovery, RecoveryStore } from '../../core/ports/recovery/store.js';
 import type { Instance } from '../instance.js';
 import type { Stores } from '../stores.js';
 import { recover } from '../workflows/recovery.js';
-import { pausesWork, type RecoveryState } from './contract.js';
-import { Recovering } from './errors.js';
-import type { Recovery, RecoveryStore } from './store.js';
 
 /** How long a call waits for a pass. */
 const WAIT_MS = 10_000;

@@ -7,9 +7,9 @@ import { type Tables, timeOf, type Version } from '../../base/postgres/tables.js
 import { type Command, writeAll } from '../../base/redis/commands.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemClock, systemNames } from '../../base/time/clock.js';
+import { OnReplica, WrongDatabase } from '../../core/ports/recovery/errors.js';
+import type { Database } from '../../core/ports/recovery/store.js';
 import type { Keys } from '../catalog.js';
-import { OnReplica, WrongDatabase } from './errors.js';
-import type { Database } from './store.js';
 
 const VERSIONS: readonly Version[] = [
   (schema) => `CREATE TABLE ${schema}.installation (part smallint PRIMARY KEY, id text NOT NULL)`,

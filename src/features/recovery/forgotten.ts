@@ -4,6 +4,8 @@
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import { partitionOf } from '../../base/partitions.js';
+import { HistoryDeleted } from '../../core/ports/recovery/errors.js';
+import type { Conclusion } from '../../core/ports/recovery/store.js';
 import type { Instance } from '../instance.js';
 import { ERASE_ACTION } from '../journal/chain.js';
 import type { Task } from '../tasks/contract.js';
@@ -11,8 +13,6 @@ import { undoneBy } from '../tasks/rules/of-workflow.js';
 import type { TaskCursor } from '../tasks/store-types.js';
 import { readProgress } from '../workflows/read-progress.js';
 import { isOver } from '../workflows/rules.js';
-import { HistoryDeleted } from './errors.js';
-import type { Conclusion } from './store.js';
 
 const UNFINISHED = ['running', 'suspended', 'blocked', 'scheduled', 'limited', 'retrying', 'ready', 'dispatched'];
 const PAGE = 500;

@@ -4,6 +4,8 @@
 // journal shows that it was discarded or erased, it is discarded again. Otherwise it is held with CHANGE_LOST.
 import { errorRecord, withoutStack } from '../../base/errors/record.js';
 import { partitionOf } from '../../base/partitions.js';
+import type { RecoveryState } from '../../core/ports/recovery/contract.js';
+import { ChangeLost, Recovering } from '../../core/ports/recovery/errors.js';
 import { waitForLetters } from '../dead-letters/arrivals.js';
 import type { DeadLetter } from '../dead-letters/contract.js';
 import { pagesOf } from '../dead-letters/find.js';
@@ -14,8 +16,6 @@ import type { Instance } from '../instance.js';
 import { ERASE_ACTION } from '../journal/chain.js';
 import type { JournalEntry } from '../journal/store.js';
 import { parseDeadLetterId } from '../tasks/attempts/dead-letter.js';
-import type { RecoveryState } from './contract.js';
-import { ChangeLost, Recovering } from './errors.js';
 
 const PAGE = 200;
 

@@ -1,10 +1,10 @@
 // Runs the stages of a recovery under a lease. Each step is idempotent and the progress is stored, so another process
 // continues the pass if this one dies.
 import { inBackground, repeat } from '../../base/async/service.js';
+import { pausesWork, STAGES } from '../../core/ports/recovery/contract.js';
+import type { PassProgress, RecoveryStore } from '../../core/ports/recovery/store.js';
 import type { Instance } from '../instance.js';
-import { pausesWork, STAGES } from './contract.js';
 import { RUN_STAGE } from './stages.js';
-import type { PassProgress, RecoveryStore } from './store.js';
 
 const LEASE_MS = 4000;
 

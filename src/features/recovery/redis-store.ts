@@ -4,15 +4,21 @@ import { batched } from '../../base/async/batch.js';
 import { writeAll } from '../../base/redis/commands.js';
 import { loadReader, loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import { pausesWork, type RecoveryState } from '../../core/ports/recovery/contract.js';
+import type {
+  Conclusion,
+  HistoryMark,
+  PassProgress,
+  RecoveryStore,
+  TaskFacts,
+} from '../../core/ports/recovery/store.js';
 import type { Keys } from '../catalog.js';
 import type { TaskState } from '../tasks/contract.js';
 import { TASK } from '../tasks/keys.js';
 import { type TaskConnection, type TaskStoreOptions, taskConnection } from '../tasks/redis/connection.js';
 import { CONCLUDE } from '../tasks/redis/scripts.js';
 import { markJson } from '../tasks/untrusted/rules.js';
-import { pausesWork, type RecoveryState } from './contract.js';
 import type { InstallationDatabase } from './database.js';
-import type { Conclusion, HistoryMark, PassProgress, RecoveryStore, TaskFacts } from './store.js';
 
 const check = loadReader('features/recovery', 'check');
 const hold = loadScript('features/recovery', 'hold');
@@ -28,6 +34,7 @@ export class RedisRecoveryStore implements RecoveryStore {
   known: RecoveryState | undefined;
   namesDatabase = false;
   readonly #connection: TaskConnection;
+  readonly #stateKey: string;
   readonly #database: InstallationDatabase;
   /** The run_id of the Redis process, until the connection breaks. */
   #process: string | undefined;
@@ -36,6 +43,7 @@ export class RedisRecoveryStore implements RecoveryStore {
 
   constructor(redis: Redis, keys: Keys, database: InstallationDatabase, options: TaskStoreOptions) {
     this.#connection = taskConnection(redis, keys, options);
+    this.#stateKey = keys.recovery;
     this.#database = database;
     redis.on('close', () => {
       this.#process = undefined;
@@ -131,14 +139,14 @@ export class RedisRecoveryStore implements RecoveryStore {
 
   async markUnerased(tenant: string): Promise<void> {
     const { redis, keys } = this.#connection;
-    await writeAll(redis, keys.prefix, [['HSET', keys.recovery, UNERASED + tenant, 1]]);
+    await writeAll(redis, keys.prefix, [['HSET', this.#stateKey, UNERASED + tenant, 1]]);
   }
 
   async markErased(tenant: string, at: number): Promise<void> {
     const { redis, keys } = this.#connection;
     await writeAll(redis, keys.prefix, [
-      ['HDEL', keys.recovery, UNERASED + tenant],
-      ['HSET', keys.recovery, 'erased_until', at],
+      ['HDEL', this.#stateKey, UNERASED + tenant],
+      ['HSET', this.#stateKey, 'erased_until', at],
     ]);
   }
 

@@ -7,17 +7,17 @@ import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { splitTaskId } from '../../base/names.js';
 import { partitionOf } from '../../base/partitions.js';
 import { sleep } from '../../base/time/clock.js';
+import type { RecoveryState, Stage } from '../../core/ports/recovery/contract.js';
+import { Recovering } from '../../core/ports/recovery/errors.js';
+import type { RecoveryStore } from '../../core/ports/recovery/store.js';
 import { indexSyncOf } from '../dead-letters/dead-letters.js';
 import { scanQueue } from '../dead-letters/scan-queue.js';
 import type { Instance } from '../instance.js';
 import type { TaskMessage } from '../tasks/contract.js';
 import { catchUp } from '../workflows/catch-up.js';
 import { recover, recoverBudget, submissionOf } from '../workflows/recovery.js';
-import type { RecoveryState, Stage } from './contract.js';
-import { Recovering } from './errors.js';
 import { holdForgotten } from './forgotten.js';
 import { LostChanges } from './lost-changes.js';
-import type { RecoveryStore } from './store.js';
 
 export interface StageDeps {
   readonly instance: Instance;

@@ -3,11 +3,11 @@
 import { errorMessage } from '../../base/errors/record.js';
 import { overlay } from '../../base/overlay.js';
 import { systemClock as clock } from '../../base/time/clock.js';
+import type { Recovery } from '../../core/ports/recovery/store.js';
 import type { BudgetStore, StoredBudget, TenantPeriod } from '../budgets/store.js';
 import { tenantOfBudget } from '../budgets/tenant.js';
 import { isStoreUnavailable } from '../journal/record.js';
 import type { Stores } from '../stores.js';
-import type { Recovery } from './store.js';
 
 /** After a failed comparison, usage that is at most somewhat behind is used for this long without another. */
 const RETRY_MS = 30_000;

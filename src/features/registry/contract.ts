@@ -7,8 +7,8 @@ import { defaultsLevel } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
+import { exposure } from '../../core/ports/exposure/contract.js';
 import { breakerRecord } from '../breakers/contract.js';
-import { exposure } from '../exposure/contract.js';
 import { limitTexts } from '../tasks/contract.js';
 import { untrustedGuard } from '../tasks/untrusted/contract.js';
 

@@ -5,7 +5,7 @@ import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { type AddressRules, addressRules, guardedLookup, urlProblem } from '../../base/net/addresses.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { AgentRecord } from './contract.js';
 import { failuresOf, healthOf, probeUrl } from './health.js';
 
@@ -17,7 +17,7 @@ const TIMEOUT_MS = 2000;
 const MAX_CONCURRENT_PROBES = 64;
 
 /** Probes every MUSTER_HEALTH_POLL_MS. */
-export function healthPoller(instance: Instance): Service {
+export function healthPoller(instance: CoreInstance): Service {
   const { ports, emitter, config } = instance;
   const poller = new HealthPoller(instance);
   const options = { clock: ports.clock, emitter, everyMs: config.MUSTER_HEALTH_POLL_MS };
@@ -25,12 +25,12 @@ export function healthPoller(instance: Instance): Service {
 }
 
 class HealthPoller {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #rules: AddressRules;
   /** Consecutive failed probes by instance. */
   #failures = new Map<string, number>();
 
-  constructor(instance: Instance) {
+  constructor(instance: CoreInstance) {
     this.#instance = instance;
     // Agents often run in private networks. Unless the setting names hosts, only addresses that cannot belong to an agent are refused.
     this.#rules = addressRules('MUSTER_HEALTH_HOSTS', instance.config.MUSTER_HEALTH_HOSTS, true);

@@ -2,11 +2,11 @@
 // leader, an entry may appear twice.
 
 import { inBackground, listener, type Service } from '../../base/async/service.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { NewJournalEntry } from '../journal/store.js';
 import type { RegistryChange } from './store.js';
 
-export function registryJournal(instance: Instance): Service {
+export function registryJournal(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
   const record = (change: RegistryChange): void => {
     const entry = instance.isLeader ? entryOf(change) : undefined;

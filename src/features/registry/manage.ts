@@ -1,6 +1,6 @@
 // Operations on single agents, for the CLI and HTTP.
 
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { type AgentRecord, isProcessOf, isReplica } from './contract.js';
 import { AgentNotFound } from './errors.js';
 import type { AgentStore } from './store.js';
@@ -16,7 +16,7 @@ export async function findAgent(agents: AgentStore, id: string): Promise<AgentRe
  * Drains an agent and its replicas (they finish their tasks and take no new ones), or undrains them. Rejects with
  * AGENT_NOT_FOUND.
  */
-export async function setDraining(instance: Instance, id: string, draining: boolean): Promise<AgentRecord> {
+export async function setDraining(instance: CoreInstance, id: string, draining: boolean): Promise<AgentRecord> {
   const { agents } = instance.ports;
   if (!(await agents.setDraining(id, draining))) throw AgentNotFound(id);
   const agent = await findAgent(agents, id);

@@ -4,8 +4,8 @@
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
 import { BUS_ONLY } from '../../base/instances.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { AgentRecord } from './contract.js';
 import type { AgentStore } from './store.js';
 
@@ -41,7 +41,7 @@ const CLEAR_MS = 60_000;
 const MAX_CONCURRENT_RESCUES = 16;
 
 /** `rescue` rescues every task that an instance holds. */
-export function reaper({ ports, emitter, registry, id, config }: Instance, rescue: ReaperDeps['rescue']): Service {
+export function reaper({ ports, emitter, registry, id, config }: CoreInstance, rescue: ReaperDeps['rescue']): Service {
   const { agents: store, clock } = ports;
   const beat = () => store.beat(id, config.MUSTER_LEASE_MS);
   // An agent renews its lease three times per period.

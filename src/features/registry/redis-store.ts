@@ -8,7 +8,7 @@ import { type Command, writeAll } from '../../base/redis/commands.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -58,7 +58,7 @@ type Choice = Awaited<ReturnType<AgentStore['reserve']>>;
 export class RedisAgentStore implements AgentStore {
   readonly reserve: AgentStore['reserve'];
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #now: (() => number) | undefined;
@@ -68,7 +68,7 @@ export class RedisAgentStore implements AgentStore {
   #known = new Map<string, CachedRecord>();
 
   /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
-  constructor(redis: Redis, subscriber: Redis, keys: Keys, options: AgentStoreOptions = {}) {
+  constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, options: AgentStoreOptions = {}) {
     this.#redis = redis;
     this.#changes = new Channels(subscriber, (text) => [JSON.parse(text)]);
     this.#keys = keys;

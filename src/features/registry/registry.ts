@@ -5,13 +5,13 @@ import type { RetryPolicy } from '../../base/async/retry.js';
 import { type Loop, repeat, type Service } from '../../base/async/service.js';
 import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { EventName, MusterEvents } from '../catalog.js';
+import type { EmittedEvents, EmittedName } from '../../core/catalog.js';
 import type { AgentMatch, AgentQuery, AgentRecord, CapabilityRecord } from './contract.js';
 import { matchAgents } from './search.js';
 import type { AgentStore, RegistryChange } from './store.js';
 import { View } from './view.js';
 
-export type Emit = <N extends EventName>(event: N, data: MusterEvents[N]) => void;
+export type Emit = <N extends EmittedName>(event: N, data: EmittedEvents[N]) => void;
 
 export interface RegistryDeps {
   readonly store: AgentStore;

@@ -1,6 +1,6 @@
 // Reports the parts of an agent's input schemas that cannot be enforced.
 import { enforceable } from '../../base/json/enforceable-schema.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { AgentRecord } from './contract.js';
 
 const MAX_REPORTED = 10;

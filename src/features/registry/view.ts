@@ -2,12 +2,12 @@
 // Events are derived by comparing old and new records, so a lost or repeated notification still causes exactly one
 // event.
 
-import type { MusterEvents } from '../catalog.js';
+import type { EmittedEvents } from '../../core/catalog.js';
 import type { AgentRecord } from './contract.js';
 import type { RegistryChange } from './store.js';
 
 type ViewEvent = 'agent.joined' | 'agent.left' | 'agent.changed' | 'agent.draining' | 'queue.paused' | 'queue.resumed';
-export type EmitViewEvent = <N extends ViewEvent>(event: N, data: MusterEvents[N]) => void;
+export type EmitViewEvent = <N extends ViewEvent>(event: N, data: EmittedEvents[N]) => void;
 
 export class View {
   readonly #emit: EmitViewEvent;

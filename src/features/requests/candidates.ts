@@ -2,8 +2,8 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { similarNames } from '../../base/validation/closest.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { agentBreaker } from '../breakers/rules.js';
-import type { Instance } from '../instance.js';
 import { type AgentRecord, isProcessOf, isReplica } from '../registry/contract.js';
 import type { Registry } from '../registry/registry.js';
 import { candidateOf, isPresumed } from './delivery.js';
@@ -12,7 +12,7 @@ import type { Candidate } from './reply.js';
 import { explainSkipped, route, STRATEGIES, type Strategy } from './rules.js';
 
 export async function candidatesFor(
-  instance: Instance,
+  instance: CoreInstance,
   target: string,
   action: string,
   strategy: Strategy | undefined,

@@ -13,10 +13,10 @@ import {
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { validateQuickly } from '../../base/validation/validate.js';
+import type { Emitter } from '../../core/emitter.js';
 import { errorInText } from '../../wire/agent-events.js';
 import { translate } from '../../wire/requests.js';
 import { type IdentityRule, isAgentUser, maySendAs, senderProblem } from '../access/identity.js';
-import type { Emitter } from '../emitter.js';
 import {
   isUsualRequest,
   isUsualResponse,

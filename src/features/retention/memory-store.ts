@@ -1,6 +1,7 @@
 // The retention policy in memory.
+
+import type { Proposals, RetentionPolicy, RetentionStore } from '../../core/ports/retention/store.js';
 import { longest } from './rules.js';
-import type { Proposals, RetentionPolicy, RetentionStore } from './store.js';
 
 export class MemoryRetentionStore implements RetentionStore {
   #proposals: Proposals = {};

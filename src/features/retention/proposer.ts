@@ -1,9 +1,9 @@
 // Publishes a manager's retention settings. The longest proposal applies, so managers that disagree during a rolling
 // deployment delete nothing early.
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
+import type { Proposal } from '../../core/ports/retention/store.js';
 import type { Instance } from '../instance.js';
 import { policyOf } from './rules.js';
-import type { Proposal } from './store.js';
 
 const INTERVAL_MS = 5000;
 /**

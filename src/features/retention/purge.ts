@@ -2,11 +2,11 @@
 import { taskQueue } from '../../base/bus/names.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { sleep } from '../../base/time/clock.js';
+import type { Purge, PurgeReport, Reviewed } from '../../core/ports/retention/contract.js';
 import { reviewGraphs } from '../graphs/sweeper.js';
 import type { Instance } from '../instance.js';
 import { sweepTrees } from '../tasks/cancellation/sweeper.js';
 import { purgeHistories, recordEnds } from '../workflows/expiry.js';
-import type { Purge, PurgeReport, Reviewed } from './contract.js';
 import { countLetters } from './old-letters.js';
 
 /**

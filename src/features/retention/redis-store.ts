@@ -3,10 +3,10 @@ import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { systemClock } from '../../base/time/clock.js';
+import type { Proposals, RetentionPolicy, RetentionStore } from '../../core/ports/retention/store.js';
 import type { Keys } from '../catalog.js';
 import { EPOCH } from '../tasks/keys.js';
 import { longest } from './rules.js';
-import type { Proposals, RetentionPolicy, RetentionStore } from './store.js';
 
 const PROPOSE = loadScript('features/retention', 'propose');
 const REFRESH_MS = 10_000;

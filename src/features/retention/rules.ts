@@ -1,6 +1,6 @@
 // Pure rules of the retention policy.
 import type { Config } from '../../base/process/config.js';
-import type { RetentionPolicy, RetentionStore } from './store.js';
+import type { RetentionPolicy, RetentionStore } from '../../core/ports/retention/store.js';
 
 export const DEFAULT_POLICY: RetentionPolicy = {
   tasksMs: 86_400_000,

@@ -3,13 +3,13 @@
 
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
+import type { RetentionPolicy } from '../../core/ports/retention/store.js';
 import { DeadLetters } from '../dead-letters/dead-letters.js';
 import { reviewGraphs } from '../graphs/sweeper.js';
 import type { Instance } from '../instance.js';
 import { reviewHistories } from '../workflows/expiry.js';
 import { countLetters } from './old-letters.js';
 import { isSamePolicy } from './rules.js';
-import type { RetentionPolicy } from './store.js';
 
 const INTERVAL_MS = 5000;
 const BATCH = 250;

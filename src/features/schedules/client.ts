@@ -5,7 +5,7 @@ import { checkJson } from '../../base/json/encode.js';
 import { listTenant } from '../../base/paging.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { TaskHandle } from '../tasks/client.js';
 import { OrderKeyFull } from '../tasks/errors.js';
 import type { Origin } from '../tasks/origin.js';
@@ -29,12 +29,12 @@ import type { StoredSchedule } from './store.js';
 
 /** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
 export class Schedules {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #origin: Origin | undefined;
   readonly #caller: Namer;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: Instance, origin?: Origin, caller: Namer = OPERATOR) {
+  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR) {
     this.#caller = caller;
     this.#instance = instance;
     this.#origin = origin;

@@ -5,8 +5,8 @@ import { readHash } from '../../base/redis/fields.js';
 import { storeFull, WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { BudgetTerms } from '../budgets/contract.js';
-import type { Keys } from '../catalog.js';
 import { acceptedTask } from '../tasks/redis/arguments.js';
 import type { TaskStoreOptions } from '../tasks/redis/connection.js';
 import { fullAnswer, submitAnswer } from '../tasks/redis/replies.js';
@@ -41,10 +41,10 @@ const scripts = {
 
 export class RedisScheduleStore implements ScheduleStore {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #options: TaskStoreOptions;
 
-  constructor(redis: Redis, keys: Keys, options: TaskStoreOptions = {}) {
+  constructor(redis: Redis, keys: CoreKeys, options: TaskStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#options = options;

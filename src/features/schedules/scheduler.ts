@@ -5,8 +5,8 @@ import { inBackground, repeat, reportFailure, type Service } from '../../base/as
 import { PRIORITIES } from '../../base/priority.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import type { Clock, Random } from '../../base/time/clock.js';
-import type { Emitter } from '../emitter.js';
-import type { Instance } from '../instance.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { whenPending } from '../pending-work/indexes.js';
 import type { Dispatcher } from '../tasks/dispatch/dispatcher.js';
 import type { Limits } from '../tasks/prepare.js';
@@ -37,7 +37,7 @@ interface SchedulerDeps {
 }
 
 /** Submits and dispatches the tasks of due schedules. */
-export function scheduler({ ports, taskCommands, backup, dispatcher, emitter, config }: Instance): Service {
+export function scheduler({ ports, taskCommands, backup, dispatcher, emitter, config }: CoreInstance): Service {
   const { schedules, tasks, clock, random } = ports;
   const trees = new ScheduledTrees({ tasks, stores: ports, taskCommands, emitter });
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };

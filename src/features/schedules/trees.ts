@@ -3,8 +3,8 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import { errorRecord } from '../../base/errors/record.js';
-import type { Emitter } from '../emitter.js';
-import type { Stores } from '../stores.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { CoreStores } from '../../core/stores.js';
 import { isArchived } from '../tasks/archived.js';
 import { membersOf } from '../tasks/cancellation/members.js';
 import type { TaskCommands } from '../tasks/commands.js';
@@ -17,7 +17,7 @@ const MAX_CACHED = 1000;
 
 export interface ScheduledTreesDeps {
   readonly tasks: TaskStore;
-  readonly stores: Pick<Stores, 'archives' | 'partitions'>;
+  readonly stores: Pick<CoreStores, 'archives' | 'partitions'>;
   readonly taskCommands: TaskCommands;
   readonly emitter: Emitter;
 }

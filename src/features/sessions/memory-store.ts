@@ -1,9 +1,9 @@
 // The SessionStore in memory. Passes the same conformance tests as the Redis store.
 
 import { type Clock, isoTime } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import type { RecordDecision } from '../journal/decisions.js';
 import type { MemoryRegistryWorld } from '../registry/memory-world.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
 import { type Owned, ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';

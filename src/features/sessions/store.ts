@@ -1,7 +1,7 @@
 // The interface of the store of sessions.
 
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import type { Decision } from '../journal/decisions.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
 import type { Owned } from '../tasks/tenant-names.js';
 import type { Marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';

@@ -11,10 +11,10 @@ import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { PriorityInput } from '../../base/priority.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import type { CoreInstance } from '../../core/instance.js';
+import { submitSpan, submittedRun } from '../../core/spans.js';
 import type { Amounts, OnBudgetSpent } from '../budgets/contract.js';
-import type { Instance } from '../instance.js';
 import type { NamedLimit } from '../limits/uses.js';
-import { submitSpan, submittedRun } from '../spans.js';
 import {
   type FailureRule,
   type Labels,
@@ -294,7 +294,7 @@ function isoOf(moment: Date | string | undefined): string | undefined {
  * `caller` is the submitting request or handler. Rejects with the errors of Client.submit.
  */
 export async function submitTask(
-  { id: instance, taskCommands, ports, config, offerWatch }: Instance,
+  { id: instance, taskCommands, ports, config, offerWatch }: CoreInstance,
   given: SingleTaskSpec & Pick<TaskMessage, 'results_of'>,
   caller: Origin | undefined,
   how: {
@@ -365,7 +365,7 @@ export async function submitTask(
 }
 
 async function withSurvivingResults(
-  tasks: Instance['ports']['tasks'],
+  tasks: CoreInstance['ports']['tasks'],
   spec: SingleTaskSpec,
   named: NonNullable<TaskMessage['results_of']>,
 ): Promise<SingleTaskSpec & Pick<TaskMessage, 'results_of'>> {

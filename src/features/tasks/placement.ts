@@ -3,7 +3,7 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { colocatedId, globalNeed, type PlacedTask, spreadId } from '../../base/partitions.js';
 import type { Names } from '../../base/time/clock.js';
-import type { Partitioning } from '../stores.js';
+import type { Partitioning } from '../../core/stores.js';
 import type { Origin } from './origin.js';
 import { runIdOfKey } from './prepare.js';
 

@@ -2,7 +2,7 @@
 
 import type { PriorityClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
 import type { TaskRepair } from './recovery/repair-store.js';

@@ -5,14 +5,6 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { LIMIT_PATTERN } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
-import { ApiKeys } from '../access/api-keys.js';
-import { ANY_PROCESS, restoreTenantUsage } from '../budgets/restore-tenant.js';
-import { periodOf } from '../budgets/tenant.js';
-import { warnOfOtherUnits } from '../costs/units.js';
-import type { Instance } from '../instance.js';
-import { isStoreUnavailable } from '../journal/record.js';
-import { type LimitOptions, Limits } from '../limits/client.js';
-import { BURST_PROBLEM, isBurstValid, readRate } from '../limits/contract.js';
 import {
   type CreatedTenant,
   type NewTenant,
@@ -23,7 +15,15 @@ import {
   tenantChanges,
   tenantLimitKey,
   tenantName,
-} from './contract.js';
+} from '../../core/ports/tenants/contract.js';
+import { ApiKeys } from '../access/api-keys.js';
+import { ANY_PROCESS, restoreTenantUsage } from '../budgets/restore-tenant.js';
+import { periodOf } from '../budgets/tenant.js';
+import { warnOfOtherUnits } from '../costs/units.js';
+import type { Instance } from '../instance.js';
+import { isStoreUnavailable } from '../journal/record.js';
+import { type LimitOptions, Limits } from '../limits/client.js';
+import { BURST_PROBLEM, isBurstValid, readRate } from '../limits/contract.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import { describeTenants, limitOfTenant, readTenant } from './read.js';
 import { resumeWaiting } from './remove.js';

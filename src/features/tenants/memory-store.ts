@@ -1,7 +1,8 @@
 // The TenantStore in memory.
+
+import type { TenantRecord } from '../../core/ports/tenants/contract.js';
+import { byName, type TenantStore } from '../../core/ports/tenants/store.js';
 import type { MemoryTaskWorld } from '../tasks/memory/store.js';
-import type { TenantRecord } from './contract.js';
-import { byName, type TenantStore } from './store.js';
 
 export class MemoryTenantStore implements TenantStore {
   readonly #tasks: MemoryTaskWorld;

@@ -1,5 +1,6 @@
 // Describes tenants: their settings, the usage of the current period, and their keys.
 
+import { type Tenant, type TenantRecord, tenantLimitKey } from '../../core/ports/tenants/contract.js';
 import { viewOf } from '../access/api-keys.js';
 import { isErased } from '../access/erased.js';
 import type { KeyRecord } from '../access/store.js';
@@ -12,7 +13,6 @@ import { tenantBudget } from '../budgets/tenant.js';
 import { toLimit } from '../limits/client.js';
 import type { Limit } from '../limits/contract.js';
 import type { Stores } from '../stores.js';
-import { type Tenant, type TenantRecord, tenantLimitKey } from './contract.js';
 import { TenantNotFound } from './errors.js';
 
 /** Throws TENANT_NOT_FOUND. */

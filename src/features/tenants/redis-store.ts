@@ -2,9 +2,9 @@
 import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
+import type { TenantRecord } from '../../core/ports/tenants/contract.js';
+import { byName, type TenantStore } from '../../core/ports/tenants/store.js';
 import type { Keys } from '../catalog.js';
-import type { TenantRecord } from './contract.js';
-import { byName, type TenantStore } from './store.js';
 
 const change = loadScript('features/access', 'change');
 

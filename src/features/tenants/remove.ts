@@ -1,8 +1,9 @@
 // Removes what is configured and counted for a tenant. Its tasks, charges and keys are not affected.
+
+import { tenantLimitKey } from '../../core/ports/tenants/contract.js';
 import { budgetTarget } from '../budgets/rules.js';
 import { tenantBudget } from '../budgets/tenant.js';
 import type { Instance } from '../instance.js';
-import { tenantLimitKey } from './contract.js';
 
 /** Removes the record, the limit and the counters of the budget. Safe to repeat. Resolves to whether it had a record. */
 export async function removeTenant(instance: Instance, name: string): Promise<boolean> {

@@ -1,7 +1,7 @@
 // Archives idle threads and deletes expired ones. Every manager runs this once a minute; each thread is archived by
 // only one manager.
 import { repeat, type Service } from '../../base/async/service.js';
-import type { Emitter } from '../emitter.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Instance } from '../instance.js';
 import type { StoredThread } from './store.js';
 

@@ -5,7 +5,7 @@ import { digestOf } from '../../base/json/digest.js';
 import { MAX_PARTICIPANTS } from '../../base/names.js';
 import { chronologicalKey } from '../../base/paging.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
 import type {
   MessageContent,

@@ -2,7 +2,7 @@
 
 import type { Json } from '../../base/json/value.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import type { Owned } from '../tasks/tenant-names.js';
 import type { Marked } from '../tasks/untrusted/caller.js';
 import type { ThreadState } from './contract.js';

@@ -8,9 +8,6 @@ import { scheduledTask } from '../schedules/contract.js';
 import { taskLabels, uniqueness } from '../tasks/contract.js';
 import { stepName } from '../workflows/contract.js';
 
-/** The capability of stored deliveries, which managers run. */
-export const DELIVERY_CAPABILITY = 'muster-trigger';
-
 export const triggerName = name.meta({ description: 'The name of the trigger.' });
 
 /** A health check. */

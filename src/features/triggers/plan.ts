@@ -3,6 +3,7 @@
 import { InvalidInput } from '../../base/errors/errors.js';
 import { limitKey, show } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
+import { EVENT_NAMES } from '../catalog.js';
 import { tenantPassedOn } from '../events/topics.js';
 import { type Expression, expressionsIn, fill, parseExpression, type Scope, textOf } from '../patterns/template.js';
 import { withKeysOf } from '../tasks/confine.js';
@@ -73,7 +74,8 @@ function nameOf(template: string, field: string, scope: Scope): string {
   return textOf(fill(template, scope));
 }
 
-const inheritedFrom = ({ type, tenant }: Arrival): string | undefined => tenantPassedOn({ event: type, tenant });
+const inheritedFrom = ({ type, tenant }: Arrival): string | undefined =>
+  tenantPassedOn({ event: type, tenant }, EVENT_NAMES);
 
 /** The tenant that a delivery belongs to, even if its work is invalid for another reason. */
 export function tenantOf({ task: { tenant } }: EventTrigger, arrival: Arrival): string | undefined {

@@ -7,9 +7,9 @@ import { propertyOf } from '../../base/errors/record.js';
 import { exceeds } from '../../base/json/encode.js';
 import type { Config } from '../../base/process/config.js';
 import type { Clock } from '../../base/time/clock.js';
+import type { Emitter } from '../../core/emitter.js';
 import type { Blobs } from '../blobs/blobs.js';
 import { ARTIFACT_PREFIX } from '../blobs/contract.js';
-import type { Emitter } from '../emitter.js';
 import { type ValueRef, valueRef } from './contract.js';
 import { NotAValue, ValueTooLarge } from './errors.js';
 

@@ -10,6 +10,14 @@ import type { Participant } from '../../base/participant.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../base/waiting.js';
+import {
+  type BallotSpec,
+  ballotSpec,
+  toThousandths,
+  type Vote,
+  type VoteOptions,
+  voteSpec,
+} from '../../core/ports/votes/contract.js';
 import type { Instance } from '../instance.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
 import { idOfKey } from '../tasks/prepare.js';
@@ -17,28 +25,9 @@ import { ownedBy, requireOwn } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
 import { BallotWatcher } from './ballot-watcher.js';
 import { announceEnded } from './closer.js';
-import { type BallotSpec, ballotSpec, type Quorum, toThousandths, type Vote, voteSpec } from './contract.js';
 import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';
 import { proposedAction } from './rules.js';
 import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
-
-export interface VoteOptions {
-  /**
-   * The voters: agent ids, or the names of people and programs as they appear in the journal. At most 100, and fixed
-   * once the vote is open.
-   */
-  readonly voters: readonly string[];
-  /** How many voters must vote yes: 'majority' (default), 'unanimous' or 'threshold'. Abstentions are not counted. */
-  readonly quorum?: Quorum;
-  /**
-   * For the quorum 'threshold': the fraction of voters that must vote yes, with at most three decimals. Default: 0.7.
-   */
-  readonly threshold?: number;
-  /** The maximum time that the vote stays open. Default: 5 minutes. */
-  readonly timeoutMs?: number;
-  /** Opening a vote again with the same key returns the original vote. */
-  readonly idempotencyKey?: string;
-}
 
 const VOTE_OPTIONS: NamesOf<VoteOptions> = {
   voters: true,

@@ -1,6 +1,6 @@
 // Events of votes. No event reveals a voter's ballot before the vote has ended.
 import { event } from '../../base/telemetry/define-event.js';
-import type { Decision, Quorum } from './contract.js';
+import type { Decision, Quorum } from '../../core/ports/votes/contract.js';
 
 export const voteEvents = {
   /** A vote was opened. See docs/guides/votes.md. */

@@ -3,10 +3,10 @@
 import { notifyLater } from '../../base/async/notify-later.js';
 import { chronologicalKey } from '../../base/paging.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
+import type { BallotSpec, Decision } from '../../core/ports/votes/contract.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
-import type { BallotSpec, Decision } from './contract.js';
 import { type Counts, decide } from './rules.js';
 import {
   type CastResult,

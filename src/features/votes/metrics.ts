@@ -1,7 +1,7 @@
 // Metrics of votes.
 import type { Counts } from '../../base/telemetry/define-event.js';
 import { counter, histogram, LONG } from '../../base/telemetry/define-metric.js';
-import { DECISIONS, QUORUMS } from './contract.js';
+import { DECISIONS, QUORUMS } from '../../core/ports/votes/contract.js';
 import type { voteEvents } from './events.js';
 
 export const votesOpened = counter('muster_votes_opened_total', 'Votes that were opened.', { quorum: QUORUMS });

@@ -8,12 +8,12 @@ import { scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Cancel } from '../../base/time/clock.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
+import type { BallotSpec, Decision, Quorum } from '../../core/ports/votes/contract.js';
 import type { Keys } from '../catalog.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
 import { ownedBy } from '../tasks/tenant-names.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
-import type { BallotSpec, Decision, Quorum } from './contract.js';
 import { VOTE } from './keys.js';
 import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
 

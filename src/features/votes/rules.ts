@@ -1,6 +1,7 @@
 // How votes are decided. cast.lua implements the same rules.
+
+import type { Choice, Decision, Quorum } from '../../core/ports/votes/contract.js';
 import { objectInText } from '../../wire/values.js';
-import type { Choice, Decision, Quorum } from './contract.js';
 
 export interface Terms {
   readonly quorum: Quorum;

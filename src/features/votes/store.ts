@@ -1,10 +1,10 @@
 // The interface of the vote store.
 
 import type { Cancel } from '../../base/time/clock.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
+import type { BallotSpec, Decision } from '../../core/ports/votes/contract.js';
 import type { Marked } from '../tasks/untrusted/caller.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
-import type { BallotSpec, Decision } from './contract.js';
 import type { Counts, Terms } from './rules.js';
 
 export interface NewVote extends Terms, Marked {

@@ -4,7 +4,7 @@
 import { inBackground, reportFailure } from '../../base/async/service.js';
 import { StoreUnavailable } from '../../base/errors/errors.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { placeOf } from '../tasks/lineage.js';
 import type { SubmittedWith, TaskBackup } from '../tasks/recovery/backup.js';
@@ -32,11 +32,11 @@ const PAGE = 200;
 
 export class WorkflowBackup implements TaskBackup {
   readonly types: WorkflowTypes;
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   /** By the monotonic clock. */
   #skipsUnknownUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(instance: Instance) {
+  constructor(instance: CoreInstance) {
     this.#instance = instance;
     this.types = new WorkflowTypes(instance.ports.agents);
   }

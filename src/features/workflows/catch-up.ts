@@ -1,18 +1,18 @@
 // Brings a task up to date with its history in PostgreSQL, after Redis has returned to an earlier state.
 
+import type { CoreInstance } from '../../core/instance.js';
+import type { Conclusion } from '../../core/ports/recovery/store.js';
 import { endGraceOf } from '../admission/grace.js';
-import type { Instance } from '../instance.js';
-import type { Conclusion } from '../recovery/store.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { conclude, conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
+import { arrivedFor } from './missed-wakeups.js';
 import { adopt } from './ownership.js';
 import { completeRecovery, submissionOf } from './recovery.js';
 import { isCancelledByCaller } from './rules.js';
 import type { StoredWorkflow } from './store.js';
-import { arrivedFor } from './stranded.js';
 
 /** `intactUntil`: Redis reflects the changes of the history from before this time. Idempotent. */
-export async function catchUp(instance: Instance, history: StoredWorkflow, intactUntil: number): Promise<void> {
+export async function catchUp(instance: CoreInstance, history: StoredWorkflow, intactUntil: number): Promise<void> {
   const { ports, taskCommands } = instance;
   const { id, ended, hasTask, token, updatedAt } = history;
   const store = recoveryStoreOf(instance, id);
@@ -40,7 +40,7 @@ export async function catchUp(instance: Instance, history: StoredWorkflow, intac
   if (history.isSaved === true) await completeRecovery(instance, history, (await ports.tasks.find(id)) ?? task);
 }
 
-async function concludeStep(instance: Instance, id: string, conclusion: Conclusion): Promise<void> {
+async function concludeStep(instance: CoreInstance, id: string, conclusion: Conclusion): Promise<void> {
   const store = recoveryStoreOf(instance, id);
   const facts = await store.facts(id);
   if (facts === undefined || facts.state === 'completed' || facts.state === 'cancelled') return;
@@ -54,7 +54,7 @@ async function concludeStep(instance: Instance, id: string, conclusion: Conclusi
 }
 
 /** Repeats a replay that Redis has lost, with the input that it had. */
-async function revive(instance: Instance, id: string): Promise<void> {
+async function revive(instance: CoreInstance, id: string): Promise<void> {
   const { tasks } = instance.ports;
   const [saved, body] = await Promise.all([submissionOf(instance, id), tasks.body(id)]);
   const edit = saved?.editNeedsApproval !== undefined && saved.body !== body && { body: saved.body };

@@ -9,8 +9,8 @@ import type { Participant } from '../../base/participant.js';
 import { sleep } from '../../base/time/clock.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { type Amounts, budgetFields, type OnBudgetSpent } from '../budgets/contract.js';
-import type { Instance } from '../instance.js';
 import type { SubmitOptions, TaskHandle } from '../tasks/client.js';
 import { type Owned, ownedBy, requireOwn, storedName } from '../tasks/tenant-names.js';
 import { type CallerMark, marked } from '../tasks/untrusted/caller.js';
@@ -94,7 +94,7 @@ const MAX_RETRY_MS = 1000;
 
 /** The state and timelines of workflows, as `client.workflows`. See docs/guides/workflows.md. */
 export class Workflows {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #identity: string;
   readonly #isAgent: boolean;
   readonly #submit: WorkflowsDeps['submit'];
@@ -102,7 +102,7 @@ export class Workflows {
   readonly #origin: WorkflowsDeps['origin'];
 
   /** Use client.workflows. */
-  constructor(instance: Instance, { identity, isAgent, submit, marks, origin }: WorkflowsDeps) {
+  constructor(instance: CoreInstance, { identity, isAgent, submit, marks, origin }: WorkflowsDeps) {
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;

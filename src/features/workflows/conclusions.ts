@@ -1,18 +1,19 @@
 // Reads from a history how its workflow, and the tasks of its steps, have ended.
 import { partitionOf } from '../../base/partitions.js';
-import type { Instance } from '../instance.js';
-import type { Conclusion, RecoveryStore } from '../recovery/store.js';
+import type { CoreInstance } from '../../core/instance.js';
+import type { Conclusion, RecoveryStore } from '../../core/ports/recovery/store.js';
 import type { Entry, Progress, StepEntry } from './history.js';
 import { readProgress } from './read-progress.js';
 import type { StoredWorkflow } from './store.js';
 
-export const recoveryStoreOf = ({ ports }: Instance, id: string): RecoveryStore => ports.recoveries![partitionOf(id)]!;
+export const recoveryStoreOf = ({ ports }: CoreInstance, id: string): RecoveryStore =>
+  ports.recoveries![partitionOf(id)]!;
 
 /**
  * undefined: it has not ended, or its code has returned and no result is stored. Unless an earlier release ran it, no
  * caller has seen that result.
  */
-export async function conclusionOf({ ports }: Instance, history: StoredWorkflow): Promise<Conclusion | undefined> {
+export async function conclusionOf({ ports }: CoreInstance, history: StoredWorkflow): Promise<Conclusion | undefined> {
   const { id, ended, token } = history;
   if (ended === undefined) return undefined;
   if (ended.as === 'completed') {
@@ -28,7 +29,7 @@ export async function conclusionOf({ ports }: Instance, history: StoredWorkflow)
 
 /** Ends the task of a workflow as its history has ended. */
 export async function conclude(
-  instance: Instance,
+  instance: CoreInstance,
   { id, ended }: StoredWorkflow,
   conclusion: Conclusion,
 ): Promise<void> {
@@ -39,7 +40,7 @@ export async function conclude(
 
 /** `tasks`: by id, including those of steps that were undone or repeated since. */
 export async function readStepTasks(
-  { ports }: Instance,
+  { ports }: CoreInstance,
   history: StoredWorkflow,
 ): Promise<{ readonly progress: Progress; readonly tasks: ReadonlyMap<string, Conclusion> }> {
   const tasks = new Map<string, Conclusion>();

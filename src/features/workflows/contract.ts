@@ -159,3 +159,6 @@ export const workflowContract = {
     },
   ],
 };
+
+/** 'tool': the code, the task or the approval of a tool call. 'bookkeeping': another step of a library, without an effect. */
+export type StepRole = 'application' | 'model' | 'tool' | 'bookkeeping';

@@ -1,6 +1,6 @@
 // When histories are deleted. A history lasts as long as its task. Without one, it lasts for the retention period.
-import type { Instance } from '../instance.js';
-import type { Purge, Reviewed } from '../retention/contract.js';
+import type { CoreInstance } from '../../core/instance.js';
+import type { Purge, Reviewed } from '../../core/ports/retention/contract.js';
 import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
 import { recordEnd } from './outside.js';
 import { canOutliveTask } from './ownership.js';
@@ -17,7 +17,7 @@ export const expiresAt = ({ status, updatedAt }: StoredWorkflow, retentionMs: nu
 
 /** A dead letter outlives its task, and its replay must not repeat the steps that have ended. */
 export async function hasDeadLetter(
-  { ports }: Instance,
+  { ports }: CoreInstance,
   { id, hasTask, status, ended }: StoredWorkflow,
 ): Promise<boolean> {
   if (!hasTask || status !== 'failed') return false;
@@ -26,13 +26,13 @@ export async function hasDeadLetter(
 }
 
 /** A receipt lasts as long as the workflow that it names. */
-export async function hasReceiver({ ports }: Instance, workflow: StoredWorkflow): Promise<boolean> {
+export async function hasReceiver({ ports }: CoreInstance, workflow: StoredWorkflow): Promise<boolean> {
   const receiver = workflowOfReceipt(workflow);
   return receiver !== undefined && (await ports.workflows.find(receiver)) !== undefined;
 }
 
 /** Brings forward the checks that are later than the policy allows. Yields after each step. */
-export async function* reviewHistories({ ports }: Instance, retentionMs: number): AsyncGenerator<void> {
+export async function* reviewHistories({ ports }: CoreInstance, retentionMs: number): AsyncGenerator<void> {
   for await (const page of ports.workflows.scan()) {
     const late = page.filter(({ workflow, checkAt }) => checkAt > expiresAt(workflow, retentionMs) + 1000);
     await Promise.all(
@@ -43,7 +43,7 @@ export async function* reviewHistories({ ports }: Instance, retentionMs: number)
 }
 
 /** Before a purge deletes tasks: a history without an end would look like that of a lost task, and be recovered. */
-export async function* recordEnds(instance: Instance): AsyncGenerator<void> {
+export async function* recordEnds(instance: CoreInstance): AsyncGenerator<void> {
   for await (const page of instance.ports.workflows.scan()) {
     const open = page.filter(({ workflow }) => workflow.hasTask && !isOver(workflow.status));
     await Promise.all(open.map(({ workflow }) => recordEnd(instance, workflow.id)));
@@ -52,7 +52,7 @@ export async function* recordEnds(instance: Instance): AsyncGenerator<void> {
 }
 
 /** Deletes the histories of deleted tasks, and the workflows without a task that ended before that time. */
-export async function* purgeHistories(instance: Instance, { before, dryRun }: Purge): AsyncGenerator<Reviewed> {
+export async function* purgeHistories(instance: CoreInstance, { before, dryRun }: Purge): AsyncGenerator<Reviewed> {
   const { workflows, tasks } = instance.ports;
   const purge = async (workflow: StoredWorkflow): Promise<Reviewed> => {
     const { id, hasTask, status, ended, updatedAt, startedAt, isHidden } = workflow;

@@ -4,13 +4,12 @@
 // no entry refers to anything that belongs to the original: a blob, a workspace, a lock ticket or a task that could be
 // replayed. The fork can therefore neither change the original, nor lose anything with it.
 import { basename } from 'node:path';
+import type { CoreInstance } from '../../core/instance.js';
 import { ARTIFACT_PREFIX, type BlobRef } from '../blobs/contract.js';
-import type { Instance } from '../instance.js';
 import { CALL } from '../tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { CannotFork, WorkflowNotFound } from './errors.js';
 import { type Entry, type MessageEntry, type Numbered, Progress, placeOf, type StepEntry } from './history.js';
-import { modelResultOf, readableName } from './model-steps.js';
 import type { RestorePoint } from './restore.js';
 import type { FileChange, SavedFiles } from './saved-files.js';
 import type { StoredWorkflow } from './store.js';
@@ -33,7 +32,7 @@ export interface ForkSource {
 }
 
 export class ForkHistory {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #id: string;
   readonly #source: ForkSource;
   /** By name. */
@@ -45,7 +44,7 @@ export class ForkHistory {
   readonly #archives = new Map<string, BlobRef>();
 
   /** `id`: of the fork. Throws CANNOT_FORK. */
-  constructor(instance: Instance, id: string, source: ForkSource) {
+  constructor(instance: CoreInstance, id: string, source: ForkSource) {
     const { to, progress } = source.point;
     const later = new Set(progress.after(to));
     this.#instance = instance;
@@ -93,9 +92,9 @@ export class ForkHistory {
   /** With its own id, the fork's code would not recognize such a step. A short id may be a common word. */
   #refuseOwnId(): void {
     const { id } = this.#source.original;
+    const { promptOf, readableName } = this.#instance.modules.stepNames;
     const hasId = ({ name, output }: StepEntry): boolean =>
-      !/^#(result:|lock |unlock )/.test(name) &&
-      JSON.stringify([name, modelResultOf(name, output)?.messages]).includes(id);
+      !/^#(result:|lock |unlock )/.test(name) && JSON.stringify([name, promptOf(name, output)]).includes(id);
     const found = id.length < MIN_DISTINCT_ID ? undefined : [...this.#kept.values()].find(hasId);
     if (found === undefined) return;
     throw CannotFork(
@@ -113,6 +112,7 @@ export class ForkHistory {
     const doomed = isBeingUndone ? [...this.#kept.values()].filter(({ undo }) => undo) : [];
     const [first] = [...point.undone.filter(isLost), ...doomed].sort((a, b) => placeOf(a) - placeOf(b));
     if (first === undefined) return;
+    const { readableName } = this.#instance.modules.stepNames;
     throw CannotFork(
       original.id,
       `its step '${readableName(first.name)}' ${doomed.includes(first) ? 'is being' : 'has been'} undone`,

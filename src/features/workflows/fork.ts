@@ -8,11 +8,10 @@ import { levelField } from '../../base/defaults.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { forbiddenCapability } from '../access/rules.js';
 import type { BudgetTerms } from '../budgets/contract.js';
 import { checkBudgetTerms } from '../budgets/open.js';
-import { ORDER_KEY_PREFIX } from '../conversations/contract.js';
-import type { Instance } from '../instance.js';
 import { submitTask, TaskHandle } from '../tasks/client.js';
 import type { SingleTaskSpec, Task, TaskMessage } from '../tasks/contract.js';
 import { IdempotencyConflict } from '../tasks/errors.js';
@@ -50,7 +49,7 @@ interface Original {
   readonly message: TaskMessage;
 }
 
-export async function fork(instance: Instance, request: ForkRequest, forker: Forker): Promise<TaskHandle> {
+export async function fork(instance: CoreInstance, request: ForkRequest, forker: Forker): Promise<TaskHandle> {
   const { ports, emitter, backup } = instance;
   const { idempotencyKey: key, workflow, step, version } = request;
   checkBudgetTerms(request);
@@ -109,13 +108,13 @@ export async function fork(instance: Instance, request: ForkRequest, forker: For
 }
 
 /** Whether an earlier request has done everything. A task becomes the `owner` of its history when it starts. */
-async function isSubmitted({ ports, backup }: Instance, { id, owner, isSaved }: StoredWorkflow): Promise<boolean> {
+async function isSubmitted({ ports, backup }: CoreInstance, { id, owner, isSaved }: StoredWorkflow): Promise<boolean> {
   if (backup !== undefined) return isSaved === true;
   return owner !== undefined || (await ports.tasks.missing([id])).length === 0;
 }
 
 /** Rejects with WORKFLOW_NOT_FOUND, CANNOT_FORK or FORBIDDEN. */
-async function readOriginal(instance: Instance, id: string, { scope }: Forker): Promise<Original> {
+async function readOriginal(instance: CoreInstance, id: string, { scope }: Forker): Promise<Original> {
   const { tasks, workflows } = instance.ports;
   const history = await findWorkflow(workflows, id);
   if (history === undefined) throw WorkflowNotFound(id);
@@ -131,18 +130,13 @@ async function readOriginal(instance: Instance, id: string, { scope }: Forker): 
   const message = await instance.values.load(JSON.parse(body) as TaskMessage);
   if (handoffs.length > 0 || history.laterVersions !== undefined)
     throw CannotFork(id, 'its task has a handoff, which a new task cannot continue', 'Start a new workflow instead');
-  if (message.order_key === ORDER_KEY_PREFIX + Object(message.parameters).conversation)
-    throw CannotFork(
-      id,
-      'it is a turn of a chat, whose conversation would not know the new task',
-      'Regenerate the answer in the conversation instead',
-    );
+  instance.modules.checkFork(id, message);
   return { history, task, message };
 }
 
 /** The task of the fork. It has none of the fields that tie the original to a time, a tree or other submissions. */
 async function specOf(
-  instance: Instance,
+  instance: CoreInstance,
   original: Original,
   request: ForkRequest,
 ): Promise<SingleTaskSpec & Pick<TaskMessage, 'results_of' | 'workflow_type' | 'fork_of' | 'defaults'>> {
@@ -171,7 +165,7 @@ async function specOf(
 }
 
 /** The limits of the original's tree. */
-async function budgetOf(instance: Instance, { history: { id }, task, message }: Original): Promise<BudgetTerms> {
+async function budgetOf(instance: CoreInstance, { history: { id }, task, message }: Original): Promise<BudgetTerms> {
   const root = task?.root ?? placeOf(id, message).root;
   const { limits = {}, onSpent } = (await instance.ports.budgets.find(root)) ?? {};
   if (Object.keys(limits).length > 0) return { budget: limits, on_budget_spent: onSpent === 'ask' ? 'ask' : 'fail' };
@@ -182,7 +176,7 @@ async function budgetOf(instance: Instance, { history: { id }, task, message }: 
 }
 
 /** The completed tasks of its run that the original depends on. */
-async function dependenciesOf({ ports }: Instance, id: string): Promise<TaskMessage['results_of']> {
+async function dependenciesOf({ ports }: CoreInstance, id: string): Promise<TaskMessage['results_of']> {
   const completed = Object.entries(await ports.tasks.dependencies(id)).flatMap(([key, { status }]) =>
     status === 'completed' ? { key, task: joinTaskId(splitTaskId(id).run, key) } : [],
   );

@@ -7,9 +7,9 @@ import type { ErrorRecord } from '../../base/errors/record.js';
 import { extended } from '../../base/extended.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
 import type { ValueRef } from '../values/contract.js';
-import type { RecordedDecision, StateData, StepKind } from './contract.js';
+import type { RecordedDecision, StateData, StepKind, StepRole } from './contract.js';
 import type { Mismatch } from './mismatch.js';
-import { impliedRole, type StepRole } from './model-steps.js';
+import { impliedRole } from './release-0.2/implied-role.js';
 import type { SavedFiles } from './saved-files.js';
 import { StepOwners } from './step-owners.js';
 

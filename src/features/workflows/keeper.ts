@@ -4,7 +4,7 @@
 import { inBackground, repeat, type Service } from '../../base/async/service.js';
 import { partitionOf } from '../../base/partitions.js';
 import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Task } from '../tasks/contract.js';
 import { APPROVAL, EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
@@ -24,7 +24,7 @@ const BATCH = 100;
 const MIN_CHECK_MS = 60_000;
 const MAX_CHECK_MS = 600_000;
 
-export function workflowKeeper(instance: Instance): Service {
+export function workflowKeeper(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
   const checkDue = async (signal: AbortSignal): Promise<void> => {
     for (let checked = BATCH; checked === BATCH && !signal.aborted; ) {
@@ -55,7 +55,7 @@ export function workflowKeeper(instance: Instance): Service {
   };
 }
 
-async function check(instance: Instance, workflow: StoredWorkflow, retention: number): Promise<void> {
+async function check(instance: CoreInstance, workflow: StoredWorkflow, retention: number): Promise<void> {
   const { ports, emitter, backup } = instance;
   const { id, hasTask, status, startedAt } = workflow;
   const now = ports.clock.now();
@@ -90,7 +90,7 @@ async function check(instance: Instance, workflow: StoredWorkflow, retention: nu
 }
 
 /** A running attempt polls its history, and a task in any other state reads it when it starts. */
-async function wakeForMessages({ ports, taskCommands }: Instance, task: Task): Promise<void> {
+async function wakeForMessages({ ports, taskCommands }: CoreInstance, task: Task): Promise<void> {
   const waitsForMessage = task.waiting_for.some((target) =>
     [EVENT, INBOX, APPROVAL].some((kind) => target.startsWith(kind)),
   );

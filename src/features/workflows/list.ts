@@ -1,6 +1,6 @@
 // Lists workflows by type, status and tenant. The last two follow from a workflow's task, so its store cannot select
 // by them.
-import type { Stores } from '../stores.js';
+import type { CoreStores } from '../../core/stores.js';
 import type { Task } from '../tasks/contract.js';
 import type { TaskCursor } from '../tasks/store-types.js';
 import type { Status, WorkflowState } from './contract.js';
@@ -12,7 +12,7 @@ const SEARCH_BATCH_SIZE = 200;
 /** A request stops searching after this many reads, which examine at least 100,000 workflows. */
 const MAX_READS = 500;
 
-type Source = Pick<Stores, 'workflows' | 'tasks'>;
+type Source = Pick<CoreStores, 'workflows' | 'tasks'>;
 
 export interface WorkflowPage {
   readonly items: WorkflowState[];

@@ -1,7 +1,6 @@
-// Metrics of workflows and graphs. The metrics that workflows share with runs are in features/tasks/metrics.ts.
+// Metrics of workflows. The metrics that workflows share with runs are in features/tasks/metrics.ts.
 import type { Counts } from '../../base/telemetry/define-event.js';
 import { counter } from '../../base/telemetry/define-metric.js';
-import type { graphEvents } from '../graphs/events.js';
 import { workflowDurationSeconds, workflowFailures, workflowSteps } from '../tasks/metrics.js';
 import type { workflowEvents } from './events.js';
 
@@ -17,14 +16,13 @@ export const workflowMismatches = counter(
   { workflow_type: { cap: 100 }, kind: ['behind', 'unreached'], outcome: ['continued', 'held'] },
 );
 
-export const counts: Counts<typeof workflowEvents & typeof graphEvents> = {
+export const counts: Counts<typeof workflowEvents> = {
   'workflow.step.completed': (e, m) => {
     m.add(workflowSteps, { workflow_type: e.workflow_type });
     m.add(checkpoints, { kind: 'workflow' });
   },
   'workflow.mismatch': ({ workflow_type, kind, held }, m) =>
     m.add(workflowMismatches, { workflow_type, kind, outcome: held ? 'held' : 'continued' }),
-  'graph.checkpointed': (_, m) => m.add(checkpoints, { kind: 'graph' }),
   'workflow.ended': (e, m) => {
     const { workflow_type, status } = e;
     m.observeMs(workflowDurationSeconds, { workflow_type, status }, e.duration_ms);

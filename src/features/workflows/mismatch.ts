@@ -1,5 +1,4 @@
 // A mismatch between a history and the code that continues it.
-import { readableName } from './model-steps.js';
 
 export interface Mismatch {
   /**
@@ -11,11 +10,8 @@ export interface Mismatch {
   readonly step: string;
 }
 
-/** '#once 1:mail' -> 'mail', 'model 1.2' -> 'model call 2'. */
-export const shownStep = (name: string): string => readableName(name.replace(/^#[a-z]+( \d+)?:/, ''));
-
 /** One sentence without a full stop. */
-export const mismatchText = ({ kind, step }: Mismatch): string =>
+export const mismatchText = ({ kind, step }: Mismatch, shownStep: (name: string) => string): string =>
   kind === 'behind'
     ? `step '${shownStep(step)}' is new, and comes before steps that have already run`
     : `the code no longer reaches the recorded step '${shownStep(step)}'`;

@@ -4,6 +4,7 @@
 //   'tool search 2.3/1'   'approve …'         the first tool call of that answer, and its approval
 import type { Amounts } from '../budgets/contract.js';
 import type { CallOutcome, ChoiceReason } from '../models/contract.js';
+import { BOOKKEEPING, MODEL, TOOL } from './release-0.2/implied-role.js';
 
 export interface Round {
   readonly conversation: string;
@@ -14,22 +15,6 @@ export interface AiStep extends Round {
   readonly kind: 'model' | 'tool' | 'approve';
   /** For a tool call: its place in the answer, from 1. */
   readonly call?: number;
-}
-
-const MODEL = /^model (.*?\d+)(?:\.(\d+))?$/;
-/** A plain handler records a subtask with the prefix '#task:'. */
-const TOOL = /^(?:#task:)?(tool|approve) \S+ (.*?\d+)(?:\.(\d+))?\/(\d+)$/;
-
-/** 'tool': the code, the task or the approval of a tool call. 'bookkeeping': another step of a library, without an effect. */
-export type StepRole = 'application' | 'model' | 'tool' | 'bookkeeping';
-
-const BOOKKEEPING = /^(abort|answer|ask|check|input\d*|policy|report) .*\d\/\d+$/;
-
-/** The role of an entry that has none stored. Releases up to 0.2 stored none. */
-export function impliedRole(name: string): StepRole {
-  if (BOOKKEEPING.test(name)) return 'bookkeeping';
-  if (MODEL.test(name)) return 'model';
-  return TOOL.test(name.replace(/^#approval \d+:/, '')) ? 'tool' : 'application';
 }
 
 export function parseAiStep(name: string): AiStep | undefined {
@@ -49,6 +34,9 @@ export function readableName(name: string): string {
   if (conversation === '1') return `model call ${round}`;
   return `${/^\d+$/.test(conversation) ? 'conversation ' : ''}${conversation}: model call ${round}`;
 }
+
+/** '#once 1:mail' -> 'mail', 'model 1.2' -> 'model call 2'. */
+export const shownStep = (name: string): string => readableName(name.replace(/^#[a-z]+( \d+)?:/, ''));
 
 /** The readable name of a workflow's `current_step`, which may end in 'and 2 more'. */
 export const currentStep = ({
@@ -98,6 +86,8 @@ export function modelResultOf(name: string | undefined, output: unknown): ModelR
     ? (output as ModelResult)
     : undefined;
 }
+
+export const promptOf = (name: string, output: unknown): unknown => modelResultOf(name, output)?.messages;
 
 export function toolResultOf(
   name: string | undefined,

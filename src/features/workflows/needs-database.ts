@@ -2,8 +2,8 @@
 import { inBackground } from '../../base/async/service.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
-import type { Instance } from '../instance.js';
-import { DatabaseUnavailable } from '../recovery/errors.js';
+import type { CoreInstance } from '../../core/instance.js';
+import { DatabaseUnavailable } from '../../core/ports/recovery/errors.js';
 import { GRAPH_TAG } from '../tasks/rules/of-workflow.js';
 import type { Grant } from '../tasks/store-types.js';
 import { WORKFLOW_TAG } from './rules.js';
@@ -18,7 +18,7 @@ export const deferralFor = (problem: unknown): Error =>
   DatabaseUnavailable(errorMessage(problem), { details: { retry_after_ms: DEFERRED_MS } });
 
 /** The error that defers such a task, or undefined if it may start. Never rejects. */
-export async function databaseRefusal({ ports, emitter, id }: Instance): Promise<Error | undefined> {
+export async function databaseRefusal({ ports, emitter, id }: CoreInstance): Promise<Error | undefined> {
   if (ports.database === undefined) return undefined;
   const problem = await ports.database.problem();
   inBackground(
@@ -30,7 +30,7 @@ export async function databaseRefusal({ ports, emitter, id }: Instance): Promise
 }
 
 /** The same for a plain task that an outage has deferred, so that its handler runs again only after that outage. */
-export async function outageRefusal({ ports }: Instance, grant: Grant): Promise<Error | undefined> {
+export async function outageRefusal({ ports }: CoreInstance, grant: Grant): Promise<Error | undefined> {
   if (ports.postgres === undefined || grant.attempt - 1 <= grant.failedAttempts) return undefined;
   const error = (await ports.tasks.find(grant.id))?.error;
   if (!isStoreOutage(error) && error?.code !== DatabaseUnavailable.code) return undefined;

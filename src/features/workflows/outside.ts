@@ -5,8 +5,8 @@ import { reportFailure } from '../../base/async/service.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson, encodeResult } from '../../base/json/encode.js';
 import { partitionOf } from '../../base/partitions.js';
-import type { Instance } from '../instance.js';
-import { pausesWork } from '../recovery/contract.js';
+import type { CoreInstance } from '../../core/instance.js';
+import { pausesWork } from '../../core/ports/recovery/contract.js';
 import type { HistoryRecorder } from '../tasks/commands.js';
 import type { Task, TaskReason } from '../tasks/contract.js';
 import { EVENT, INBOX } from '../tasks/rules/reserved-keys.js';
@@ -35,7 +35,7 @@ export const eventKey = (name: string): string => digestOf(['event', name]);
 const inboxKey = (inbox: string, key: string): string => digestOf(['inbox', inbox, key]);
 
 /** Whether an inbox has accepted the message with this key, even if the workflow has ended since. */
-export async function hasAccepted(instance: Instance, id: string, inbox: string, key: string): Promise<boolean> {
+export async function hasAccepted(instance: CoreInstance, id: string, inbox: string, key: string): Promise<boolean> {
   const { ports, taskCommands } = instance;
   // No state has this version, so nothing is written. The store checks the key first.
   const { outcome } = await ports.workflows.write(id, { once: inboxKey(inbox, key), version: -1 });
@@ -46,7 +46,11 @@ export async function hasAccepted(instance: Instance, id: string, inbox: string,
 }
 
 /** Resolves to false if the workflow had received it before. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED. */
-export async function sendMessage(instance: Instance, id: string, { key, ...message }: NewMessage): Promise<boolean> {
+export async function sendMessage(
+  instance: CoreInstance,
+  id: string,
+  { key, ...message }: NewMessage,
+): Promise<boolean> {
   const { ports, taskCommands, values } = instance;
   const { to, topic } = message;
   const what = to === 'event' ? 'The data of the event' : 'The message';
@@ -91,7 +95,7 @@ export async function sendMessage(instance: Instance, id: string, { key, ...mess
  * Copies an event from the history to where format 1 reads it. An agent that registers no format may instead read format
  * 2, and then prefers the copy, which has neither a time nor an untrusted mark. So the copy is omitted if that matters.
  */
-async function copyForFormat1({ ports }: Instance, id: string, name: string): Promise<void> {
+async function copyForFormat1({ ports }: CoreInstance, id: string, name: string): Promise<void> {
   const history = await ports.workflows.find(id);
   if (history === undefined) return;
   const { events, waits } = await readProgress(ports.workflows, history);
@@ -103,7 +107,7 @@ async function copyForFormat1({ ports }: Instance, id: string, name: string): Pr
   await ports.formats.copyEvent(id, `${EVENT}:${name}`, JSON.stringify(event.data));
 }
 
-export function historyRecorder(instance: Instance): HistoryRecorder {
+export function historyRecorder(instance: CoreInstance): HistoryRecorder {
   const { ports } = instance;
   const briefly = (what: string, work: Promise<void>): Promise<void> =>
     new Promise((resolve) => {
@@ -126,7 +130,7 @@ export function historyRecorder(instance: Instance): HistoryRecorder {
 }
 
 /** Completes a task whose completion Redis has lost, and which a recovery has missed. */
-async function restoreCompletion(instance: Instance, id: string): Promise<void> {
+async function restoreCompletion(instance: CoreInstance, id: string): Promise<void> {
   const { recoveries, database, workflows, tasks } = instance.ports;
   const store = recoveries?.[partitionOf(id)];
   if (!store?.isConnected || database!.failure !== undefined) return;
@@ -144,7 +148,11 @@ async function restoreCompletion(instance: Instance, id: string): Promise<void> 
  * Invariant: a completion that a caller may have seen is final. Callers see a result only from Redis, and only after
  * PostgreSQL has stored it. Unless Redis has lost data in between, another end there therefore came first, and counts.
  */
-async function isCompletionFinal(instance: Instance, history: StoredWorkflow, otherEndAt: number): Promise<boolean> {
+async function isCompletionFinal(
+  instance: CoreInstance,
+  history: StoredWorkflow,
+  otherEndAt: number,
+): Promise<boolean> {
   const { id, ended } = history;
   if (ended?.as !== 'completed' || instance.backup === undefined) return false;
   const { loss } = await recoveryStoreOf(instance, id).check();
@@ -153,7 +161,7 @@ async function isCompletionFinal(instance: Instance, history: StoredWorkflow, ot
 }
 
 /** Records the end of a task in its history, if it has one, and emits `workflow.ended` once for each end. */
-export async function recordEnd(instance: Instance, id: string): Promise<void> {
+export async function recordEnd(instance: CoreInstance, id: string): Promise<void> {
   // Read the history first: if the task is replayed after the read, the token is stale and the write is rejected.
   const history = await instance.ports.workflows.find(id);
   const task = history?.hasTask === true ? await instance.ports.tasks.find(id) : undefined;
@@ -161,7 +169,7 @@ export async function recordEnd(instance: Instance, id: string): Promise<void> {
 }
 
 /** The same for a caller that has read the history, and then its task. */
-export async function recordEndOf(instance: Instance, history: StoredWorkflow, task: Task): Promise<void> {
+export async function recordEndOf(instance: CoreInstance, history: StoredWorkflow, task: Task): Promise<void> {
   const { ports, emitter } = instance;
   const { id, type, token, startedAt } = history;
   if (!isFinalState(task.status) || !(await adopt(instance, history, task))) return;

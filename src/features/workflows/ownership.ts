@@ -1,14 +1,19 @@
 // Ties a history to one task. An id can be used again after its retention, and Redis can lose a task whose history is
 // in PostgreSQL. A new task must start a new history, and a task that was stored again must continue its own.
 import { partitionOf } from '../../base/partitions.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { Task } from '../tasks/contract.js';
 import type { ObservedTask } from '../tasks/store-types.js';
 import { isOver } from './rules.js';
 import type { Change, StoredWorkflow, Written } from './store.js';
 
 /** Writes to the history of a task, and creates it if the task has none. `change.creates` must be set. */
-export async function writeOwn(instance: Instance, id: string, task: ObservedTask, change: Change): Promise<Written> {
+export async function writeOwn(
+  instance: CoreInstance,
+  id: string,
+  task: ObservedTask,
+  change: Change,
+): Promise<Written> {
   const { workflows } = instance.ports;
   for (;;) {
     const answer = await workflows.write(id, { ...change, owner: task.submittedAt });
@@ -23,7 +28,7 @@ export async function writeOwn(instance: Instance, id: string, task: ObservedTas
 }
 
 /** Attaches a history to a recovered task. Resolves to whether the history now belongs to that task. */
-export async function adopt(instance: Instance, history: StoredWorkflow, task: Task): Promise<boolean> {
+export async function adopt(instance: CoreInstance, history: StoredWorkflow, task: Task): Promise<boolean> {
   const submittedAt = Date.parse(task.submitted_at);
   if (history.owner === undefined || history.owner === submittedAt) return true;
   if (!(await isContinuedBy(instance, history, { submittedAt, attempt: task.attempt, state: task.status })))
@@ -32,17 +37,17 @@ export async function adopt(instance: Instance, history: StoredWorkflow, task: T
   return true;
 }
 
-async function changeOwner({ ports }: Instance, history: StoredWorkflow, owner: number): Promise<void> {
+async function changeOwner({ ports }: CoreInstance, history: StoredWorkflow, owner: number): Promise<void> {
   const set = { owner, firstOwner: history.firstOwner ?? history.owner ?? null, isReplayed: null };
   await ports.workflows.write(history.id, { set, ...(history.owner !== undefined && { owner: history.owner }) });
 }
 
 /** Whether a history can exist although its task has neither ended nor expired: the two are on different servers. */
-export const canOutliveTask = ({ ports }: Instance, id: string): boolean =>
+export const canOutliveTask = ({ ports }: CoreInstance, id: string): boolean =>
   ports.postgres !== undefined || partitionOf(id) > 0;
 
 async function isContinuedBy(
-  instance: Instance,
+  instance: CoreInstance,
   history: StoredWorkflow,
   task: Pick<ObservedTask, 'submittedAt' | 'attempt' | 'state'>,
 ): Promise<boolean> {

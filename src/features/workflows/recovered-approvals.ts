@@ -1,7 +1,7 @@
 // The task store decides approvals, but it lacks the requests of a recovered workflow until an agent runs that workflow
 // again. Until then, decisions are written directly to the history.
 
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { StoredAnswer } from '../tasks/rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../tasks/rules/reserved-keys.js';
 import { isFinalState } from '../tasks/rules/states.js';
@@ -13,7 +13,7 @@ import { writeOwn } from './ownership.js';
 import { readProgress } from './read-progress.js';
 
 /** Resolves to false if the workflow waits for no such approval. */
-export async function answerInHistory(instance: Instance, id: string, how: ApprovalAnswer): Promise<boolean> {
+export async function answerInHistory(instance: CoreInstance, id: string, how: ApprovalAnswer): Promise<boolean> {
   const { ports, taskCommands } = instance;
   const history = await ports.workflows.find(id);
   if (history === undefined || history.ended !== undefined) return false;

@@ -4,9 +4,9 @@
 import { BASE_LEVEL } from '../../base/defaults.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import { isoTime } from '../../base/time/clock.js';
+import type { CoreInstance } from '../../core/instance.js';
 import { openBudget } from '../budgets/open.js';
 import { restoreBudget } from '../budgets/restore.js';
-import type { Instance } from '../instance.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { inherit, originBelow } from '../tasks/lineage.js';
 import { NO_LIMITS, prepareForeign, prepareTask } from '../tasks/prepare.js';
@@ -30,7 +30,7 @@ export interface Submission extends SubmittedWith, Pick<NewTask, 'body' | 'depen
 /** The task of a workflow that has ended is scheduled for this time, so that it cannot start before it is concluded. */
 const NEVER = Date.UTC(9999, 0);
 
-export async function submissionOf({ ports }: Instance, id: string): Promise<Submission | undefined> {
+export async function submissionOf({ ports }: CoreInstance, id: string): Promise<Submission | undefined> {
   const text = await ports.workflows.submissions?.find(id);
   return text === undefined ? undefined : (JSON.parse(text) as Submission);
 }
@@ -42,7 +42,7 @@ export const isUnfinished = ({ hasTask, status, undo }: StoredWorkflow): boolean
 /**
  * Whether the missing task of a history can be recreated. After the retention period, the id is free for a new task.
  */
-export async function isRecoverable({ backup, ports }: Instance, history: StoredWorkflow): Promise<boolean> {
+export async function isRecoverable({ backup, ports }: CoreInstance, history: StoredWorkflow): Promise<boolean> {
   const { isSaved, isHidden, ended, type } = history;
   if (backup === undefined || isSaved !== true) return false;
   if (ended !== undefined && ended.at + (await ports.retention.policy()).tasksMs <= ports.clock.now()) return false;
@@ -55,7 +55,7 @@ export async function isRecoverable({ backup, ports }: Instance, history: Stored
  * again from its history, which repeats no step.
  */
 export async function recover(
-  instance: Instance,
+  instance: CoreInstance,
   id: string,
   { onlyUnfinished = false, mayReplay = true } = {},
 ): Promise<boolean> {
@@ -99,7 +99,7 @@ export async function recover(
 }
 
 /** Call before a task is stored from its message. If its workflow has recorded its end, it is stored with that end. */
-export async function recoverStep(instance: Instance, task: NewTask, context: SubmitContext): Promise<void> {
+export async function recoverStep(instance: CoreInstance, task: NewTask, context: SubmitContext): Promise<void> {
   const { tasks, workflows } = instance.ports;
   const history = await workflows.find(task.lineage!.parent!);
   if (history?.ended?.withTree) await recover(instance, history.id);
@@ -110,7 +110,7 @@ export async function recoverStep(instance: Instance, task: NewTask, context: Su
 }
 
 /** Call before the tasks of the root can run again. */
-export async function recoverBudget({ ports }: Instance, root: string): Promise<void> {
+export async function recoverBudget({ ports }: CoreInstance, root: string): Promise<void> {
   const history = await ports.workflows.find(root);
   await restoreBudget(ports, root, history?.firstOwner ?? history?.owner);
 }
@@ -119,7 +119,7 @@ export async function recoverBudget({ ports }: Instance, root: string): Promise<
  * Finishes a recovery: the recreated task adopts its history, gets its compensation task, and ends if its history has
  * ended.
  */
-export async function completeRecovery(instance: Instance, history: StoredWorkflow, task: Task): Promise<void> {
+export async function completeRecovery(instance: CoreInstance, history: StoredWorkflow, task: Task): Promise<void> {
   const { ports } = instance;
   const { id, ended, undo } = history;
   if (!(await adopt(instance, history, task))) return;
@@ -179,7 +179,11 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
 }
 
 /** Resolves to the tasks that are ready, or to the outcome if this call has stored nothing. */
-async function store(instance: Instance, task: NewTask, how: SubmittedWith): Promise<readonly ReadyTask[] | string> {
+async function store(
+  instance: CoreInstance,
+  task: NewTask,
+  how: SubmittedWith,
+): Promise<readonly ReadyTask[] | string> {
   const { tasks } = instance.ports;
   const { traceparent, root, hops, digest, labels } = how;
   const context: SubmitContext = { owner: '', traceparent, root, hops };
@@ -199,7 +203,7 @@ async function store(instance: Instance, task: NewTask, how: SubmittedWith): Pro
 }
 
 /** The task that agent/workflow/undo-task.ts submitted. */
-async function storeUndoTask(instance: Instance, workflow: Task, history: StoredWorkflow): Promise<void> {
+async function storeUndoTask(instance: CoreInstance, workflow: Task, history: StoredWorkflow): Promise<void> {
   const id = history.undo!;
   const { capability, priority, key, run, root = run, traceparent = '' } = workflow;
   const { hops = 0, labels = {}, body = '{}' } = (await submissionOf(instance, workflow.id)) ?? {};

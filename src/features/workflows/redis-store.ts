@@ -8,7 +8,7 @@ import { readHash, recordOf } from '../../base/redis/fields.js';
 import { scanHash, scanMembers } from '../../base/redis/scan-members.js';
 import { type Argument, counted, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
-import type { Keys } from '../catalog.js';
+import type { CoreKeys } from '../../core/catalog.js';
 import type { StateData, Status } from './contract.js';
 import { WORKFLOW } from './keys.js';
 import { countOf } from './rules.js';
@@ -46,10 +46,10 @@ const PLACE_BATCH = 1000;
 export class RedisWorkflowStore implements WorkflowStore {
   readonly #write: (change: readonly Argument[]) => Promise<Reply>;
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
   readonly #options: WorkflowStoreOptions;
 
-  constructor(redis: Redis, keys: Keys, options: WorkflowStoreOptions = {}) {
+  constructor(redis: Redis, keys: CoreKeys, options: WorkflowStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
     this.#options = options;

@@ -3,7 +3,7 @@ import { untilStored } from '../../base/async/retry-call.js';
 import { inBackground } from '../../base/async/service.js';
 import { Cache } from '../../base/cache.js';
 import { clip } from '../../base/clip.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
 import type { OfWorkflow } from './events.js';
 import type { Mismatch } from './mismatch.js';
 
@@ -11,18 +11,23 @@ const LOOP = 'record a mismatch';
 const MAX_STEP_CHARS = 200;
 /** A step that was added to a loop is reported once per past round, but the overview needs only one of them. */
 const RECORDED = { maxBytes: 1024 * 1024, maxAgeMs: 60_000 };
-const recorded = new WeakMap<Instance, Cache<string>>();
+const recorded = new WeakMap<CoreInstance, Cache<string>>();
 
 /**
  * `held`: the workflow is strict, and waits instead. It is then reported again in every attempt, and the overview finds
  * it by its deferred task. Never throws, and does not wait for a store.
  */
-export function reportMismatches(instance: Instance, of: OfWorkflow, found: readonly Mismatch[], held: boolean): void {
+export function reportMismatches(
+  instance: CoreInstance,
+  of: OfWorkflow,
+  found: readonly Mismatch[],
+  held: boolean,
+): void {
   for (const mismatch of found) instance.emitter.emit('workflow.mismatch', { ...of, ...mismatch, held });
   if (!held) inBackground(instance.emitter, LOOP, record(instance, of, found));
 }
 
-async function record(instance: Instance, of: OfWorkflow, found: readonly Mismatch[]): Promise<void> {
+async function record(instance: CoreInstance, of: OfWorkflow, found: readonly Mismatch[]): Promise<void> {
   const { tasks, mismatches, clock } = instance.ports;
   const known = recorded.get(instance) ?? new Cache<string>(clock, RECORDED);
   recorded.set(instance, known);

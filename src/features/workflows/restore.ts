@@ -1,7 +1,8 @@
 // Restores a workflow to an earlier step or checkpoint, and makes its code run again from there.
 
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
-import type { Instance } from '../instance.js';
+import type { CoreInstance } from '../../core/instance.js';
+import type { StepNames } from '../../core/ports/modules.js';
 import { handBack } from '../tasks/attempts/settle.js';
 import { runIdOfKey } from '../tasks/prepare.js';
 import { QUESTION, REQUESTED, RISK } from '../tasks/rules/approvals.js';
@@ -9,7 +10,6 @@ import { APPROVAL, EVENT, REFUSAL } from '../tasks/rules/reserved-keys.js';
 import type { StateData } from './contract.js';
 import { StepNotFound, WorkflowEnded } from './errors.js';
 import { type Entry, isInternal, type Numbered, type Progress, type StepEntry } from './history.js';
-import { readableName } from './model-steps.js';
 import { eventKey } from './outside.js';
 import { readProgress } from './read-progress.js';
 import { keyOfStep } from './rules.js';
@@ -23,7 +23,7 @@ export interface Restore {
   readonly write: (change: Change) => Promise<StoredWorkflow>;
 }
 
-export async function restore(instance: Instance, { workflow, step, by, write }: Restore): Promise<StoredWorkflow> {
+export async function restore(instance: CoreInstance, { workflow, step, by, write }: Restore): Promise<StoredWorkflow> {
   const { ports, emitter, taskCommands } = instance;
   const { id, hasTask } = workflow;
   if (hasTask && instance.backup !== undefined) {
@@ -96,7 +96,7 @@ export interface RestorePoint {
 
 /** `what`: the subject of an error message. */
 export async function findStep(
-  { ports }: Instance,
+  { ports, modules }: CoreInstance,
   workflow: StoredWorkflow,
   step: string | number,
   what: string,
@@ -118,7 +118,9 @@ export async function findStep(
   const to =
     typeof step === 'number'
       ? step
-      : (progress.steps.get(step)?.number ?? checkpoints.get(step) ?? numberOfReadable(progress, step, what));
+      : (progress.steps.get(step)?.number ??
+        checkpoints.get(step) ??
+        numberOfReadable(modules.stepNames, progress, step, what));
   if (!Number.isInteger(to) || to < 0 || to > entries) throw StepNotFound(id, String(step));
   if (abandoned.some(({ from, until }) => from <= to && to < until) && !('kind' in progress.pointAt(to)))
     throw InvalidInput(
@@ -132,7 +134,7 @@ export async function findStep(
 }
 
 /** The position of the step that the CLI and the dashboard show under this name, or -1. */
-function numberOfReadable({ steps }: Progress, name: string, what: string): number {
+function numberOfReadable({ readableName }: StepNames, { steps }: Progress, name: string, what: string): number {
   const numbers = [...steps].flatMap(([stored, { number }]) =>
     !isInternal(stored) && readableName(stored) === name ? number : [],
   );
@@ -142,7 +144,7 @@ function numberOfReadable({ steps }: Progress, name: string, what: string): numb
 }
 
 /** Makes the code of a workflow run again from the start, whatever the state of its task. */
-async function runAgain(instance: Instance, id: string, by: string): Promise<void> {
+async function runAgain(instance: CoreInstance, id: string, by: string): Promise<void> {
   const { ports, taskCommands } = instance;
   const first = await ports.tasks.find(id);
   if (first?.status === 'dead') {

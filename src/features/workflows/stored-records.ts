@@ -10,11 +10,11 @@ import { joinTaskId, splitTaskId } from '../../base/names.js';
 import { overlay } from '../../base/overlay.js';
 import { type Config, loadConfig } from '../../base/process/config.js';
 import { isoTime } from '../../base/time/clock.js';
+import type { CoreStores } from '../../core/stores.js';
 import type { Scope } from '../access/contract.js';
 import { Blobs } from '../blobs/blobs.js';
 import { BlobStoreUnknown } from '../blobs/errors.js';
 import { findBudgets } from '../budgets/reservations.js';
-import type { Stores } from '../stores.js';
 import type { Task, TaskMessage } from '../tasks/contract.js';
 import { CALL } from '../tasks/rules/reserved-keys.js';
 import { findInScope } from '../tasks/scope.js';
@@ -39,7 +39,7 @@ import type { StoredWorkflow } from './store.js';
 import { type SurveyStores, takeSurvey } from './survey.js';
 import { viewWorkflow } from './view.js';
 
-export type RecordStores = SurveyStores & Pick<Stores, 'workflows' | 'budgets' | 'blobIndex' | 'blobStore'>;
+export type RecordStores = SurveyStores & Pick<CoreStores, 'workflows' | 'budgets' | 'blobIndex' | 'blobStore'>;
 
 interface Reader extends RecordStores {
   isVisible(task: string | undefined): Promise<boolean>;

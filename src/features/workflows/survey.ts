@@ -1,7 +1,7 @@
 // The unfinished and scheduled work of a fleet that has no record, so that a check can account for it. It only reads.
 import { z } from 'zod';
+import type { CoreStores } from '../../core/stores.js';
 import type { Scope } from '../access/contract.js';
-import type { Stores } from '../stores.js';
 import { taskState } from '../tasks/contract.js';
 import { isFinalState } from '../tasks/rules/states.js';
 import { findInScope } from '../tasks/scope.js';
@@ -23,7 +23,7 @@ export const survey = z.object({
 export type Survey = z.infer<typeof survey>;
 export type SurveyedWork = Survey['work'][number];
 
-export type SurveyStores = Pick<Stores, 'tasks' | 'schedules' | 'agents'>;
+export type SurveyStores = Pick<CoreStores, 'tasks' | 'schedules' | 'agents'>;
 
 export interface SurveyOptions {
   /** The ids of the workflows that have a record. */

@@ -1,9 +1,9 @@
 // Finds the approval that a task or one of its descendants is waiting for.
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { ApproveOptions, Client } from '../../client/client.js';
-import type { ApprovalQuestion } from '../../features/approvals/contract.js';
 import { taskItems } from '../../features/approvals/inbox.js';
 import { storeReader } from '../../features/stores.js';
+import type { ApprovalQuestion } from '../../features/tasks/approvals/contract.js';
 import { isFinal } from '../../features/tasks/contract.js';
 
 const PAGE = 100;

@@ -3,11 +3,11 @@
 
 import type { BreakerRules } from '../../../src/base/process/config.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
+import { createEmitter } from '../../../src/core/emitter.js';
 import { Breakers } from '../../../src/features/breakers/breakers.js';
 import { KnownBreakers } from '../../../src/features/breakers/known.js';
 import { MemoryBreakerStore, MemoryBreakerWorld } from '../../../src/features/breakers/memory-store.js';
 import type { EventRecord } from '../../../src/features/catalog.js';
-import { createEmitter } from '../../../src/features/emitter.js';
 
 const RULES: BreakerRules = { windowMs: 30_000, volume: 20, percent: 50, openMs: 5000, maxOpenMs: 120_000 };
 let clock: ManualClock;

@@ -2,11 +2,11 @@
 import { capability } from '../../../src/agent/capability.js';
 import { openRedis } from '../../../src/base/redis/client.js';
 import { RedisKeyStore } from '../../../src/features/access/redis-store.js';
-import { aclRules, redisUsers } from '../../../src/features/access/redis-users.js';
 import { keysFor } from '../../../src/features/catalog.js';
 import { ALL_KINDS } from '../../../src/features/configuration/kinds.js';
 import type { Kind } from '../../../src/features/configuration/store.js';
 import { durableKeys } from '../../../src/features/recovery/configured.js';
+import { aclRules, redisUsers } from '../../../src/features/server-users/redis-users.js';
 import { Chance } from '../../../src/testing/simulation/seeded-random.js';
 import { eventually } from '../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';

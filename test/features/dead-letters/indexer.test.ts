@@ -15,12 +15,12 @@ import {
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { systemNames } from '../../../src/base/time/clock.js';
 import { connect } from '../../../src/client/connect.js';
+import { createEmitter } from '../../../src/core/emitter.js';
 import type { DeadLetter } from '../../../src/features/dead-letters/contract.js';
 import { LetterIndexer } from '../../../src/features/dead-letters/indexer.js';
 import { queueOf, readLetter } from '../../../src/features/dead-letters/letter.js';
 import { MemoryDeadLetterStore } from '../../../src/features/dead-letters/memory-store.js';
 import type { LetterStatus } from '../../../src/features/dead-letters/store.js';
-import { createEmitter } from '../../../src/features/emitter.js';
 import { MemoryWorld } from '../../../src/features/memory-stores.js';
 import { MemoryAgentStore } from '../../../src/features/registry/memory-store.js';
 import type { TaskCommands } from '../../../src/features/tasks/commands.js';

@@ -5,13 +5,13 @@ import { baseTopology, capabilityTopology, deadLetterQueue } from '../../../src/
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { systemNames } from '../../../src/base/time/clock.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
+import { createEmitter } from '../../../src/core/emitter.js';
 import type { EventRecord } from '../../../src/features/catalog.js';
 import { readLetter } from '../../../src/features/dead-letters/letter.js';
 import { MemoryDeadLetterStore } from '../../../src/features/dead-letters/memory-store.js';
 import { DeadLetterPublisher } from '../../../src/features/dead-letters/publisher.js';
 import { type DeadLetterStore, keyOf } from '../../../src/features/dead-letters/store.js';
 import { IndexSync } from '../../../src/features/dead-letters/sync-index.js';
-import { createEmitter } from '../../../src/features/emitter.js';
 import { MemoryWorld } from '../../../src/features/memory-stores.js';
 import { aContext, aTask } from '../../support/task-stage.js';
 

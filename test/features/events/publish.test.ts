@@ -3,7 +3,8 @@
 import type { Bus, ReturnedMessage } from '../../../src/base/bus/port.js';
 import { BrokerUnavailable } from '../../../src/base/errors/errors.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { createEmitter } from '../../../src/features/emitter.js';
+import { createEmitter } from '../../../src/core/emitter.js';
+import { EVENT_NAMES } from '../../../src/features/catalog.js';
 import { EventFeed } from '../../../src/features/events/publish.js';
 import { MemoryWorld, portsOf } from '../../../src/features/memory-stores.js';
 
@@ -22,7 +23,7 @@ it('drops events that it cannot send, and resumes when it can', async () => {
     onReturn: (listener) => bus.onReturn(listener),
   };
   const emitter = createEmitter('test', clock);
-  const feed = new EventFeed({ bus: unsteady, clock, prefix: 'feed', emitter });
+  const feed = new EventFeed({ bus: unsteady, clock, prefix: 'feed', emitter, eventNames: EVENT_NAMES });
   const told: string[] = [];
   emitter.on((record) => void told.push(record.event));
   const ready = () => emitter.emit('task.ready', { task: 'a', capability: 'work' });
@@ -53,7 +54,7 @@ it('is muted by a returned message, unless a listener has joined since it was se
       return () => undefined;
     },
   };
-  const feed = new EventFeed({ bus, clock, prefix: 'feed', emitter });
+  const feed = new EventFeed({ bus, clock, prefix: 'feed', emitter, eventNames: EVENT_NAMES });
   const sends = () => {
     const before = sent;
     emitter.emit('task.ready', { task: 'a', capability: 'work' });

@@ -1,6 +1,7 @@
 // Runs the OutputStore contract tests on Redis, as an agent whose Redis user was created before output existed.
-import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
+
 import { RedisOutputStore } from '../../../src/features/output/redis-store.js';
+import { type RedisUser, redisUsers } from '../../../src/features/server-users/redis-users.js';
 import { redisTaskStore } from '../../../src/features/tasks/redis/store.js';
 import { liveTasks } from '../../support/live-tasks.js';
 import { testOutputStore } from './store.suite.js';

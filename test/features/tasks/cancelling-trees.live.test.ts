@@ -1,7 +1,7 @@
 // Cancelled trees on Redis: the scripts agree with the model, and Redis users of an earlier version keep working.
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
-import { createEmitter } from '../../../src/features/emitter.js';
+import { createEmitter } from '../../../src/core/emitter.js';
+import { type RedisUser, redisUsers } from '../../../src/features/server-users/redis-users.js';
 import { TreeCanceller } from '../../../src/features/tasks/cancellation/sweep.js';
 import type { TaskModel } from '../../../src/features/tasks/memory/model.js';
 import type { NewTask } from '../../../src/features/tasks/store-types.js';

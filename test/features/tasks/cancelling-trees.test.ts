@@ -2,8 +2,8 @@
 
 import { agent, type Context, capability, workflow } from 'muster';
 import { ManualClock, ManualWorld } from 'muster/testing';
+import { createEmitter } from '../../../src/core/emitter.js';
 import { DeadLetters } from '../../../src/features/dead-letters/dead-letters.js';
-import { createEmitter } from '../../../src/features/emitter.js';
 import { joinTaskStores } from '../../../src/features/partitions/tasks.js';
 import { storeReader } from '../../../src/features/stores.js';
 import { TreeCanceller } from '../../../src/features/tasks/cancellation/sweep.js';

@@ -1,6 +1,6 @@
 // Tasks that were published before any agent offered their capability.
 import { baseTopology, exchangeName, taskKey, taskQueue, unroutedQueue } from '../../../src/base/bus/topology.js';
-import { createEmitter } from '../../../src/features/emitter.js';
+import { createEmitter } from '../../../src/core/emitter.js';
 import { MemoryWorld, portsOf } from '../../../src/features/memory-stores.js';
 import { ParkedTasks } from '../../../src/features/tasks/dispatch/parked-tasks.js';
 

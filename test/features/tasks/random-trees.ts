@@ -2,7 +2,7 @@
 // calls. The expected results come from a model that keeps the cancellations of each task.
 import { splitTaskId } from '../../../src/base/names.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { createEmitter } from '../../../src/features/emitter.js';
+import { createEmitter } from '../../../src/core/emitter.js';
 import { SWEEP_LEASE_MS } from '../../../src/features/tasks/cancellation/store.js';
 import { TreeCanceller } from '../../../src/features/tasks/cancellation/sweep.js';
 import { isFinal } from '../../../src/features/tasks/contract.js';

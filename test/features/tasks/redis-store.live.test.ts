@@ -1,8 +1,8 @@
 // Runs the TaskStore contract tests on Redis, plus Redis-specific tests: large runs without any call that blocks Redis
 // for 50 ms, concurrent processes, and partly submitted runs.
 
-import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
 import { RedisDeadLetterStore } from '../../../src/features/dead-letters/redis-store.js';
+import { type RedisUser, redisUsers } from '../../../src/features/server-users/redis-users.js';
 import { TASK } from '../../../src/features/tasks/keys.js';
 import type { TaskStore } from '../../../src/features/tasks/store.js';
 import type { ReadyTask } from '../../../src/features/tasks/store-types.js';

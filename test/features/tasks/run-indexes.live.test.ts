@@ -2,10 +2,10 @@
 
 import { partitionOf, spreadId } from '../../../src/base/partitions.js';
 import { newRunId } from '../../../src/base/time/clock.js';
-import { type RedisUser, redisUsers } from '../../../src/features/access/redis-users.js';
 import { RedisAuditStore } from '../../../src/features/audit/redis-store.js';
 import { checkTask } from '../../../src/features/audit/rules/task.js';
 import { joinTaskStores } from '../../../src/features/partitions/tasks.js';
+import { type RedisUser, redisUsers } from '../../../src/features/server-users/redis-users.js';
 import { labelDigest } from '../../../src/features/tasks/redis/run-indexes.js';
 import type { TaskStore } from '../../../src/features/tasks/store.js';
 import { type LiveTasks, liveTasks } from '../../support/live-tasks.js';

@@ -1,8 +1,8 @@
 // Which unused queues are removed and which are kept. Runs on a manual clock.
 import { baseTopology, capabilityTopology, exchangeName, taskKey, taskQueue } from '../../../src/base/bus/topology.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
+import { createEmitter } from '../../../src/core/emitter.js';
 import type { EventRecord } from '../../../src/features/catalog.js';
-import { createEmitter } from '../../../src/features/emitter.js';
 import { MemoryWorld, portsOf } from '../../../src/features/memory-stores.js';
 import { UnusedQueues } from '../../../src/manager/unused-queues.js';
 import { eventually } from '../../support/eventually.js';

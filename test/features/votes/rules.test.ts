@@ -1,6 +1,6 @@
 // The voting rules, checked against every possible continuation of a vote.
 import fc from 'fast-check';
-import { CHOICES, type Choice, toThousandths, voteSpec } from '../../../src/features/votes/contract.js';
+import { CHOICES, type Choice, toThousandths, voteSpec } from '../../../src/core/ports/votes/contract.js';
 import { type Counts, decide, neededYes, type Terms } from '../../../src/features/votes/rules.js';
 
 const RUNS = { numRuns: 500 };

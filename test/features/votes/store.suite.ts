@@ -1,6 +1,6 @@
 // Contract tests for every VoteStore, in memory and on Redis.
 import fc from 'fast-check';
-import { type BallotSpec, CHOICES } from '../../../src/features/votes/contract.js';
+import { type BallotSpec, CHOICES } from '../../../src/core/ports/votes/contract.js';
 import { decide, type Terms } from '../../../src/features/votes/rules.js';
 import type { NewVote, VoteStore } from '../../../src/features/votes/store.js';
 import { eventually } from '../../support/eventually.js';

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import type { Progress } from '../../../features/workflows/history.js';
+import { shownStep } from '../../../features/workflows/model-steps.js';
 import { FIT_START, type Fit, ordinaryOf, owed, type ResumedFit } from '../../durable/fit.js';
 import { type Landmark, landmarksOf } from '../../durable/frontier.js';
 import type { History } from '../../durable/history.js';
@@ -117,7 +118,7 @@ export class RemoteChanges {
         unreached: rangesOf(this.resumed.landmarks, fit.unreached),
         progress,
       }),
-      ...(found.length > 0 && { warnings: mismatchLines(found, state.logged - state.reported) }),
+      ...(found.length > 0 && { warnings: mismatchLines(found, state.logged - state.reported, shownStep) }),
     };
   }
 

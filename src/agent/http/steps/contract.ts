@@ -6,10 +6,10 @@ import { httpAdviceFields } from '../../../base/errors/reported-advice.js';
 import { innerErrors } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { name } from '../../../base/names.js';
+import { voteSpec } from '../../../core/ports/votes/contract.js';
 import { lockMode, lockName } from '../../../features/locks/contract.js';
 import { risk, singleTaskSpec } from '../../../features/tasks/contract.js';
 import { untrusted } from '../../../features/tasks/untrusted/contract.js';
-import { voteSpec } from '../../../features/votes/contract.js';
 import { questionText } from '../../durable/ask-caller.js';
 
 /** The maximum number of steps that are open concurrently. Every turn begins all of them. */

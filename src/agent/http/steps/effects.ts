@@ -1,6 +1,6 @@
 // context.once() and context.handOff() for HTTP agents. Both are recorded among the effects of the task.
 import type { Json } from '../../../base/json/value.js';
-import { readHandoffId } from '../../../features/handoffs/contract.js';
+import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
 import { type HandOffOptions, requestHandOff } from '../../durable/hand-off.js';
 import { TaskView } from '../../durable/task-view.js';
 import type { HandOffResponse, OnceRequest, OnceResponse } from './contract.js';

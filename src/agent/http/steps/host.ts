@@ -4,6 +4,7 @@ import { inBackground } from '../../../base/async/service.js';
 import { BASE_LEVEL, type DefaultsLevel } from '../../../base/defaults.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
+import { createHandlerLog } from '../../../base/telemetry/handler-log.js';
 import type { Await } from '../../../base/waiting.js';
 import type { Client } from '../../../client/client.js';
 import { failureOf } from '../../../features/tasks/attempts/settle.js';
@@ -14,7 +15,6 @@ import { isUnderBudget, originBelow, placeOf } from '../../../features/tasks/lin
 import type { Origin } from '../../../features/tasks/origin.js';
 import type { AttemptEnd } from '../../../features/tasks/rules/verdict.js';
 import type { Untrusted } from '../../../features/tasks/untrusted/contract.js';
-import { createHandlerLog } from '../../../telemetry/handler-log.js';
 import type { Log } from '../../attempt/context.js';
 import { Effects } from '../../attempt/effects.js';
 import { RecordedCalls } from '../../attempt/recorded-calls.js';

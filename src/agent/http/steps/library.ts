@@ -1,5 +1,7 @@
 // Passes to the engine what a turn says about the steps of a library, such as muster.pydantic_ai.
-import { impliedRole, type StepRole } from '../../../features/workflows/model-steps.js';
+
+import type { StepRole } from '../../../features/workflows/contract.js';
+import { impliedRole } from '../../../features/workflows/release-0.2/implied-role.js';
 import type { Roles } from '../../durable/roles.js';
 import type { Trial } from '../../durable/trial.js';
 import type { TurnRequest } from './contract.js';

@@ -2,11 +2,11 @@
 // every node of a cluster.
 
 import { clientTls } from '../../../base/net/tls.js';
-import type { ApplyOptions } from '../../../features/access/apply.js';
-import { makeRedisChanges, planRedis, type RedisPlan } from '../../../features/access/apply-redis.js';
-import type { Passwords } from '../../../features/access/definitions.js';
-import { openRedisNodes, type RedisNode, type RedisNodes } from '../../../features/access/redis-nodes.js';
-import type { RedisUser } from '../../../features/access/redis-users.js';
+import type { ApplyOptions } from '../../../features/server-users/apply.js';
+import { makeRedisChanges, planRedis, type RedisPlan } from '../../../features/server-users/apply-redis.js';
+import type { Passwords } from '../../../features/server-users/definitions.js';
+import { openRedisNodes, type RedisNode, type RedisNodes } from '../../../features/server-users/redis-nodes.js';
+import type { RedisUser } from '../../../features/server-users/redis-users.js';
 import { checkStore, liveConfig } from '../../runtime/connections.js';
 
 type Planned = RedisNode & RedisPlan;

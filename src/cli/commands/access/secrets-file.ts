@@ -7,7 +7,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { readJson } from '../../../base/json/parse.js';
 import { fromEnvironment, withoutLineEnd } from '../../../base/process/config.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { Passwords } from '../../../features/access/definitions.js';
+import type { Passwords } from '../../../features/server-users/definitions.js';
 import { list } from '../../../features/tasks/rules/why-snapshot.js';
 import { readText } from '../../input/option-values.js';
 

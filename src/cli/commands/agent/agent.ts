@@ -1,6 +1,6 @@
 // `muster agent list|show|drain`: inspects and drains agents.
 
-import { PROTOCOLS } from '../../../features/exposure/contract.js';
+import { PROTOCOLS } from '../../../core/ports/exposure/contract.js';
 import { exposedAs } from '../../../features/exposure/rules.js';
 import { type AgentRecord, busySlots } from '../../../features/registry/contract.js';
 import { AgentNotFound } from '../../../features/registry/errors.js';

@@ -5,7 +5,7 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import type { Config } from '../../../base/process/config.js';
 import { parseRedisUrl, type RedisAddress } from '../../../base/redis/address.js';
-import { openManagement, vhostOf } from '../../../features/access/management.js';
+import { openManagement, vhostOf } from '../../../features/server-users/management.js';
 import { type BrokerSettings, brokerSettingsFindings } from './broker-findings.js';
 import type { Finding } from './findings.js';
 

@@ -1,7 +1,8 @@
 // The findings of `muster doctor` about the retention policy.
+
+import type { RetentionPolicy } from '../../../core/ports/retention/store.js';
 import { countLetters } from '../../../features/retention/old-letters.js';
 import { isSamePolicy, longest } from '../../../features/retention/rules.js';
-import type { RetentionPolicy } from '../../../features/retention/store.js';
 import type { Stores } from '../../../features/stores.js';
 import { formatDuration } from '../../../features/tasks/rules/waterfall.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';

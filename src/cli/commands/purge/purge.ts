@@ -1,5 +1,5 @@
 // `muster purge`: deletes finished work, and says what it kept and why.
-import type { PurgeReport } from '../../../features/retention/contract.js';
+import type { PurgeReport } from '../../../core/ports/retention/contract.js';
 import { purgeAs } from '../../../operations/purge.js';
 import { type Output, pairs } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';

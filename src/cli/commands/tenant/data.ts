@@ -2,7 +2,7 @@
 import { closeSync, writeFileSync } from 'node:fs';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { validate } from '../../../base/validation/validate.js';
-import { tenantName } from '../../../features/tenants/contract.js';
+import { tenantName } from '../../../core/ports/tenants/contract.js';
 import type { Counts, Erasure, Problem } from '../../../features/tenants/data/contract.js';
 import { startErasure } from '../../../features/tenants/data/erase.js';
 import { exportTenant } from '../../../features/tenants/data/export.js';

@@ -1,8 +1,8 @@
 // `muster tenant create|set|list|show`. Without --json, a new key is the only output on stdout, so that scripts can
 // capture it.
 import { InvalidInput } from '../../../base/errors/errors.js';
+import type { Tenant } from '../../../core/ports/tenants/contract.js';
 import type { Amounts } from '../../../features/budgets/contract.js';
-import type { Tenant } from '../../../features/tenants/contract.js';
 import { describeTenants } from '../../../features/tenants/read.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { createTenant, setTenant, showTenant } from '../../../operations/tenants.js';

@@ -14,8 +14,8 @@ import {
 import { name } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { currentActor } from '../../../features/journal/actor.js';
-import { journaled } from '../../../features/journaled.js';
 import { count } from '../../../features/tasks/rules/why-snapshot.js';
+import { journaled } from '../../../operations/journaled.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';

@@ -1,8 +1,8 @@
 // `muster vote open|cast|list|waiting|show|result`: questions that several agents or people decide.
 
 import { redactPayload } from '../../../base/telemetry/redact.js';
+import type { Vote } from '../../../core/ports/votes/contract.js';
 import { toVote } from '../../../features/votes/client.js';
-import type { Vote } from '../../../features/votes/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { castBallot, openVote, showVote } from '../../../operations/votes.js';
 import { readCount, readDuration } from '../../input/option-values.js';

@@ -1,9 +1,9 @@
 // Adds the limits that are declared on a task's capability, and its tenant's limit, to the task's own.
 // The model of declared.lua.
 
+import { tenantLimitKey } from '../../../core/ports/tenants/contract.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
-import { tenantLimitKey } from '../../tenants/contract.js';
 import { borrow } from './lending.js';
 
 export function declareLimits(

@@ -3,13 +3,14 @@
 
 import { repeat, type Service } from '../../../base/async/service.js';
 import { errorRecord } from '../../../base/errors/record.js';
+import { RULE } from '../../../core/ports/reserved-names.js';
 import type { Instance } from '../../instance.js';
 import { whenPending } from '../../pending-work/indexes.js';
+import type { GivenApproval } from '../../tasks/approvals/contract.js';
 import type { Task } from '../../tasks/contract.js';
 import { APPROVAL } from '../../tasks/rules/reserved-keys.js';
 import type { WaitingForApproval } from '../../tasks/store-types.js';
-import { RULE } from '../rules.js';
-import type { GivenApproval, RiskRule } from './contract.js';
+import type { RiskRule } from './contract.js';
 import { allows, approvalReason, give, learn, nextCheckDelay, riskOf } from './rules.js';
 
 const INTERVAL_MS = 500;

@@ -34,24 +34,3 @@ export const riskRule = z.strictObject({
   failed: z.int().meta({ description: 'Approved tasks that failed permanently, or that an operator marked as wrong.' }),
 });
 export type RiskRule = z.infer<typeof riskRule>;
-
-/**
- * waiting: the task has not ended. unknown: the task was cancelled, or expired before a manager checked it. wrong: an
- * operator marked the approval as wrong.
- */
-export const OUTCOMES = ['waiting', 'succeeded', 'failed', 'unknown', 'wrong'] as const;
-
-/** An approval granted by a rule. */
-export const givenApproval = z.strictObject({
-  rule: name.meta({ description: 'The capability whose rule granted the approval.' }),
-  approval: z
-    .string()
-    .optional()
-    .meta({ description: "The key of the handler's approval. Absent for the approval to start the task." }),
-  risk: z.number(),
-  threshold: z.number().meta({ description: 'The threshold at that time.' }),
-  at: z.string(),
-  outcome: z.enum(OUTCOMES),
-  reason: z.string().optional().meta({ description: 'Why an operator marked the approval as wrong.' }),
-});
-export type GivenApproval = z.infer<typeof givenApproval>;

@@ -2,7 +2,8 @@
 import { name } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Instance } from '../../instance.js';
-import { type GivenApproval, type RiskRule, type RiskTerms, riskTerms } from './contract.js';
+import type { GivenApproval } from '../../tasks/approvals/contract.js';
+import { type RiskRule, type RiskTerms, riskTerms } from './contract.js';
 import { NotApprovedByRule, RiskRuleNotFound } from './errors.js';
 import { learn } from './rules.js';
 

@@ -1,6 +1,7 @@
 // The RiskStore in memory.
 import type { Clock } from '../../../base/time/clock.js';
-import type { GivenApproval, RiskRule } from './contract.js';
+import type { GivenApproval } from '../../tasks/approvals/contract.js';
+import type { RiskRule } from './contract.js';
 import { GIVEN_KEPT_MS, type RiskStore, type Step } from './store.js';
 
 export class MemoryRiskStore implements RiskStore {

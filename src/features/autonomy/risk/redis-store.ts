@@ -5,7 +5,8 @@ import { writeAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Keys } from '../../catalog.js';
-import type { GivenApproval, RiskRule } from './contract.js';
+import type { GivenApproval } from '../../tasks/approvals/contract.js';
+import type { RiskRule } from './contract.js';
 import { GIVEN_KEPT_MS, type RiskStore, type Step } from './store.js';
 
 const change = loadScript('features/autonomy/risk', 'change');

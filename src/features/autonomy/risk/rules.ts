@@ -1,5 +1,7 @@
 // Decides which risk a rule allows, and adapts its threshold to outcomes. Pure functions.
-import type { GivenApproval, RiskRule } from './contract.js';
+
+import type { GivenApproval } from '../../tasks/approvals/contract.js';
+import type { RiskRule } from './contract.js';
 
 /** A failure halves the threshold, or lowers it to the failed task's risk if that is lower still. */
 const FALL = 0.5;

@@ -1,5 +1,7 @@
 // The store interface for risk rules and the approvals that they granted.
-import type { GivenApproval, RiskRule } from './contract.js';
+
+import type { GivenApproval } from '../../tasks/approvals/contract.js';
+import type { RiskRule } from './contract.js';
 
 export const GIVEN_KEPT_MS = 30 * 86_400_000;
 

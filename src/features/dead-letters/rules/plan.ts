@@ -2,7 +2,7 @@
 // replay, because another process may have replayed the dead letter in the meantime.
 
 import { splitTaskId } from '../../../base/names.js';
-import { ChangeLost, HistoryDeleted } from '../../recovery/errors.js';
+import { ChangeLost, HistoryDeleted } from '../../../core/ports/recovery/errors.js';
 import type { Task } from '../../tasks/contract.js';
 import { isRunByManagers } from '../../tasks/rules/of-managers.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';

@@ -2,7 +2,7 @@
 import { partitionOf } from '../../../base/partitions.js';
 import { isoTime, sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { Stores } from '../../stores.js';
+import type { CoreStores } from '../../../core/stores.js';
 import type { EndEntry } from '../contract.js';
 import { type OutputItem, type OutputSource, type ReadOptions, readOutput } from '../reader.js';
 import { toCursor } from '../rules.js';
@@ -52,7 +52,7 @@ export async function* readLogs(
 
 /** The last lines of a task that is dead or waits for a retry. Empty for any other task, and if there are none. */
 export async function logsOfFailure(
-  { tasks, output }: Pick<Stores, 'tasks' | 'output'>,
+  { tasks, output }: Pick<CoreStores, 'tasks' | 'output'>,
   id: string | undefined,
 ): Promise<{ logs?: LogLine[] }> {
   const [task] = id === undefined ? [] : await tasks.findTreeTasks([id]);

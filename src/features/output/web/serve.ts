@@ -4,9 +4,9 @@ import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { Scope } from '../../access/contract.js';
 import { issueStreamToken } from '../../access/stream-tokens.js';
-import type { Instance } from '../../instance.js';
 import type { StreamEntry } from '../contract.js';
 import { findSubject } from '../ending.js';
 import { APPLICATION_USER, type Projection, projectEntries } from '../projections.js';
@@ -46,7 +46,7 @@ export interface OpenedStream {
  * status of the response.
  */
 export async function openStream(
-  instance: Instance,
+  instance: CoreInstance,
   id: string,
   { format, after, continues, tree: scope, hide = [], projection, onRead }: StreamRequest,
 ): Promise<OpenedStream | undefined> {
@@ -80,7 +80,7 @@ const responseOptions = z.strictObject({
 });
 
 export async function streamResponse(
-  instance: Instance,
+  instance: CoreInstance,
   id: string,
   options: StreamResponseOptions,
 ): Promise<Response> {
@@ -109,7 +109,7 @@ const tokenOptions = z.strictObject({
 });
 
 /** Rejects with TASK_NOT_FOUND, INVALID_INPUT or STORE_UNAVAILABLE. */
-export async function streamToken({ ports }: Instance, id: string, options: StreamTokenOptions, scope?: Scope) {
+export async function streamToken({ ports }: CoreInstance, id: string, options: StreamTokenOptions, scope?: Scope) {
   const { tree, hide, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
   const { since } = await findSubject(ports.tasks, id, tree);
   return issueStreamToken(

@@ -1,7 +1,7 @@
 // Classifies and words the requests of the inbox. Pure functions, which the dashboard also uses.
 
-import type { ApprovalQuestion } from '../../approvals/contract.js';
 import { UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
+import type { ApprovalQuestion } from './contract.js';
 
 /** The kind of an approval that a handler requested under this key. */
 export function kindOfKey(key: string): ApprovalQuestion['kind'] {

@@ -1,10 +1,10 @@
 // Reads the open questions of one task, with everything that an approver needs to answer them.
 import { isoTime } from '../../../base/time/clock.js';
-import type { ApprovalQuestion } from '../../approvals/contract.js';
 import { isFinal, type Task } from '../contract.js';
 import { QUESTION, REQUESTED, RISK, SCHEMA } from '../rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
 import type { TaskStore } from '../store.js';
+import type { ApprovalQuestion } from './contract.js';
 import { kindOfKey } from './kinds.js';
 
 type Store = Pick<TaskStore, 'observe'>;

@@ -4,7 +4,7 @@ import { inBackground, repeat, type Service } from '../../../base/async/service.
 import type { Delivery, Subscription } from '../../../base/bus/port.js';
 import { taskQueue } from '../../../base/bus/topology.js';
 import { agentOf } from '../../../base/instances.js';
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { needQueues, topologiesOf } from '../dispatch/agent-queues.js';
 import type { AttemptEnd } from '../rules/verdict.js';
 import { announceStart, type ClaimedTask, type Claimer, claimTask, readTask } from './claim.js';
@@ -25,7 +25,7 @@ export interface ManagerWork {
 }
 
 export class ManagerWorker implements Service {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #settling: SettleDeps;
   readonly #work: ManagerWork;
   readonly #loop: Service;
@@ -35,7 +35,7 @@ export class ManagerWorker implements Service {
   readonly #subscriptions: Subscription[] = [];
   #isDeclared = false;
 
-  constructor(instance: Instance, settling: SettleDeps, work: ManagerWork) {
+  constructor(instance: CoreInstance, settling: SettleDeps, work: ManagerWork) {
     const { id, ports, emitter } = instance;
     this.#instance = instance;
     this.#settling = settling;

@@ -5,7 +5,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import type { RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { limitKey } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { Emitter } from '../../emitter.js';
+import type { Emitter } from '../../../core/emitter.js';
 import type { LimitStore } from '../../limits/store.js';
 
 /** For a response without Retry-After. */

@@ -7,10 +7,10 @@ import { inBackground } from '../../../base/async/service.js';
 import { extended } from '../../../base/extended.js';
 import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import { toPriority } from '../../../base/priority.js';
+import type { CoreInstance } from '../../../core/instance.js';
+import { addProcessSpan } from '../../../core/spans.js';
 import { type AgentCapability, breakerRulesWith, count, limitsOf, namesOf } from '../../breakers/capability.js';
 import type { CountedResult } from '../../breakers/counted.js';
-import type { Instance } from '../../instance.js';
-import { addProcessSpan } from '../../spans.js';
 import type { Task, TaskMessage } from '../contract.js';
 import { breakerResult, isRepeat } from '../rules/attempt-result.js';
 import { isCompensation } from '../rules/of-workflow.js';
@@ -126,7 +126,7 @@ function traceAttempt(
 // ---------------------------------------------------------------- with an instance
 
 /** Builds the dependencies of settleFor(), and starts tracking the fleet's circuit breakers. */
-export async function settleForDeps(instance: Instance): Promise<SettleForDeps> {
+export async function settleForDeps(instance: CoreInstance): Promise<SettleForDeps> {
   const { ports, taskCommands, emitter } = instance;
   const { tasks, limits: limitStore, clock, random } = ports;
   const registry = await instance.agents();
@@ -149,7 +149,7 @@ export async function settleForDeps(instance: Instance): Promise<SettleForDeps> 
   };
 }
 
-async function judge(instance: Instance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
+async function judge(instance: CoreInstance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
   const { breakers, ports } = instance;
   const { id, capability, startedAt, tenant, token } = attempt;
   const of = { capability, agent: agentOf(holder), tenant };
@@ -179,7 +179,7 @@ export const proberOf = (holder: string, token: number): string => `${holder}#${
  * started when one was due.
  */
 async function wasProbe(
-  { breakers }: Instance,
+  { breakers }: CoreInstance,
   of: AgentCapability & { readonly holder: string; readonly token: number; readonly beganAt: number },
   [result, error]: CountedResult,
 ): Promise<boolean> {

@@ -14,8 +14,8 @@ import { splitTaskId } from '../../../base/names.js';
 import { isDenied } from '../../../base/redis/store-errors.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import type { Clock, Random } from '../../../base/time/clock.js';
-import type { MusterEvents } from '../../catalog.js';
-import type { Emitter } from '../../emitter.js';
+import type { EmittedEvents } from '../../../core/catalog.js';
+import type { Emitter } from '../../../core/emitter.js';
 import type { LimitStore } from '../../limits/store.js';
 import type { Values } from '../../values/values.js';
 import type { TaskCommands } from '../commands.js';
@@ -240,7 +240,7 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
       const { durationMs: duration_ms, message } = ended;
       const { workflow_type } = message;
       const undoes = undoneBy(message.parameters);
-      let completed: MusterEvents['task.completed'] = { task, capability, attempt, agent, duration_ms, ...place };
+      let completed: EmittedEvents['task.completed'] = { task, capability, attempt, agent, duration_ms, ...place };
       if (workflow_type !== undefined) completed = { ...completed, workflow_type };
       emitter.emit('task.completed', undoes === undefined ? completed : { ...completed, undoes }, {
         output: verdict.isBlob === true ? undefined : verdict.output,

@@ -1,10 +1,11 @@
 // Applies the answer to a budget's question. The approver's process does this immediately, and the asker does it again
 // when it resumes. Only the first call changes the budget.
+
+import type { Emitter } from '../../../core/emitter.js';
 import type { Amounts } from '../../budgets/contract.js';
 import { budgetTarget } from '../../budgets/rules.js';
 import type { BudgetStore } from '../../budgets/store.js';
 import type { ChargeStore } from '../../costs/store.js';
-import type { Emitter } from '../../emitter.js';
 import type { StoredAnswer } from '../rules/approvals.js';
 import type { TaskStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';

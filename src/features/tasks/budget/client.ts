@@ -4,13 +4,13 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import { splitTaskId, taskId } from '../../../base/names.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../../core/instance.js';
+import type { CoreStores } from '../../../core/stores.js';
 import { endAbandoned } from '../../budgets/abandoned.js';
 import { type Amounts, amounts, type Budget, type RaisedBudget } from '../../budgets/contract.js';
 import { toStoredBudget } from '../../budgets/fields.js';
 import { approvalKeyOf, budgetTarget, toBudget } from '../../budgets/rules.js';
 import { NO_BUDGET } from '../../budgets/store.js';
-import type { Instance } from '../../instance.js';
-import type { Stores } from '../../stores.js';
 import { decisionAbout } from '../approvals/decision.js';
 import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
@@ -36,10 +36,10 @@ const idOf = (member: Member): string => validate(taskId, typeof member === 'obj
 
 /** The budgets of task trees, as `client.budgets`. See docs/guides/budgets.md. */
 export class Budgets {
-  readonly #instance: Instance;
+  readonly #instance: CoreInstance;
   readonly #identity: string;
 
-  constructor(instance: Instance, identity: string) {
+  constructor(instance: CoreInstance, identity: string) {
     this.#instance = instance;
     this.#identity = identity;
   }
@@ -116,7 +116,7 @@ export class Budgets {
 }
 
 /** `id`: any task or run of the tree. Throws TASK_NOT_FOUND. */
-export async function readBudget(stores: Stores, id: string): Promise<Budget> {
+export async function readBudget(stores: CoreStores, id: string): Promise<Budget> {
   const { budgets, tasks } = stores;
   const task =
     (await tasks.find(id)) ?? (id.includes('.') ? undefined : (await tasks.outlines({ run: id, limit: 1 }))[0]);

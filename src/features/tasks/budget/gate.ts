@@ -1,7 +1,8 @@
 // Decides whether a handler may start or resume under a spent budget. policy.ts decides for handlers that are running.
+
+import type { CoreInstance } from '../../../core/instance.js';
 import { isSpent, spentError, suspends } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
-import type { Instance } from '../../instance.js';
 import { failedWith } from '../attempts/settle.js';
 import { isFinal } from '../contract.js';
 import { type Lineage, pathOf } from '../lineage.js';
@@ -14,7 +15,7 @@ import { warnIfUnknown } from './unknown-tenants.js';
 
 /** The part of admitAttempt() for one of the attempt's budgetsOf(). Safe to repeat. */
 export async function admitUnderBudget(
-  instance: Instance,
+  instance: CoreInstance,
   attempt: BudgetedAttempt,
   lineage: Lineage,
   budgetId: string,
@@ -48,7 +49,7 @@ export async function admitUnderBudget(
 }
 
 /** Call when a budget stops a task. For a tenant's budget, the first call makes that known. */
-export async function announceStop({ ports, emitter }: Instance, budget: StoredBudget): Promise<void> {
+export async function announceStop({ ports, emitter }: CoreInstance, budget: StoredBudget): Promise<void> {
   const { tenant, round, limits, spent } = budget;
   if (tenant === undefined || tenant.hasStopped) return;
   if (!(await ports.budgets.stopTenant(tenant.name, round, tenant.resetsAt))) return;
@@ -60,7 +61,7 @@ const resumedKeyOf = ({ round }: StoredBudget): string => `#budget-resumed:${rou
 
 /** Whether the handler resumed after this refusal. It may then run steps, in order to handle the failure. */
 export async function resumedAfterRefusal(
-  { ports }: Instance,
+  { ports }: CoreInstance,
   { id, token }: BudgetedAttempt,
   budget: StoredBudget,
 ): Promise<boolean> {
@@ -70,16 +71,16 @@ export async function resumedAfterRefusal(
 const stopKeyOf = (token: number): string => `#budget-stop:${token}`;
 
 /** Records that the budget suspends this attempt's handler, so that a refusal ends the task instead of resuming it. */
-export async function recordStop({ ports }: Instance, { id, token }: BudgetedAttempt): Promise<void> {
+export async function recordStop({ ports }: CoreInstance, { id, token }: BudgetedAttempt): Promise<void> {
   await ports.tasks.once(id, token, stopKeyOf(token), 'true');
 }
 
-async function wasStopped({ ports }: Instance, { id, token }: BudgetedAttempt, earlier: number): Promise<boolean> {
+async function wasStopped({ ports }: CoreInstance, { id, token }: BudgetedAttempt, earlier: number): Promise<boolean> {
   return (await ports.tasks.once(id, token, stopKeyOf(earlier))).outcome === 'kept';
 }
 
 /** Whether the `earlier` attempt handed the task off. The recipient is starting, although the task has a history. */
-async function handedOff({ ports }: Instance, { id, token }: BudgetedAttempt, earlier: number): Promise<boolean> {
+async function handedOff({ ports }: CoreInstance, { id, token }: BudgetedAttempt, earlier: number): Promise<boolean> {
   const handoffs = await ports.tasks.handoffs(id);
   const { accepted = false } = JSON.parse(handoffs.at(-1)?.answer ?? '{}') as { accepted?: boolean };
   return accepted && (await ports.tasks.once(id, token, handoffKeyOf(earlier, handoffs.length))).outcome === 'kept';
@@ -91,7 +92,7 @@ async function handedOff({ ports }: Instance, { id, token }: BudgetedAttempt, ea
  * progress for a workflow of the same capability.
  */
 export async function isCompensating(
-  { ports: { tasks, workflows } }: Instance,
+  { ports: { tasks, workflows } }: CoreInstance,
   id: string,
   lineage: Lineage,
   ofTenant: boolean,

@@ -1,16 +1,16 @@
 // Shows the question of a budget, and its answer, in the stream of the task at the top of the asker's tree.
 import { BASE_LEVEL, defaultsAt } from '../../../base/defaults.js';
+import type { CoreStores } from '../../../core/stores.js';
 import { approvalKeyOf } from '../../budgets/rules.js';
 import { BUDGET } from '../../output/markers.js';
 import { segmentId } from '../../output/segments.js';
 import { NOTICE_BATCH } from '../../output/store.js';
-import type { Stores } from '../../stores.js';
 
 type Notice = { readonly state: 'waiting'; readonly question: string } | { readonly state: 'raised' | 'refused' };
 
 /** Safe to repeat: each state of an asker in a round is shown once. */
 export async function showInStream(
-  { tasks, output }: Pick<Stores, 'tasks' | 'output'>,
+  { tasks, output }: Pick<CoreStores, 'tasks' | 'output'>,
   asker: string | undefined,
   round: number,
   notice: Notice,

@@ -1,6 +1,7 @@
 // What its budgets allow a running attempt to do, for every kind of agent. It only decides: the caller passes an error on
 // to the handler, or ends the attempt with a suspension.
 import { isDeepStrictEqual } from 'node:util';
+import type { CoreInstance } from '../../../core/instance.js';
 import { endAbandoned } from '../../budgets/abandoned.js';
 import type { Amounts } from '../../budgets/contract.js';
 import { BudgetReserved } from '../../budgets/errors.js';
@@ -19,7 +20,6 @@ import {
 import type { StoredBudget, StoredReservation } from '../../budgets/store.js';
 import { budgetsOf } from '../../budgets/tenant.js';
 import { addAmounts } from '../../costs/rules.js';
-import type { Instance } from '../../instance.js';
 import type { Lineage } from '../lineage.js';
 import { announceStop, isCompensating, recordStop, resumedAfterRefusal } from './gate.js';
 import { awaitAnswer, type BudgetedAttempt, type Suspension } from './question.js';
@@ -28,7 +28,7 @@ import { awaitAnswer, type BudgetedAttempt, type Suspension } from './question.j
 export type BudgetStop = Error | Suspension;
 
 export interface BudgetPolicyDeps {
-  readonly instance: Instance;
+  readonly instance: CoreInstance;
   readonly attempt: BudgetedAttempt;
   readonly lineage: () => Lineage | Promise<Lineage>;
   /** Throws if the attempt has ended. */

@@ -1,6 +1,7 @@
 // A spent budget that asks for more. The first task that it stops becomes the asker, and requests an ordinary approval.
 // The others are suspended until the round ends. They also resume if the asker is cancelled, and one takes its place.
 import { partitionOf } from '../../../base/partitions.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { Amounts } from '../../budgets/contract.js';
 import {
   approvalKeyOf,
@@ -12,7 +13,6 @@ import {
 } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
 import { tenantBudget } from '../../budgets/tenant.js';
-import type { Instance } from '../../instance.js';
 import { membersOf } from '../cancellation/members.js';
 import { isFinal } from '../contract.js';
 import { LeaseLost } from '../errors.js';
@@ -44,7 +44,7 @@ const MAX_REFRESH_MS = 86_400_000;
  * `wanted`: a reservation that does not fit. Safe to repeat.
  */
 export async function awaitAnswer(
-  instance: Instance,
+  instance: CoreInstance,
   attempt: BudgetedAttempt,
   budget: StoredBudget,
   wanted: Amounts = {},
@@ -78,7 +78,7 @@ export async function awaitAnswer(
 }
 
 async function ask(
-  instance: Instance,
+  instance: CoreInstance,
   { id, token, root }: BudgetedAttempt,
   budget: StoredBudget,
   wanted: Amounts,

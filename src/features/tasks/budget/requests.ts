@@ -1,7 +1,7 @@
 // Who pays for the model calls that an agent makes while it serves a request.
 import { hash } from 'node:crypto';
+import type { CoreInstance } from '../../../core/instance.js';
 import { dayOf, type Spender, spenderOf } from '../../costs/rules.js';
-import type { Instance } from '../../instance.js';
 import type { Sponsor } from '../../requests/chain.js';
 import type { BudgetedAttempt } from './question.js';
 
@@ -22,7 +22,7 @@ export interface RequestAccount {
 }
 
 /** The task for which the request was sent pays. Other requests share one root per day, tenant and action. */
-export async function accountOfRequest({ ports }: Instance, request: ServedRequest): Promise<RequestAccount> {
+export async function accountOfRequest({ ports }: CoreInstance, request: ServedRequest): Promise<RequestAccount> {
   const { payer, tenant, action, deadline } = request;
   const task = payer === undefined ? undefined : await ports.tasks.find(payer);
   const shared = `requests-${hash('sha256', JSON.stringify([dayOf(deadline), tenant, action]), 'hex').slice(0, 24)}`;

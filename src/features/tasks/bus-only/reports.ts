@@ -12,9 +12,9 @@ import { reportedAdvice } from '../../../base/errors/reported-advice.js';
 import { BUS_ONLY } from '../../../base/instances.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { sleep } from '../../../base/time/clock.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { type IdentityRule, senderProblem } from '../../access/identity.js';
 import { endGraceOf } from '../../admission/grace.js';
-import type { Instance } from '../../instance.js';
 import { discardUnfinished } from '../../output/discard.js';
 import type { OutputStore } from '../../output/store.js';
 import type { AgentCard, AgentRecord } from '../../registry/contract.js';
@@ -376,16 +376,16 @@ export function holderOf(agentId: string): string {
   return `${BUS_ONLY}${agentId}`;
 }
 
-const made = new WeakMap<Instance, Memoized<Reports>>();
+const made = new WeakMap<CoreInstance, Memoized<Reports>>();
 
 /** Returns one shared object per instance, so that reports on a task are handled in order. */
-export function reportsOf(instance: Instance): Promise<Reports> {
+export function reportsOf(instance: CoreInstance): Promise<Reports> {
   const reports = made.get(instance) ?? new Memoized(() => make(instance));
   made.set(instance, reports);
   return reports.get();
 }
 
-async function make(instance: Instance): Promise<Reports> {
+async function make(instance: CoreInstance): Promise<Reports> {
   const { ports, config } = instance;
   return new Reports({
     ...(await settleForDeps(instance)),

@@ -6,7 +6,7 @@ import { waitForAll } from '../../../base/async/wait-for-all.js';
 import { NotSupported } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
-import type { Emitter } from '../../emitter.js';
+import type { Emitter } from '../../../core/emitter.js';
 import { isFinal, type TaskReason } from '../contract.js';
 import { TaskNotFound } from '../errors.js';
 import type { TaskBackup } from '../recovery/backup.js';

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { repeat, type Service } from '../../../base/async/service.js';
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { cycleError, victimOf } from '../../locks/rules.js';
 import { releaseIfEnded } from '../../locks/sweeper.js';
 import { whenPending } from '../../pending-work/indexes.js';
@@ -23,7 +23,7 @@ export interface Deadlock {
   readonly cycle: string;
 }
 
-export function deadlockDetector({ ports, emitter, taskCommands }: Instance): Service {
+export function deadlockDetector({ ports, emitter, taskCommands }: CoreInstance): Service {
   const turn = async (signal: AbortSignal): Promise<void> => {
     for (const lock of await ports.locks.contended(LOCK_BATCH_SIZE)) {
       if (signal.aborted) return;

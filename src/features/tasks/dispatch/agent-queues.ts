@@ -13,8 +13,8 @@ import {
   inboxTopology,
 } from '../../../base/bus/topology.js';
 import { type Cancel, type Clock, sleep } from '../../../base/time/clock.js';
-import type { Emitter } from '../../emitter.js';
-import type { Instance } from '../../instance.js';
+import type { Emitter } from '../../../core/emitter.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { AgentStore } from '../../registry/store.js';
 
 export interface QueuePorts {
@@ -121,7 +121,7 @@ export async function tapQueues(
 }
 
 /** The manager's service that declares missing queues of agents. */
-export function agentQueues({ ports, emitter, config }: Instance): Service {
+export function agentQueues({ ports, emitter, config }: CoreInstance): Service {
   return listener(() => keepAgentQueues({ ...ports, emitter, prefix: config.MUSTER_PREFIX }));
 }
 

@@ -4,7 +4,7 @@
 
 import { reportFailure } from '../../../base/async/service.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
-import type { Emitter } from '../../emitter.js';
+import type { Emitter } from '../../../core/emitter.js';
 import { RECHECK_MS } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import type { ConfirmedMessage, ReadyTask } from '../store-types.js';

@@ -6,7 +6,7 @@ import type { Bus } from '../../../base/bus/port.js';
 import { inboxQueue, rescueQueue, resultQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { toClass } from '../../../base/priority.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
-import type { Emitter } from '../../emitter.js';
+import type { Emitter } from '../../../core/emitter.js';
 import type { Registry } from '../../registry/registry.js';
 import type { Task } from '../contract.js';
 import { minAgeMs, recheck } from '../rules/outbox.js';

@@ -4,7 +4,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { reportFailure } from '../../../base/async/service.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
-import type { Emitter } from '../../emitter.js';
+import type { Emitter } from '../../../core/emitter.js';
 import type { AgentStore } from '../../registry/store.js';
 import { isFinal } from '../contract.js';
 import { isRunByManagers } from '../rules/of-managers.js';

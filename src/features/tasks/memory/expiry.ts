@@ -1,6 +1,6 @@
 // Deletes finished runs. The model of expiry.lua, expire.lua and review.lua.
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
-import type { Purge, Reviewed } from '../../retention/contract.js';
+import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import { pathOf } from '../lineage.js';
 import { checkMerge, expireMerges } from './merges.js';
 import { earliest, type TaskModel } from './model.js';

@@ -4,10 +4,10 @@
 import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
+import type { TenantRecord } from '../../../core/ports/tenants/contract.js';
 import type { WaitQueue } from '../../limits/rules.js';
 import type { LimitDefinition } from '../../limits/store.js';
 import type { StoredSchedule } from '../../schedules/store.js';
-import type { TenantRecord } from '../../tenants/contract.js';
 import type { CancelMark } from '../cancellation/store.js';
 import type { FailureRule, PastAttempt, TaskReason } from '../contract.js';
 import type { ClassOrder } from '../rules/class-order.js';

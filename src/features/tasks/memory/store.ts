@@ -4,12 +4,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { StoreUnavailable } from '../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
+import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import { declareLimits } from '../../admission/memory/declared.js';
 import type { BudgetStore } from '../../budgets/store.js';
 import type { RecordDecision } from '../../journal/decisions.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
 import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
-import type { Purge, Reviewed } from '../../retention/contract.js';
 import type { Run, Task } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';

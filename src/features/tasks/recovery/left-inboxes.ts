@@ -4,7 +4,7 @@
 import { inBackground, listener, repeat, type Service } from '../../../base/async/service.js';
 import type { Bus, Delivery, OutgoingMessage } from '../../../base/bus/port.js';
 import { exchangeName, inboxQueue } from '../../../base/bus/topology.js';
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { RegistryChange } from '../../registry/store.js';
 
 const CHECK_MS = 5000;
@@ -15,7 +15,7 @@ const CHECK_MS = 5000;
 const LEFT_MS = 60_000;
 
 /** Empties the inbox of each departing agent immediately, and repeatedly for the next minute. */
-export function leftInboxes({ ports, emitter, config }: Instance): Service[] {
+export function leftInboxes({ ports, emitter, config }: CoreInstance): Service[] {
   const { agents, bus, clock } = ports;
   /** Departed agent -> when to stop checking its inbox, on the monotonic clock. */
   const left = new Map<string, number>();

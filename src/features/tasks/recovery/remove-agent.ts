@@ -1,6 +1,6 @@
 // Removes an agent from the registry, so that its tasks are reassigned.
 
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { AgentNotFound } from '../../registry/errors.js';
 import { handBack } from '../attempts/settle.js';
 
@@ -9,7 +9,7 @@ import { handBack } from '../attempts/settle.js';
  * agent's tasks become ready immediately, without using up an attempt. With `own`, removes only that instance.
  * Rejects with AGENT_NOT_FOUND.
  */
-export async function removeFromRegistry(instance: Instance, id: string, own?: string): Promise<void> {
+export async function removeFromRegistry(instance: CoreInstance, id: string, own?: string): Promise<void> {
   const found = await instance.ports.agents.find(id, own);
   if (found === undefined || (own !== undefined && found.instance !== own)) throw AgentNotFound(id);
   const { agent_id: agent, instance: holder, kind } = found;
@@ -18,7 +18,7 @@ export async function removeFromRegistry(instance: Instance, id: string, own?: s
   instance.emitter.emit('agent.left', { agent, instance: holder, reason: 'stopped' });
 }
 
-async function handBackAll(instance: Instance, holder: string): Promise<void> {
+async function handBackAll(instance: CoreInstance, holder: string): Promise<void> {
   const { tasks } = instance.ports;
   for (const id of await tasks.held(holder)) {
     const token = await tasks.token(id, holder);

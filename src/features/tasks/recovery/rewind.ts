@@ -5,7 +5,7 @@
 
 import { repeat, type Service } from '../../../base/async/service.js';
 import { sleep } from '../../../base/time/clock.js';
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { RECHECK_MS } from '../rules/outbox.js';
 
 /** A crashed host loses about a second of writes. A restart of Redis is detected even if it lost less. */
@@ -15,7 +15,7 @@ const STEP = 500;
 const FLUSHED_MS = 1000;
 
 /** Writes a counter to the store every second. If the store holds an older value than was written, it lost writes. */
-export function rewindWatch(instance: Instance): Service {
+export function rewindWatch(instance: CoreInstance): Service {
   const { ports, emitter, id } = instance;
   /** The last count that the store acknowledged. It may hold a higher one if a later response was lost. */
   let written: number | undefined;
@@ -32,7 +32,7 @@ export function rewindWatch(instance: Instance): Service {
 }
 
 async function reconcileUntil(
-  { ports: { tasks, clock }, emitter }: Instance,
+  { ports: { tasks, clock }, emitter }: CoreInstance,
   epoch: number,
   until: number,
   signal: AbortSignal,

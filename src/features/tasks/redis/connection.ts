@@ -1,7 +1,7 @@
 // What the parts of the Redis TaskStore share: the connection, the arguments that every script begins with, and the clock.
 import type { Redis } from 'ioredis';
 import { type Argument, type Reply, runScript, type Script } from '../../../base/redis/script.js';
-import type { Keys } from '../../catalog.js';
+import type { CoreKeys } from '../../../core/catalog.js';
 
 export interface TaskStoreOptions {
   /** How long finished runs are retained, in ms. Default: 24 h. */
@@ -14,13 +14,13 @@ export interface TaskStoreOptions {
 
 export interface TaskConnection {
   readonly redis: Redis;
-  readonly keys: Keys;
+  readonly keys: CoreKeys;
   readonly execute: (script: Script, args: readonly Argument[]) => Promise<Reply>;
   /** Unix time in ms, as the scripts see it. */
   readonly storeTime: () => Promise<number>;
 }
 
-export function taskConnection(redis: Redis, keys: Keys, options: TaskStoreOptions): TaskConnection {
+export function taskConnection(redis: Redis, keys: CoreKeys, options: TaskStoreOptions): TaskConnection {
   const { now } = options;
   return {
     redis,

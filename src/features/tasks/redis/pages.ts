@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import { joinTaskId } from '../../../base/names.js';
 import { runScript } from '../../../base/redis/script.js';
-import type { Keys } from '../../catalog.js';
+import type { CoreKeys } from '../../../core/catalog.js';
 import { EPOCH } from '../keys.js';
 import { isNewer } from '../records.js';
 import type { PageFilter, RunCursor, TaskCursor } from '../store-types.js';
@@ -26,7 +26,11 @@ type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'tenant'>
  * The tenant, if its index can be used. Until a manager has indexed the runs of earlier versions, a list must scan all
  * runs instead. It must not stop early then, since its cursor would name the run of another tenant.
  */
-export async function indexedTenant(redis: Redis, keys: Keys, tenant: string | undefined): Promise<string | undefined> {
+export async function indexedTenant(
+  redis: Redis,
+  keys: CoreKeys,
+  tenant: string | undefined,
+): Promise<string | undefined> {
   const isIndexed = tenant !== undefined && (await redis.hexists(keys.epoch, EPOCH.has_tenant_indexes.stored)) === 1;
   return isIndexed ? tenant : undefined;
 }
@@ -37,7 +41,7 @@ export async function indexedTenant(redis: Redis, keys: Keys, tenant: string | u
  */
 export async function* taskPages(
   redis: Redis,
-  keys: Keys,
+  keys: CoreKeys,
   { run, from, ...bounds }: Bounds & { readonly run?: string | undefined; readonly from?: TaskCursor | undefined },
 ): AsyncGenerator<readonly TaskPosition[]> {
   const found: TaskPosition[] = [];
@@ -74,7 +78,7 @@ export async function* taskPages(
 /** Yields runs in batches of about 500, newest first. Starts at `from`, inclusive if that run still exists. */
 export async function* runPages(
   redis: Redis,
-  keys: Keys,
+  keys: CoreKeys,
   from: RunCursor | undefined,
   bounds: Bounds = {},
 ): AsyncGenerator<readonly RunCursor[]> {
@@ -89,7 +93,7 @@ export async function* runPages(
 /** Keeps the runs that have a task of the tenant. */
 async function ofTenant(
   redis: Redis,
-  keys: Keys,
+  keys: CoreKeys,
   places: readonly RunCursor[],
   tenant: string | undefined,
 ): Promise<readonly RunCursor[]> {
@@ -103,7 +107,7 @@ async function ofTenant(
 
 async function* treePages(
   redis: Redis,
-  keys: Keys,
+  keys: CoreKeys,
   root: string,
   from: RunCursor | undefined,
   bounds: Bounds,
@@ -122,7 +126,7 @@ async function* treePages(
   if (own !== undefined) yield [own];
 }
 
-async function smallestIndex(redis: Redis, keys: Keys, { labels = {}, tenant }: Bounds): Promise<string> {
+async function smallestIndex(redis: Redis, keys: CoreKeys, { labels = {}, tenant }: Bounds): Promise<string> {
   const indexes = Object.entries(labels).flatMap(([name, value]) =>
     value === null ? [] : [keys.label(labelDigest(name, value))],
   );

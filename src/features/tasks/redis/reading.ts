@@ -1,7 +1,7 @@
 // Reads tasks in bulk, with or without their potentially large bodies and outcomes.
 import type { ChainableCommander, Redis } from 'ioredis';
 import { readHash } from '../../../base/redis/fields.js';
-import type { Keys } from '../../catalog.js';
+import type { CoreKeys } from '../../../core/catalog.js';
 import type { Task } from '../contract.js';
 import { TASK } from '../keys.js';
 import { toDependency, toRunningAttempt, toTask } from '../records.js';
@@ -17,9 +17,9 @@ export interface Outline {
 
 export class TaskReader {
   readonly #redis: Redis;
-  readonly #keys: Keys;
+  readonly #keys: CoreKeys;
 
-  constructor(redis: Redis, keys: Keys) {
+  constructor(redis: Redis, keys: CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
   }

@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import type { Values } from '../../../base/redis/fields.js';
 import { runScript } from '../../../base/redis/script.js';
-import type { Keys } from '../../catalog.js';
+import type { CoreKeys } from '../../../core/catalog.js';
 import { TASK } from '../keys.js';
 import { rootOfTask, toTreeDetails, toTreeTask } from '../records.js';
 import type { PastAttemptTimes, TreePage, TreeQuery, TreeTask } from '../store-types.js';
@@ -55,7 +55,7 @@ const storedNames = (names: readonly Name[]): string => names.map((name) => TASK
 /** A task and its root. undefined: it was deleted. */
 type Read = { readonly task: TreeTask; readonly root: string } | undefined;
 
-export async function readTree(redis: Redis, keys: Keys, root: string, query: TreeQuery): Promise<TreePage> {
+export async function readTree(redis: Redis, keys: CoreKeys, root: string, query: TreeQuery): Promise<TreePage> {
   const { limit, from, withDetails } = query;
   const tasks: TreeTask[] = [];
   for await (const places of joined(taskPages(redis, keys, { root, from }), Math.min(limit, MAX_JOINED))) {
@@ -78,11 +78,16 @@ async function* joined<T>(pages: AsyncIterable<readonly T[]>, size: number): Asy
   if (items.length > 0) yield items;
 }
 
-export async function findTreeTasks(redis: Redis, keys: Keys, ids: readonly string[]): Promise<TreeTask[]> {
+export async function findTreeTasks(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<TreeTask[]> {
   return (await inBatches(ids, (some) => readFields(redis, keys, some))).flatMap((read) => read?.task ?? []);
 }
 
-export async function runsInTree(redis: Redis, keys: Keys, root: string, runs: readonly string[]): Promise<string[]> {
+export async function runsInTree(
+  redis: Redis,
+  keys: CoreKeys,
+  root: string,
+  runs: readonly string[],
+): Promise<string[]> {
   const scores = runs.length === 0 ? [] : await redis.zmscore(keys.tree(root), ...runs);
   return runs.filter((_, i) => scores[i] !== null);
 }
@@ -95,7 +100,7 @@ async function inBatches(ids: readonly string[], read: (ids: readonly string[]) 
 
 type FieldValues = (string | false)[];
 
-async function readFields(redis: Redis, keys: Keys, ids: readonly string[]): Promise<Read[]> {
+async function readFields(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<Read[]> {
   const reply = await runScript(redis, readFieldsScript, [keys.prefix, '', 0, storedNames(FIELDS), ...ids]);
   return (JSON.parse(reply as string) as FieldValues[]).map((values, i) => toRead(ids[i]!, fieldsOf(FIELDS, values)));
 }
@@ -103,7 +108,7 @@ async function readFields(redis: Redis, keys: Keys, ids: readonly string[]): Pro
 /** See read-details.lua. */
 type DetailsReply = [values: FieldValues, after: string, past: string, outcome: string | false, error: string | false];
 
-async function readDetails(redis: Redis, keys: Keys, ids: readonly string[]): Promise<Read[]> {
+async function readDetails(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<Read[]> {
   const reply = await runScript(redis, readDetailsScript, [keys.prefix, '', 0, storedNames(DETAILED_FIELDS), ...ids]);
   return (JSON.parse(reply as string) as DetailsReply[]).map(([values, after, past, outcome, error], i) => {
     const fields = fieldsOf(DETAILED_FIELDS, values);

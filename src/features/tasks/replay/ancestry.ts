@@ -1,7 +1,7 @@
 // Reads the tasks above dead tasks, which may have expired and left only a history or a dead letter.
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import type { CoreStores } from '../../../core/stores.js';
 import type { DeadLetter } from '../../dead-letters/contract.js';
-import type { Stores } from '../../stores.js';
 import { type HistorySummary, summarizeHistory } from '../../workflows/history-summary.js';
 import { deadLetterIdOf } from '../attempts/dead-letter.js';
 import type { Task } from '../contract.js';
@@ -9,7 +9,7 @@ import { hasUndoKey } from '../rules/of-workflow.js';
 import { adoptersAmong } from './client-waits.js';
 
 export type { Awaited } from '../../workflows/history-summary.js';
-export type AncestryStores = Pick<Stores, 'tasks' | 'workflows' | 'letters' | 'conversations'>;
+export type AncestryStores = Pick<CoreStores, 'tasks' | 'workflows' | 'letters' | 'turns'>;
 
 export interface Member {
   readonly id: string;

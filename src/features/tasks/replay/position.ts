@@ -1,7 +1,7 @@
 // Reads the position of a task in its tree from its message.
 import { z } from 'zod';
 import { readJson } from '../../../base/json/parse.js';
-import { CONVERSATION_LABEL } from '../../conversations/contract.js';
+import { CONVERSATION_LABEL } from '../../../core/ports/reserved-names.js';
 import type { TreePosition } from '../../dead-letters/contract.js';
 import { taskMessage } from '../contract.js';
 import { pathOf } from '../lineage.js';

@@ -201,17 +201,6 @@ function awaitedByClient({ status, task }: Member, child: Child, wait: NonNullab
 }
 
 async function byConversation(ancestry: Ancestry, id: string | undefined, top: Child): Promise<Superseded | undefined> {
-  const why = id === undefined ? undefined : await whyTurnIsClosed(ancestry, id, top);
+  const why = id === undefined ? undefined : await ancestry.stores.turns.whyClosed(id, top.id, top.status === 'dead');
   return why === undefined ? undefined : { by: top.id, cause: 'conversation', why };
-}
-
-async function whyTurnIsClosed({ stores }: Ancestry, id: string, top: Child): Promise<string | undefined> {
-  const { conversations } = stores;
-  const [conversation, turn] = await Promise.all([conversations.find(id), conversations.turnOf(id, top.id)]);
-  if (conversation === undefined) return 'its conversation was deleted';
-  if (turn === undefined || turn.state === 'completed') return undefined;
-  if (turn.state === 'stopped') return 'its turn of the conversation was stopped';
-  const hasFailed = turn.state === 'failed' || top.status === 'dead';
-  const isOvertaken = turn.replaced || (hasFailed && conversation.turns > turn.number);
-  return isOvertaken ? 'its conversation has continued without it' : undefined;
 }

@@ -1,7 +1,7 @@
 // Words an open approval that a task's state does not show: that of a running handler, or of a descendant.
 
 import { shellQuote } from '../../../base/shell-quote.js';
-import type { ApprovalQuestion } from '../../approvals/contract.js';
+import type { ApprovalQuestion } from '../approvals/contract.js';
 import { APPROVAL } from './reserved-keys.js';
 import { commandText, inFull, type WhySnapshot } from './why-snapshot.js';
 

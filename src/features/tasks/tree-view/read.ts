@@ -1,7 +1,8 @@
 // Reads the tree of a task, for `client.tree()`, `muster task tree` and the HTTP API.
+
+import type { CoreReader } from '../../../core/stores.js';
 import type { Amounts } from '../../budgets/contract.js';
 import { addAmounts } from '../../costs/rules.js';
-import type { StoreReader } from '../../stores.js';
 import type { TaskStore } from '../store.js';
 import type { TreeCursor, TreeTask } from '../store-types.js';
 import { findRoot } from '../views/list.js';
@@ -16,7 +17,7 @@ const MAX_ERRORS = 50;
 
 /** The whole tree that contains this task or run, or undefined if there is none. The read is not atomic. */
 export async function readTaskTree(
-  stores: Pick<StoreReader, 'tasks' | 'costs' | 'now'>,
+  stores: Pick<CoreReader, 'tasks' | 'costs' | 'now'>,
   given: string,
   { fold }: { readonly fold: boolean },
 ): Promise<TaskTree | undefined> {

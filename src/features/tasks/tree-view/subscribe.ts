@@ -3,8 +3,8 @@ import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { type Subscribed, subscribe, type TopicEvent, type TopicHandler } from '../../events/topics.js';
-import type { Instance } from '../../instance.js';
 import { TreeFilter } from './event-filter.js';
 
 /** While Redis is unavailable, events wait in memory. Like the subscription's queue, the buffer drops the oldest. */
@@ -12,7 +12,7 @@ const MAX_WAITING = 100_000;
 const BATCH = 1000;
 
 export async function subscribeToTree(
-  instance: Instance,
+  instance: CoreInstance,
   pattern: string,
   handler: TopicHandler,
   { root, durable }: { readonly root: string; readonly durable?: string | undefined },

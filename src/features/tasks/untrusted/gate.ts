@@ -1,6 +1,6 @@
 // Decides whether a handler may run an untrusted task. This happens after the claim, so the decision does not depend on
 // which agents were registered when the task was submitted.
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { failedWith } from '../attempts/settle.js';
 import type { TaskMessage } from '../contract.js';
 import { LeaseLost, UntrustedRefused } from '../errors.js';
@@ -28,7 +28,7 @@ const BACK_TO_GATE = { kind: 'suspended', for: [], afterMs: 0 } as const satisfi
  * person refused it. Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE.
  */
 export async function admitUntrusted(
-  instance: Instance,
+  instance: CoreInstance,
   attempt: GuardedAttempt,
   mark: Untrusted,
 ): Promise<AttemptEnd | 'cancelled' | undefined> {
@@ -49,20 +49,20 @@ export async function admitUntrusted(
 }
 
 /** The chain with the capability of each task that is still stored, since most ids mean nothing to an approver. */
-async function namedChain({ ports }: Instance, mark: Untrusted): Promise<string> {
+async function namedChain({ ports }: CoreInstance, mark: Untrusted): Promise<string> {
   const tasks = await ports.tasks.findTreeTasks(mark.via ?? []);
   return chainText({ ...mark, via: mark.via?.map((id) => tasks.find((task) => task.id === id)?.capability ?? id) });
 }
 
 /** The end of a running attempt whose task has become untrusted, or undefined if its handler may continue. */
-export async function interruptUntrusted(instance: Instance, attempt: GuardedAttempt, mark: Untrusted) {
+export async function interruptUntrusted(instance: CoreInstance, attempt: GuardedAttempt, mark: Untrusted) {
   if ((await obstacleTo(instance, attempt, mark)) === undefined) return undefined;
   return { ...BACK_TO_GATE, keepsLocks: await isBegunWorkflow(instance, attempt.id) };
 }
 
 /** The guard that applies, or the refusal of a person, which outlasts the guard. */
 async function obstacleTo(
-  instance: Instance,
+  instance: CoreInstance,
   attempt: GuardedAttempt,
   mark: Untrusted,
 ): Promise<UntrustedGuard | StoredAnswer | undefined> {
@@ -82,18 +82,18 @@ async function obstacleTo(
   return (await isCompensation(instance, attempt)) ? undefined : guard;
 }
 
-async function guardOfAttempt(instance: Instance, { agent, message }: GuardedAttempt) {
+async function guardOfAttempt(instance: CoreInstance, { agent, message }: GuardedAttempt) {
   const own = typeof agent === 'string' ? await instance.ports.agents.find(agent) : agent;
   return findGuard(instance, message.capability, own);
 }
 
 /** Compensation undoes steps that were allowed to run. Any input may claim to be one, so the history must confirm it. */
-async function isCompensation({ ports }: Instance, { id, message }: GuardedAttempt): Promise<boolean> {
+async function isCompensation({ ports }: CoreInstance, { id, message }: GuardedAttempt): Promise<boolean> {
   const workflow = undoneBy(message.parameters);
   return workflow !== undefined && (await ports.workflows.find(workflow))?.undo === id;
 }
 
-async function isBegunWorkflow({ ports }: Instance, id: string): Promise<boolean> {
+async function isBegunWorkflow({ ports }: CoreInstance, id: string): Promise<boolean> {
   const history = await ports.workflows.find(id);
   return history !== undefined && history.token > 0 && history.isHidden !== true;
 }

@@ -1,5 +1,5 @@
 // Finds the guard of a capability in the registry.
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { UntrustedGuard } from './contract.js';
 import { guardOf, type Offering } from './rules.js';
 
@@ -8,7 +8,7 @@ import { guardOf, type Offering } from './rules.js';
  * those that have just stopped. An agent that has returned counts with its new declaration.
  */
 export async function findGuard(
-  instance: Instance,
+  instance: CoreInstance,
   name: string,
   own?: Offering | undefined,
 ): Promise<UntrustedGuard | undefined> {

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { name, runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { givenApproval } from '../../autonomy/risk/contract.js';
 import { cost } from '../../costs/contract.js';
 import { lastLogLines } from '../../output/logs/contract.js';
+import { givenApproval } from '../approvals/contract.js';
 import { pastAttempt, run, TASK_REASONS, task, taskPath, taskState } from '../contract.js';
 
 export const shownTask = gives(

@@ -3,7 +3,7 @@
 import type { Bus } from '../../../base/bus/port.js';
 import { taskQueue } from '../../../base/bus/topology.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
-import type { Instance } from '../../instance.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { LimitBacklog } from '../../limits/store.js';
 import type { PauseRecord } from '../../registry/contract.js';
 import type { Pause } from '../../registry/store.js';
@@ -34,7 +34,7 @@ export interface QueueRow {
  * The queues of all capabilities that are registered, paused or have waiting tasks, sorted by name. `max` limits how
  * many ready tasks are counted.
  */
-export async function queues(instance: Instance, max?: number): Promise<readonly QueueRow[]> {
+export async function queues(instance: CoreInstance, max?: number): Promise<readonly QueueRow[]> {
   const { tasks, agents, limits, bus } = instance.ports;
   const [records, paused, ready, backlog] = await Promise.all([
     agents.all(),
@@ -98,7 +98,7 @@ function classesOf(
  * agents that join later. Resolves to the number of agents that offer it.
  */
 export async function setPaused(
-  instance: Instance,
+  instance: CoreInstance,
   capability: string,
   paused: boolean,
   why: { readonly by?: string; readonly reason?: string } = {},

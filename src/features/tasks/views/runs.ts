@@ -1,5 +1,5 @@
 // Lists runs and summarizes their tasks.
-import type { StoreReader } from '../../stores.js';
+import type { CoreReader } from '../../../core/stores.js';
 import { isFinal, type TaskState } from '../contract.js';
 import { TaskNotFound } from '../errors.js';
 import type { RunCursor, RunFilter, TaskCount } from '../store-types.js';
@@ -9,7 +9,7 @@ const MAX_CAPABILITIES = 500;
 
 /** Newest first. `from` is the previous page's `next`. */
 export async function listRuns(
-  { tasks, now }: Pick<StoreReader, 'tasks' | 'now'>,
+  { tasks, now }: Pick<CoreReader, 'tasks' | 'now'>,
   filter: RunFilter,
   from?: RunCursor,
 ): Promise<{ readonly items: ListedRun[]; readonly next?: RunCursor }> {
@@ -23,7 +23,7 @@ export async function listRuns(
 }
 
 /** Throws TASK_NOT_FOUND. */
-export async function summarize({ tasks }: Pick<StoreReader, 'tasks'>, id: string): Promise<RunSummary> {
+export async function summarize({ tasks }: Pick<CoreReader, 'tasks'>, id: string): Promise<RunSummary> {
   const [run, counts] = await Promise.all([tasks.findRun(id), tasks.countTasks(id)]);
   if (run === undefined) throw TaskNotFound(id);
   return { run, ...summaryOf(counts) };

@@ -1,5 +1,5 @@
 // Reads the waterfall of a run: how long each of its tasks waited and ran.
-import type { StoreReader } from '../../stores.js';
+import type { CoreReader } from '../../../core/stores.js';
 import { TaskNotFound } from '../errors.js';
 import { readTooEarly, waterfall } from '../rules/waterfall.js';
 import type { PageFilter, TaskCursor } from '../store-types.js';
@@ -10,7 +10,7 @@ export const MAX_ROWS = 5000;
 
 /** Throws TASK_NOT_FOUND. */
 export async function readWaterfall(
-  { tasks, now }: Pick<StoreReader, 'tasks' | 'now'>,
+  { tasks, now }: Pick<CoreReader, 'tasks' | 'now'>,
   filter: PageFilter & { readonly run: string },
   from?: TaskCursor,
 ): Promise<{ readonly view: Waterfall; readonly next?: TaskCursor }> {

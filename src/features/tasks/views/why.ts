@@ -1,10 +1,10 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
 import { errorRecord } from '../../../base/errors/record.js';
+import type { CoreReader } from '../../../core/stores.js';
 import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import type { LockState } from '../../locks/store.js';
-import type { StoreReader } from '../../stores.js';
 import { approvalBelow } from '../approvals/below.js';
 import { questionsOf } from '../approvals/questions.js';
 import { markOver } from '../cancellation/members.js';
@@ -29,7 +29,7 @@ const MAX_RELATIVES = 100;
 const MAX_HOPS = 1000;
 
 /** Explains a task's state. Given a run id, explains the task that is delaying the run. */
-export async function explain(stores: StoreReader, id: string): Promise<Why> {
+export async function explain(stores: CoreReader, id: string): Promise<Why> {
   const run = await stores.tasks.findRun(id.split('.', 1)[0]!);
   const task = run?.status === 'open' ? undefined : await findOrSurvivor(stores.tasks, id);
   if (task === undefined && run !== undefined && run.status !== 'open' && !id.includes('.')) {
@@ -71,13 +71,13 @@ function findBlocker(tasks: readonly Task[]): Task | undefined {
 
 type Fleet = Pick<WhySnapshot, 'nowMs' | 'agents' | 'managers' | 'leaseMs' | 'heartbeatMs'>;
 
-async function readFleet({ agents, config, now }: StoreReader): Promise<Fleet> {
+async function readFleet({ agents, config, now }: CoreReader): Promise<Fleet> {
   const [nowMs, records, managers] = await Promise.all([now(), agents.all(), agents.managers()]);
   const { MUSTER_LEASE_MS: leaseMs, MUSTER_HEARTBEAT_MS: heartbeatMs } = config;
   return { nowMs, agents: records, managers: managers.length, leaseMs, heartbeatMs };
 }
 
-async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<WhySnapshot> {
+async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<WhySnapshot> {
   const waiting = task.status === 'ready' || task.status === 'dispatched';
   const [fleet, paused, breaker, ahead, broker, dependencies, origin, limited, locks, rule, question] =
     await Promise.all([
@@ -122,7 +122,7 @@ async function snapshotOf(stores: StoreReader, id: string, task: Task): Promise<
 
 /** The task is explained even while PostgreSQL is unavailable. A replay checks for itself. */
 async function supersededOf(
-  stores: StoreReader,
+  stores: CoreReader,
   task: Task,
 ): Promise<Pick<WhySnapshot, 'superseded' | 'awaitsSuperseded'>> {
   if (task.status !== 'dead' || task.retired_by !== undefined) return {};
@@ -135,7 +135,7 @@ async function supersededOf(
   }
 }
 
-async function openApprovalOf({ tasks }: StoreReader, task: Task, now: number): Promise<WhySnapshot['openApproval']> {
+async function openApprovalOf({ tasks }: CoreReader, task: Task, now: number): Promise<WhySnapshot['openApproval']> {
   if (task.attempt === 0 || isFinal(task.status)) return undefined;
   const isSuspendedForOwn = task.waiting_for.some((target) => target.startsWith(APPROVAL));
   const [own] = isSuspendedForOwn ? [] : await questionsOf(tasks, task, now);
@@ -143,7 +143,7 @@ async function openApprovalOf({ tasks }: StoreReader, task: Task, now: number): 
 }
 
 /** The task in which a nested failure began, unless it has been replayed since. */
-async function quotedOrigin({ tasks }: StoreReader, { status, error }: Task): Promise<Relative | undefined> {
+async function quotedOrigin({ tasks }: CoreReader, { status, error }: Task): Promise<Relative | undefined> {
   const failure = status === 'dead' ? quotedFailure(error?.message ?? '') : undefined;
   const origin = failure && (await tasks.find(failure.task));
   if (failure === undefined || origin?.error === undefined) return undefined;
@@ -152,7 +152,7 @@ async function quotedOrigin({ tasks }: StoreReader, { status, error }: Task): Pr
 }
 
 async function budgetQuestionOf(
-  { budgets }: StoreReader,
+  { budgets }: CoreReader,
   task: Task,
   dependencies: readonly Relative[],
 ): Promise<Partial<WhySnapshot>> {
@@ -165,21 +165,21 @@ async function budgetQuestionOf(
   return budget?.asker === undefined ? {} : { budgetAsker: budget.asker, question: budget.offers.at(-1)?.question };
 }
 
-async function orderOf({ tasks }: StoreReader, { id, order_key }: Task): Promise<WhySnapshot['order']> {
+async function orderOf({ tasks }: CoreReader, { id, order_key }: Task): Promise<WhySnapshot['order']> {
   const place = await tasks.placeInOrder(id, order_key!);
   const head = place === undefined || place.ahead === 0 ? undefined : await tasks.find(place.head);
   return head && { head: relative(head), ahead: place!.ahead };
 }
 
 /** The handler's question for the approver. */
-async function questionOf({ tasks }: StoreReader, id: string, task: Task): Promise<string | undefined> {
+async function questionOf({ tasks }: CoreReader, id: string, task: Task): Promise<string | undefined> {
   const approval = task.waiting_for.find((target) => target.startsWith(`${APPROVAL}:`));
   if (task.status !== 'suspended' || approval === undefined) return undefined;
   return tasks.question(id, approval.slice(APPROVAL.length + 1));
 }
 
 /** The open breaker of the task's capability, or else that of its tenant. */
-async function breakerOf({ breakers }: StoreReader, task: Task): Promise<WhySnapshot['breaker']> {
+async function breakerOf({ breakers }: CoreReader, task: Task): Promise<WhySnapshot['breaker']> {
   const { id, capability, tenant, parameters } = task;
   if (isCompensation(id, parameters)) return undefined;
   const all = await breakers.list();
@@ -190,25 +190,25 @@ async function breakerOf({ breakers }: StoreReader, task: Task): Promise<WhySnap
 }
 
 /** The limit at which the task waits and its position there, or undefined if it waits at none. */
-async function limitOf({ limits }: StoreReader, task: Task): Promise<WhySnapshot['limited']> {
+async function limitOf({ limits }: CoreReader, task: Task): Promise<WhySnapshot['limited']> {
   const place = task.limits === undefined ? undefined : await limits.place(task.id);
   const seen = place && (await limits.find(place.limit));
   return seen && { seen, place: place! };
 }
 
 /** The task's locks that are currently held. */
-async function locksOf({ locks }: StoreReader, task: Task): Promise<readonly LockState[]> {
+async function locksOf({ locks }: CoreReader, task: Task): Promise<readonly LockState[]> {
   const found = await Promise.all((task.locks ?? []).map((lock) => locks.find(lock)));
   return found.filter((state) => state !== undefined && state.holders.length > 0) as LockState[];
 }
 
-async function aheadOf({ tasks }: StoreReader, task: Task): Promise<WhySnapshot['ahead']> {
+async function aheadOf({ tasks }: CoreReader, task: Task): Promise<WhySnapshot['ahead']> {
   const ready = await tasks.readyTasks(MAX_AHEAD);
   return { byClass: countAhead(ready, task.id), atLeast: ready.length >= MAX_AHEAD };
 }
 
 /** The dependencies that the task waits for, or waited for; completed ones last. */
-async function dependenciesOf(stores: StoreReader, task: Task): Promise<Relative[]> {
+async function dependenciesOf(stores: CoreReader, task: Task): Promise<Relative[]> {
   const keys = task.waiting_for.filter((key) => !key.startsWith('#'));
   const wanted = keys.length > 0 ? keys : isFinal(task.status) ? task.after.map((edge) => edge.task) : [];
   const found = task.status === 'suspended' ? await loadAll(stores, wanted) : await load(stores, task.run, wanted);
@@ -216,7 +216,7 @@ async function dependenciesOf(stores: StoreReader, task: Task): Promise<Relative
 }
 
 /** Follows failed dependencies back to the task that failed first. */
-async function firstFailure(stores: StoreReader, task: Task): Promise<Relative | undefined> {
+async function firstFailure(stores: CoreReader, task: Task): Promise<Relative | undefined> {
   let at = task;
   for (let hop = 0; hop < MAX_HOPS; hop++) {
     const failed = (
@@ -233,13 +233,13 @@ async function firstFailure(stores: StoreReader, task: Task): Promise<Relative |
   return at.id === task.id ? undefined : relative(at);
 }
 
-const load = (stores: StoreReader, run: string, keys: readonly string[]): Promise<Task[]> =>
+const load = (stores: CoreReader, run: string, keys: readonly string[]): Promise<Task[]> =>
   loadAll(
     stores,
     keys.map((key) => `${run}.${key}`),
   );
 
-async function loadAll({ tasks }: StoreReader, ids: readonly string[]): Promise<Task[]> {
+async function loadAll({ tasks }: CoreReader, ids: readonly string[]): Promise<Task[]> {
   const found = await Promise.all(ids.slice(0, MAX_RELATIVES).map((id) => tasks.find(id)));
   return found.filter((task) => task !== undefined);
 }

@@ -1,9 +1,10 @@
 // Decides what belongs to a tenant. Most records name their tenant. Some events, and some records of release 0.2, name
 // only a task, a session, a thread or a vote, and are attributed through that.
 import { TASK_ID_PATTERN } from '../../../base/names.js';
+import { NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
 import { tenantOf } from '../../breakers/contract.js';
 import type { JournalEntry } from '../../journal/store.js';
-import { NOTIFY_CAPABILITY, type NotifiedItem, sealedNotification } from '../../notifications/contract.js';
+import { type NotifiedItem, sealedNotification } from '../../notifications/contract.js';
 import type { TaskStore } from '../../tasks/store.js';
 import type { Conversation, Fields, TenantData } from './store.js';
 

@@ -3,11 +3,11 @@ import { feedQueue } from '../../../base/bus/topology.js';
 import { TimedOut } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { sleep } from '../../../base/time/clock.js';
+import { NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
 import { tenantOf } from '../../breakers/contract.js';
 import { FeedCollector } from '../../events/collector.js';
 import type { Instance } from '../../instance.js';
 import { isDecision } from '../../journal/decisions.js';
-import { NOTIFY_CAPABILITY } from '../../notifications/contract.js';
 import type { Conversation, Fields } from './store.js';
 import { selected, type Visit } from './visit.js';
 

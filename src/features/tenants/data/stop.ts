@@ -1,8 +1,9 @@
 // The first stages of a walk: everything that would create further data of the tenant.
 
 import { errorRecord } from '../../../base/errors/record.js';
+import { NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
 import { ApiKeys } from '../../access/api-keys.js';
-import { NOTIFY_CAPABILITY, type Notification, sealedNotification } from '../../notifications/contract.js';
+import { type Notification, sealedNotification } from '../../notifications/contract.js';
 import { submitNotification } from '../../notifications/submit.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';

@@ -1,6 +1,7 @@
 // Contract tests for every RiskStore, in memory and on Redis.
-import type { GivenApproval, RiskRule } from '../../../../src/features/autonomy/risk/contract.js';
+import type { RiskRule } from '../../../../src/features/autonomy/risk/contract.js';
 import type { RiskStore } from '../../../../src/features/autonomy/risk/store.js';
+import type { GivenApproval } from '../../../../src/features/tasks/approvals/contract.js';
 
 export interface RiskWorld {
   readonly store: RiskStore;

@@ -1,9 +1,9 @@
 // The names of tasks in paths and errors.
 import fc from 'fast-check';
-import { failureOfOutcome } from '../../../../src/client/typed.js';
 import { normalizeMessage } from '../../../../src/features/dead-letters/rules/fingerprint.js';
 import { shorten } from '../../../../src/features/tasks/rules/why-snapshot.js';
 import { joinPath, OMITTED, ownName } from '../../../../src/features/tasks/tree-view/names.js';
+import { failureOfOutcome } from '../../../../src/features/tasks/typed.js';
 import { anyText } from '../../../support/any-text.js';
 
 const id = `key-${'3f'.repeat(20)}`;

@@ -17,7 +17,7 @@ import type {
 import { exchangeName, ladderEntrance, plainKey } from '../../../../base/bus/topology.js';
 import type { MusterError } from '../../../../base/errors/muster-error.js';
 import { type Clock, sleep } from '../../../../base/time/clock.js';
-import type { Emitter } from '../../../emitter.js';
+import type { Emitter } from '../../../../core/emitter.js';
 import { PackBuffer } from './buffer.js';
 import { deliveriesOf, type Republish, type Settling } from './delivery.js';
 import { PACK_TASKS, unpack } from './message.js';

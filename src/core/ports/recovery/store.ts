@@ -1,11 +1,11 @@
 // The interfaces of the recovery, of the partition of Redis that it works on, and of the installation's database.
 
-import type { ErrorRecord } from '../../base/errors/record.js';
-import type { Postgres } from '../../base/postgres/client.js';
-import type { Cancel } from '../../base/time/clock.js';
-import type { Instance } from '../instance.js';
-import type { TaskOutcome, TaskState } from '../tasks/contract.js';
-import type { ValueRef } from '../values/contract.js';
+import type { ErrorRecord } from '../../../base/errors/record.js';
+import type { Postgres } from '../../../base/postgres/client.js';
+import type { Cancel } from '../../../base/time/clock.js';
+import type { TaskOutcome, TaskState } from '../../../features/tasks/contract.js';
+import type { ValueRef } from '../../../features/values/contract.js';
+import type { CoreInstance } from '../../instance.js';
 import type { RecoveryState } from './contract.js';
 
 /** How far a task has come according to Redis. */
@@ -94,9 +94,9 @@ export interface Database {
 
 export interface Recovery {
   /** Lets passes use the services of an instance. */
-  attach(instance: Instance): Cancel;
+  attach(instance: CoreInstance): Cancel;
   /** For managers: checks for a loss, and continues its recovery in the background until `signal` aborts. */
-  lead(manager: Instance, signal: AbortSignal): Promise<void>;
+  lead(manager: CoreInstance, signal: AbortSignal): Promise<void>;
   /** Waits until Redis has the configuration. Rejects with STORE_UNAVAILABLE. */
   configured(): Promise<RecoveryState>;
   /** Resolves once Redis has what PostgreSQL knows about these ids. Rejects with STORE_UNAVAILABLE. */

@@ -1,9 +1,9 @@
 // Schemas of handoffs, in which an agent transfers a running task to another capability or agent.
 
 import { z } from 'zod';
-import { json } from '../../base/json/value.js';
-import { agentName, identity, name, RUN_PATTERN, show, TASK_ID_PATTERN, taskId } from '../../base/names.js';
-import { untrusted } from '../tasks/untrusted/contract.js';
+import { json } from '../../../base/json/value.js';
+import { agentName, identity, name, RUN_PATTERN, show, TASK_ID_PATTERN, taskId } from '../../../base/names.js';
+import { untrusted } from '../../../features/tasks/untrusted/contract.js';
 
 export const MAX_REASON = 2000;
 const HANDOFF_ID = /^(.+):(\d{1,9})$/;

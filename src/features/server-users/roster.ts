@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentName, name } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
+import { isOfPool } from '../access/identity.js';
 import type { AgentRecord } from '../registry/contract.js';
-import { isOfPool } from './identity.js';
 
 /**
  * manager: full access to the installation; also for the HTTP API, which claims tasks for agents. operator: the CLI.

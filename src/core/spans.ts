@@ -17,7 +17,7 @@ import {
   withSpan,
 } from '../base/telemetry/tracing.js';
 import type { Random } from '../base/time/clock.js';
-import type { EventName, EventRecord } from './catalog.js';
+import type { EmittedName, EmittedRecord } from './catalog.js';
 
 /** The data of a task that spans need; a ReadyTask of the store has it. */
 export interface TracedTask {
@@ -191,13 +191,13 @@ export function serveSpan<T>(
 }
 
 /** The events that traceEvents() currently needs. */
-export const tracedEvents = (event: EventName): boolean => event.startsWith('task.') && isRecording();
+export const tracedEvents = (event: EmittedName): boolean => event.startsWith('task.') && isRecording();
 
 /**
  * A listener for `Emitter.on`: adds the state changes of tasks as events to the active span. A failed attempt marks its
  * span as failed; tasks that die because of another's failure do not.
  */
-export function traceEvents(record: EventRecord): void {
+export function traceEvents(record: EmittedRecord): void {
   const attributes: Attributes = {};
   for (const [name, value] of Object.entries(record)) {
     if (name === 'event' || name === 'at' || name === 'source') continue;

@@ -1,9 +1,9 @@
 // Compares the broker's users with the desired state and lists the changes, which can be previewed before they are
 // applied. Idempotent.
 
+import { isAgentUser, isPoolUser } from '../access/identity.js';
 import type { BrokerUser } from './broker-users.js';
 import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type RabbitHash } from './definitions.js';
-import { isAgentUser, isPoolUser } from './identity.js';
 import type { Management } from './management.js';
 
 export interface Change {

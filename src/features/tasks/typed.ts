@@ -1,13 +1,13 @@
 // Converts a caller's inputs and results according to a capability's schemas, since values are sent as JSON.
 import type { z } from 'zod';
-import { dateRestorer } from '../base/json/dates.js';
-import { checkJson } from '../base/json/encode.js';
-import { isJson } from '../base/json/loss.js';
-import { validate } from '../base/validation/validate.js';
-import type { TaskHandle } from '../features/tasks/client.js';
-import type { TaskOutcome } from '../features/tasks/contract.js';
-import { TaskCancelled, TaskDead } from '../features/tasks/errors.js';
-import type { CapabilityContract } from './contract.js';
+import { dateRestorer } from '../../base/json/dates.js';
+import { checkJson } from '../../base/json/encode.js';
+import { isJson } from '../../base/json/loss.js';
+import { validate } from '../../base/validation/validate.js';
+import type { CapabilityContract } from './capability-contract.js';
+import type { TaskHandle } from './client.js';
+import type { TaskOutcome } from './contract.js';
+import { TaskCancelled, TaskDead } from './errors.js';
 
 /** A capability, or an object with its name only. */
 type Named = { readonly name: string; readonly options?: CapabilityContract<unknown, unknown>['options'] };

@@ -3,7 +3,7 @@
 
 import { redactLabels, redactText } from '../base/telemetry/redact.js';
 import { type Cancel, type Clock, isoTime } from '../base/time/clock.js';
-import type { EventName, EventRecord, MusterEvents } from './catalog.js';
+import type { EmittedEvents, EmittedName, EmittedRecord } from './catalog.js';
 
 /** The fields of events that hold free text, which may contain secrets. So may `labels`. */
 const TEXT_FIELDS = ['error', 'problem', 'note', 'why', 'reason'] as const;
@@ -11,17 +11,17 @@ const TEXT_FIELDS = ['error', 'problem', 'note', 'why', 'reason'] as const;
 /** User data that accompanies an event only when it is published; see src/wire/events.ts. */
 export type EventContent = Readonly<Record<string, unknown>>;
 
-export type EventListener = (record: EventRecord, content?: EventContent) => void;
+export type EventListener = (record: EmittedRecord, content?: EventContent) => void;
 
 /** Decides by name and data whether a listener wants an event. */
-export type Wants = (event: EventName, data: MusterEvents[EventName]) => boolean;
+export type Wants = (event: EmittedName, data: EmittedEvents[EmittedName]) => boolean;
 
 export interface Emitter {
   /**
    * Calls every listener synchronously, in the order of their `on`. Never throws. Copies the data, so the caller may
    * reuse it.
    */
-  emit<N extends EventName>(event: N, data: MusterEvents[N], content?: EventContent): void;
+  emit<N extends EmittedName>(event: N, data: EmittedEvents[N], content?: EventContent): void;
   /**
    * Listens to every event from now on. A listener must return quickly, since it runs inside the emit. `wants` is
    * called before the event is built, and must be cheap: most events have no listener that wants them.
@@ -40,18 +40,18 @@ export function createEmitter(source: string, clock: Clock): Emitter {
   // Copy-on-write, so that an emit in progress keeps its list.
   let subscriptions: readonly Subscription[] = [];
 
-  function make<N extends EventName>(event: N, data: MusterEvents[N]): EventRecord {
+  function make<N extends EmittedName>(event: N, data: EmittedEvents[N]): EmittedRecord {
     const record: Record<string, unknown> = { event, at: isoTime(clock.now()), source, ...(data as object) };
     for (const field of TEXT_FIELDS) {
       const text = record[field];
       if (typeof text === 'string') record[field] = redactText(text);
     }
     if (record.labels !== undefined) record.labels = redactLabels(record.labels as Record<string, string>);
-    return record as unknown as EventRecord;
+    return record as unknown as EmittedRecord;
   }
 
-  function emit<N extends EventName>(event: N, data: MusterEvents[N], content?: EventContent): void {
-    let record: EventRecord | undefined;
+  function emit<N extends EmittedName>(event: N, data: EmittedEvents[N], content?: EventContent): void {
+    let record: EmittedRecord | undefined;
     for (const subscription of subscriptions) {
       if (subscription.wants !== undefined && !subscription.wants(event, data)) continue;
       record ??= make(event, data);

@@ -1,5 +1,5 @@
 // Errors of the archive.
-import { defineError } from '../../base/errors/muster-error.js';
+import { defineError } from '../../../base/errors/muster-error.js';
 
 /** With MUSTER_POSTGRES_URL, the stores handle this error themselves. */
 export const Archived = defineError(

@@ -1,5 +1,5 @@
 // Errors of a process that cannot rely on PostgreSQL, or on Redis agreeing with it.
-import { defineError } from '../../base/errors/muster-error.js';
+import { defineError } from '../../../base/errors/muster-error.js';
 
 export const Recovering = defineError(
   'STORE_UNAVAILABLE',

@@ -1,5 +1,5 @@
 // A client for the RabbitMQ management API, used to read and write users and permissions.
-import { ManagementFailed } from './errors.js';
+import { ManagementFailed } from '../access/errors.js';
 
 const TIMEOUT_MS = 15_000;
 

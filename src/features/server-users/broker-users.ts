@@ -11,7 +11,7 @@ import {
   type ExchangeKind,
   exchangeName,
 } from '../../base/bus/topology.js';
-import { agentUser, poolUser } from './identity.js';
+import { agentUser, poolUser } from '../access/identity.js';
 import { instancesOf, type Roster, type RosterAgent, type RosterUser } from './roster.js';
 
 export interface TopicRight {

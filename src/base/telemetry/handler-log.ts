@@ -2,11 +2,11 @@
 // Pino is loaded with the first line. A log call never throws, whatever its arguments are: it would fail the task that
 // made it.
 import { format, types } from 'node:util';
-import { errorMessage } from '../base/errors/record.js';
-import type { LogSink } from '../base/telemetry/log-sink.js';
-import { redact, redactText } from '../base/telemetry/redact.js';
-import { traceIdOf } from '../base/telemetry/tracing.js';
-import { both, stream } from './log.js';
+import { errorMessage } from '../errors/record.js';
+import type { LogSink } from './log-sink.js';
+import { both, stream } from './log-streams.js';
+import { redact, redactText } from './redact.js';
+import { traceIdOf } from './tracing.js';
 
 /** Fields that every line has. */
 const OWN = new Set(['time', 'level', 'msg']);

@@ -1,11 +1,11 @@
 // The caller's view of a capability: its name, and the schemas of its input and output.
 
 import type { z } from 'zod';
-import type { RetryPolicy } from '../base/async/retry.js';
-import type { BreakerLimits } from '../features/breakers/contract.js';
-import type { Exposure } from '../features/exposure/contract.js';
-import type { NamedLimit } from '../features/limits/uses.js';
-import type { UntrustedGuard } from '../features/tasks/untrusted/contract.js';
+import type { RetryPolicy } from '../../base/async/retry.js';
+import type { Exposure } from '../../core/ports/exposure/contract.js';
+import type { BreakerLimits } from '../breakers/contract.js';
+import type { NamedLimit } from '../limits/uses.js';
+import type { UntrustedGuard } from './untrusted/contract.js';
 
 export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType> {
   /** A zod schema for the handler's input, checked before every attempt. Default: any JSON. */

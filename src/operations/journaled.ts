@@ -1,6 +1,7 @@
 // Records operator actions in the journal, with the object's settings before and after.
-import type { Instance, Ports } from './instance.js';
-import { type Details, isStoreUnavailable, type JournalAction, recorded } from './journal/record.js';
+
+import type { Instance, Ports } from '../features/instance.js';
+import { type Details, isStoreUnavailable, type JournalAction, recorded } from '../features/journal/record.js';
 
 type Settings = Readonly<Record<string, unknown>>;
 

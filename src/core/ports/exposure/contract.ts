@@ -1,6 +1,6 @@
 // How a capability is offered to callers outside the fleet. The exposure is part of the capability's record.
 import { z } from 'zod';
-import { type Amounts, amounts } from '../budgets/contract.js';
+import { type Amounts, amounts } from '../../../features/budgets/contract.js';
 
 export const PROTOCOLS = ['a2a', 'mcp'] as const;
 export type Protocol = (typeof PROTOCOLS)[number];
@@ -36,3 +36,6 @@ export const PROTOCOL_LABEL = 'muster.protocol';
 
 /** In the metadata of the status message of a failed A2A task: whether a new task with the same input may succeed. */
 export const RETRYABLE_KEY = 'muster/retryable';
+
+/** Why askCaller() is refused. */
+export const NO_CALLER = 'This task was not started over A2A, so it has no caller to ask';

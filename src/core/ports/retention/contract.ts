@@ -4,7 +4,7 @@
 // that moment. A sweep checks the entries that are due. A review checks all of them, because the policy has changed, a
 // process has scheduled a check by its own setting, or an operator purges.
 import { z } from 'zod';
-import { gives } from '../../base/validation/named-schemas.js';
+import { gives } from '../../../base/validation/named-schemas.js';
 
 /** Makes a review delete what ended before a time, instead of applying the policy. */
 export interface Purge {

@@ -3,9 +3,9 @@
 import type { Redis } from 'ioredis';
 import { RedisAclRefused } from '../../base/errors/errors.js';
 import { storeError } from '../../base/redis/store-errors.js';
+import { isAgentUser, isPoolUser } from '../access/identity.js';
 import type { ApplyOptions } from './apply.js';
 import type { Passwords } from './definitions.js';
-import { isAgentUser, isPoolUser } from './identity.js';
 import { aclRules, type RedisUser } from './redis-users.js';
 
 export interface RedisChange {

@@ -1,8 +1,8 @@
 // Schemas of votes: the question, the voters and the decision. schemas/vote.json is generated from this file.
 
 import { z } from 'zod';
-import { identity, MAX_PARTICIPANTS, runId } from '../../base/names.js';
-import { untrusted } from '../tasks/untrusted/contract.js';
+import { identity, MAX_PARTICIPANTS, runId } from '../../../base/names.js';
+import { untrusted } from '../../../features/tasks/untrusted/contract.js';
 
 export const MAX_QUESTION = 4000;
 export const QUORUMS = ['majority', 'unanimous', 'threshold'] as const;
@@ -135,3 +135,21 @@ export const voteContract = {
     },
   ],
 };
+
+export interface VoteOptions {
+  /**
+   * The voters: agent ids, or the names of people and programs as they appear in the journal. At most 100, and fixed
+   * once the vote is open.
+   */
+  readonly voters: readonly string[];
+  /** How many voters must vote yes: 'majority' (default), 'unanimous' or 'threshold'. Abstentions are not counted. */
+  readonly quorum?: Quorum;
+  /**
+   * For the quorum 'threshold': the fraction of voters that must vote yes, with at most three decimals. Default: 0.7.
+   */
+  readonly threshold?: number;
+  /** The maximum time that the vote stays open. Default: 5 minutes. */
+  readonly timeoutMs?: number;
+  /** Opening a vote again with the same key returns the original vote. */
+  readonly idempotencyKey?: string;
+}

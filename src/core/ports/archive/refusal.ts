@@ -1,5 +1,5 @@
 // How a Redis store reports that a script has refused to change an archived tree (lua/marks.lua).
-import { MusterError } from '../../base/errors/muster-error.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
 import { Archived } from './errors.js';
 
 /** Returns the reply, unless it is such a refusal. */

@@ -1,0 +1,11 @@
+// The SDK client, as the runtime sees it. A handler receives the whole client, so its type is the one thing that the
+// runtime imports from outside the core.
+import type { Client } from '../../client/client.js';
+import type { CoreInstance } from '../instance.js';
+
+export type { Client };
+
+/** The part that the workflow engine uses. */
+export interface EngineClient extends Pick<Client, 'cancel' | 'handoffs' | 'identity' | 'locks' | 'marks' | 'submit'> {
+  readonly instance: CoreInstance;
+}

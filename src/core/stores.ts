@@ -1,0 +1,102 @@
+// The stores that the core uses. features/stores.ts adds those of the modules, and opens them all.
+
+import type { ExpiringStore } from '../base/expiring.js';
+import type { Config } from '../base/process/config.js';
+import type { MemoryUse } from '../base/redis/memory.js';
+import type { KeyStore, StreamTokenStore } from '../features/access/store.js';
+import type { BlobIndex, BlobStore } from '../features/blobs/store.js';
+import type { BreakerStore } from '../features/breakers/store.js';
+import type { BudgetStore } from '../features/budgets/store.js';
+import type { ChargeStore, CostStore } from '../features/costs/store.js';
+import type { ReplayStore } from '../features/dead-letters/replays/store.js';
+import type { DeadLetterStore } from '../features/dead-letters/store.js';
+import type { FormatStore } from '../features/formats/store.js';
+import type { Journal } from '../features/journal/store.js';
+import type { LimitStore } from '../features/limits/store.js';
+import type { LockStore } from '../features/locks/store.js';
+import type { MismatchStore } from '../features/mismatches/store.js';
+import type { OutputStore } from '../features/output/store.js';
+import type { PendingWork } from '../features/pending-work/indexes.js';
+import type { AgentStore } from '../features/registry/store.js';
+import type { ScheduleStore } from '../features/schedules/store.js';
+import type { TaskStore } from '../features/tasks/store.js';
+import type { Values } from '../features/values/values.js';
+import type { WorkflowStore } from '../features/workflows/store.js';
+import type { Turns } from './ports/modules.js';
+import type { Database, Recovery, RecoveryStore } from './ports/recovery/store.js';
+import type { RetentionStore } from './ports/retention/store.js';
+import type { TenantStore } from './ports/tenants/store.js';
+
+/** The partitions of an installation in a Redis Cluster. */
+export interface Partitioning {
+  /** The number of partitions that this process knows. */
+  readonly count: number;
+  /** The number of partitions that receive new runs: those that all agents and managers know. */
+  readonly used: number;
+  /** The agents and managers that do not know a partition. Default: the last one. */
+  unaware(partition?: number): Promise<readonly string[]>;
+  /** For managers: records which partitions all agents and managers now know. */
+  extend(): Promise<void>;
+}
+
+export interface CoreStores extends ModuleReads {
+  /** undefined: the installation has one partition. */
+  readonly partitions?: Partitioning;
+  /** Unset in memory. */
+  readonly database?: Database;
+  /** With PostgreSQL, in a process that changes tasks. */
+  readonly recovery?: Recovery;
+  /** With PostgreSQL, by partition. */
+  readonly recoveries?: readonly RecoveryStore[];
+  /** @internal Unset in memory, where polls cost nothing, and with partitions, which must fail independently. */
+  readonly pendingWork?: PendingWork | undefined;
+  readonly retention: RetentionStore;
+  readonly tasks: TaskStore;
+  readonly schedules: ScheduleStore;
+  readonly limits: LimitStore;
+  readonly agents: AgentStore;
+  /** The stored formats that the connected processes read. */
+  readonly formats: FormatStore;
+  readonly breakers: BreakerStore;
+  readonly locks: LockStore;
+  readonly letters: DeadLetterStore;
+  readonly replays: ReplayStore;
+  readonly journal: Journal;
+  readonly apiKeys: KeyStore;
+  readonly streamTokens: StreamTokenStore;
+  /** The `reply_to` of the requests that HTTP agents have claimed. */
+  readonly returnAddresses: ExpiringStore<string>;
+  readonly tenants: TenantStore;
+  readonly blobIndex: BlobIndex;
+  /** Set only in memory. Otherwise MUSTER_BLOBS or the index names the store. */
+  readonly blobStore?: BlobStore;
+  readonly workflows: WorkflowStore;
+  readonly mismatches: MismatchStore;
+  readonly budgets: BudgetStore;
+  readonly costs: CostStore;
+  /** Set only with PostgreSQL. */
+  readonly charges?: ChargeStore;
+  /** Chunks and log lines. */
+  readonly output: OutputStore;
+}
+
+/** What the core reads from the stores of modules. */
+interface ModuleReads {
+  /** With PostgreSQL: the archive of each partition. */
+  readonly archives?: readonly { holds(id: string): Promise<boolean> }[];
+  /** The risk below which the tasks of a capability are approved automatically. */
+  readonly risks: { rule(capability: string): Promise<{ readonly threshold: number } | undefined> };
+  readonly overviews: { memory(partition?: number): Promise<MemoryUse | undefined> };
+  readonly turns: Turns;
+}
+
+/** What an operation that only reads needs besides the stores. */
+export interface Reading {
+  readonly config: Config;
+  readonly values: Pick<Values, 'load' | 'maxBytes'>;
+  /** Ms since 1970 on the Redis clock, for comparison with stored times. */
+  now(): Promise<number>;
+  broker(): Promise<'ready' | 'blocked' | 'unreachable'>;
+}
+
+export interface CoreReader extends CoreStores, Reading {}
