@@ -1,6 +1,11 @@
-// docs/operations/guarantees.md lists the invariants and rules of the audit.
+// docs/operations/guarantees.md shows what the promise suite enforces, and the invariants and rules of the audit.
 import { INVARIANTS, RULES } from '../../src/features/audit/rules/invariants.js';
+import { promisedTable } from '../promises/report.js';
 import { generated, table } from '../support/generated.js';
+
+it('promises exactly what the promise suite enforces', () => {
+  generated('docs/operations/guarantees.md', 'promises', `${promisedTable()}\n`);
+});
 
 it('lists the invariant of every state', () => {
   const rows = Object.entries(INVARIANTS).map(([state, { requires }]) => [state, requires]);

@@ -1,7 +1,19 @@
 // The one list of the promises that Muster is known to break in this suite. Any other violation fails the suite, and so
 // does a witness that no longer shows its fault. When you fix a fault, delete its entry or narrow it.
-import type { Cells } from './result.js';
-import { WAY_NAMES } from './ways/index.js';
+import type { DisturbanceName } from './disturbances.js';
+import type { Symptom } from './judges/verdict.js';
+import { WAY_NAMES, type WayName } from './ways/index.js';
+
+/** These symptoms of these ways, in a trial with one of these disturbances. Default: in any trial. */
+export interface Cells {
+  readonly ways: readonly WayName[];
+  readonly under?: readonly DisturbanceName[];
+  readonly symptoms: readonly Symptom[];
+  readonly detail?: RegExp;
+}
+
+export const covers = ({ ways, under }: Cells, way: WayName, struck: readonly DisturbanceName[]): boolean =>
+  ways.includes(way) && (under?.some((name) => struck.includes(name)) ?? true);
 
 export interface KnownFault extends Cells {
   readonly description: string;

@@ -2,9 +2,9 @@
 import { DISTURBANCE_NAMES } from './disturbances.js';
 import { receiptsIn } from './judges/evidence.js';
 import { PROMISES, SYMPTOMS } from './judges/verdict.js';
-import { KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
+import { covers, KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
 import { CANNOT_COMBINE } from './plan.js';
-import { covers, type Result } from './result.js';
+import type { Result } from './result.js';
 import { WAY_NAMES, type WayName } from './ways/index.js';
 
 const FAULT_NAMES = Object.keys(KNOWN_FAULTS);
@@ -43,21 +43,49 @@ function cell(results: readonly Result[], promises: readonly string[] = PROMISES
 const columnOf = ({ plan: { disturbances } }: Result): string =>
   disturbances.length > 1 ? 'pairs' : (disturbances[0]?.name ?? 'none');
 
-export function summary(results: readonly Result[]): string {
-  const of = (way: WayName) => results.filter(({ plan }) => plan.way === way);
-  const ways = WAY_NAMES.filter((way) => of(way).length > 0);
+const resultsOf = (results: readonly Result[], way: WayName) => results.filter(({ plan }) => plan.way === way);
+const waysIn = (results: readonly Result[]) => WAY_NAMES.filter((way) => resultsOf(results, way).length > 0);
+
+function byDisturbance(results: readonly Result[]): string {
   const columns = ['none', ...DISTURBANCE_NAMES, 'pairs'];
-  const byDisturbance = (way: WayName) =>
-    columns.map((column) => cell(of(way).filter((result) => columnOf(result) === column)));
-  return [
-    table([['Way', ...columns], ...ways.map((way) => [way, ...byDisturbance(way)])]),
-    table([['Way', ...PROMISES], ...ways.map((way) => [way, ...PROMISES.map((promise) => cell(of(way), [promise]))])]),
-    'Known faults:',
-    FAULT_NAMES.map((name, i) => `${i + 1}. ${name}: ${KNOWN_FAULTS[name]!.description}`).join('\n') || 'None.',
-    'Not promised, or not applicable:',
-    [...NOT_PROMISED.map(({ reason }, i) => `- (${letter(i)}) ${reason}`), `- ${CANNOT_COMBINE}`].join('\n'),
-  ].join('\n\n');
+  const rows = waysIn(results).map((way) => [
+    way,
+    ...columns.map((column) => cell(resultsOf(results, way).filter((result) => columnOf(result) === column))),
+  ]);
+  return table([['Way', ...columns], ...rows]);
 }
+
+function byPromise(results: readonly Result[]): string {
+  const rows = waysIn(results).map((way) => [
+    way,
+    ...PROMISES.map((promise) => cell(resultsOf(results, way), [promise])),
+  ]);
+  const notes = [
+    ...FAULT_NAMES.map((name, i) => `- Known fault ${i + 1}, ${name}: ${KNOWN_FAULTS[name]!.description}`),
+    ...NOT_PROMISED.map(({ reason }, i) => `- (${letter(i)}) ${reason}`),
+  ];
+  return `${table([['Way', ...PROMISES], ...rows])}\n\n${notes.join('\n')}`;
+}
+
+export const summary = (results: readonly Result[]): string =>
+  [byDisturbance(results), CANNOT_COMBINE, byPromise(results)].join('\n\n');
+
+/** The worst result that passes: every disturbance strikes, and every known fault occurs. */
+function worstPassing(way: WayName): Result {
+  const violations = Object.entries(KNOWN_FAULTS)
+    .filter(([, { ways }]) => ways.includes(way))
+    .flatMap(([name, { symptoms }]) => symptoms.map((symptom) => ({ symptom, detail: '', faults: [name] })));
+  return {
+    plan: { way, disturbances: [], seed: 1 },
+    evidence: [],
+    struck: DISTURBANCE_NAMES,
+    violations,
+    failures: [],
+  };
+}
+
+/** The table of docs/operations/guarantees.md. A trial that is worse than its cell fails the suite. */
+export const promisedTable = (): string => byPromise(WAY_NAMES.map(worstPassing));
 
 export function story({ evidence, violations }: Result): string {
   const lines = evidence.map(({ kind, ...fields }) => {

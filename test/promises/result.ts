@@ -1,20 +1,11 @@
 // Runs a plan, and sorts its violations into known faults, what is not promised, and failures of the suite.
 import { type DisturbanceName, TARGETED } from './disturbances.js';
 import type { Evidence } from './judges/evidence.js';
-import { judge, type Symptom, type Violation } from './judges/verdict.js';
-import { KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
+import { judge, type Violation } from './judges/verdict.js';
+import { type Cells, covers, KNOWN_FAULTS, NOT_PROMISED } from './known-faults.js';
 import { type Plan, parsePlan, planText } from './plan.js';
 import { TARGET } from './timeline.js';
 import { Trial } from './trial.js';
-import type { WayName } from './ways/index.js';
-
-/** These symptoms of these ways, in a trial with one of these disturbances. Default: in any trial. */
-export interface Cells {
-  readonly ways: readonly WayName[];
-  readonly under?: readonly DisturbanceName[];
-  readonly symptoms: readonly Symptom[];
-  readonly detail?: RegExp;
-}
 
 export interface Result {
   readonly plan: Plan;
@@ -25,9 +16,6 @@ export interface Result {
   /** Empty if the trial ended as known-faults.ts expects. */
   readonly failures: readonly string[];
 }
-
-export const covers = ({ ways, under }: Cells, way: WayName, struck: readonly DisturbanceName[]): boolean =>
-  ways.includes(way) && (under?.some((name) => struck.includes(name)) ?? true);
 
 export const witnesses = (): Plan[] =>
   [...new Set(Object.values(KNOWN_FAULTS).flatMap(({ witness, isRace }) => (isRace ? [] : witness)))].map(parsePlan);
