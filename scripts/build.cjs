@@ -56,6 +56,7 @@ exports.luaText = luaText;
 const TEXTS = {
 ${texts.join('')}};
 function luaText(path) {
+  if (!Object.hasOwn(TEXTS, path)) throw new Error('The build has no Lua file ' + path);
   return TEXTS[path];
 }
 `;

@@ -1,6 +1,5 @@
 // Loads Lua scripts from the .lua files beside their store, and runs them by digest (EVALSHA).
 import { createHash } from 'node:crypto';
-import { posix } from 'node:path';
 import type { Redis } from 'ioredis';
 import { luaText } from './lua.js';
 import { slotKey } from './slot.js';
@@ -30,6 +29,7 @@ export interface LuaModule {
   /** Paths relative to src/, without the extension. */
   readonly files: readonly string[];
 }
+/** A string is a file in the script's own folder or, if it has a slash, a path relative to src/. */
 type Shared = readonly (string | LuaModule)[];
 
 /**
@@ -53,7 +53,7 @@ export function loadReader(folder: string, name: string, shared: Shared = []): S
 
 function scriptOf(folder: string, name: string, shared: Shared, first = '', shebang?: string): Script {
   const textOf = (part: string | LuaModule): string => {
-    if (typeof part === 'string') return luaText(posix.join(folder, part));
+    if (typeof part === 'string') return luaText(part.includes('/') ? part : `${folder}/${part}`);
     return `function ${part.loads}()\n${part.files.map(luaText).join('\n')}\nend`;
   };
   // Built when the script is first run.

@@ -18,11 +18,11 @@ import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSub
 import { walkAll } from './walk.js';
 
 const snapshot = loadScript('features/audit', 'snapshot', [
-  '../tasks/redis/lua/common',
-  '../tasks/redis/lua/run-indexes',
+  'features/tasks/redis/lua/common',
+  'features/tasks/redis/lua/run-indexes',
   ...LIMITS_AND_LOCKS,
 ]);
-const edges = loadScript('features/audit', 'edges', ['../tasks/redis/lua/common']);
+const edges = loadScript('features/audit', 'edges', ['features/tasks/redis/lua/common']);
 
 /** Tasks per script call. Redis needs a few ms for a batch. */
 const BATCH = 100;

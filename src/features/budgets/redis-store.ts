@@ -22,11 +22,15 @@ import type {
 } from './store.js';
 import { chargeIdOfTenant, ofTenant, tenantBudget, tenantOfBudget } from './tenant.js';
 
-const ARCHIVE_MARKS = '../archive/lua/marks';
-const COMMON = [ARCHIVE_MARKS, '../ledger/outbox', 'budget-common'];
+const ARCHIVE_MARKS = 'features/archive/lua/marks';
+const COMMON = [ARCHIVE_MARKS, 'features/ledger/outbox', 'budget-common'];
 const terms = loadScript('features/budgets', 'budget', ['open-budget', ...COMMON]);
-const restore = loadScript('features/budgets', 'restore', ['../costs/tree-costs', ...COMMON]);
-const usage = loadScript('features/budgets', 'usage', ['../costs/tree-costs', '../costs/record-cost', ...COMMON]);
+const restore = loadScript('features/budgets', 'restore', ['features/costs/tree-costs', ...COMMON]);
+const usage = loadScript('features/budgets', 'usage', [
+  'features/costs/tree-costs',
+  'features/costs/record-cost',
+  ...COMMON,
+]);
 const periods = loadScript('features/budgets', 'tenant', COMMON);
 const descend = loadScript('features/budgets', 'descend', [ARCHIVE_MARKS, 'descendants']);
 

@@ -14,9 +14,11 @@ export interface KindDeclaration {
   readonly isFinal?: (value: string) => boolean;
 }
 
-const script = (...files: (string | LuaModule)[]): Script => loadScript('features/configuration', 'sync', files);
-const TASKS = '../tasks/redis/lua/common';
-const hash = script('kinds/hash');
+const FOLDER = 'features/configuration';
+const script = (kind: string, ...shared: (string | LuaModule)[]): Script =>
+  loadScript(FOLDER, 'sync', [...shared, `${FOLDER}/kinds/${kind}`]);
+const TASKS = 'features/tasks/redis/lua/common';
+const hash = script('hash');
 
 export const KINDS = {
   key: { keys: ['accessKeys'], script: hash, isFinal: (value) => 'revoked_at' in JSON.parse(value) },
@@ -27,12 +29,12 @@ export const KINDS = {
   'routing-mode': { keys: ['routingModes'], script: hash },
   schedule: {
     keys: ['schedule', 'schedules'],
-    script: script(TASKS, '../schedules/schedule-common', 'kinds/schedule'),
+    script: script('schedule', TASKS, 'features/schedules/schedule-common'),
   },
-  limit: { keys: ['limit', 'limits'], script: script(TASKS, ...LIMITS_AND_LOCKS, 'kinds/limit') },
-  'limit-pause': { keys: ['limit', 'limits'], script: script(TASKS, ...LIMITS_AND_LOCKS, 'kinds/limit-pause') },
-  pause: { keys: ['paused', 'pauses'], script: script(TASKS, 'kinds/pause') },
-  breaker: { keys: ['breakers', 'openBreakers'], script: script('../breakers/common', 'kinds/breaker') },
+  limit: { keys: ['limit', 'limits'], script: script('limit', TASKS, ...LIMITS_AND_LOCKS) },
+  'limit-pause': { keys: ['limit', 'limits'], script: script('limit-pause', TASKS, ...LIMITS_AND_LOCKS) },
+  pause: { keys: ['paused', 'pauses'], script: script('pause', TASKS) },
+  breaker: { keys: ['breakers', 'openBreakers'], script: script('breaker', 'features/breakers/common') },
 } as const satisfies Record<Kind, KindDeclaration>;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];

@@ -30,7 +30,7 @@ import type {
 
 const script = (name: string, ...shared: string[]) => loadScript('features/conversations', name, ['common', ...shared]);
 const scripts = {
-  append: script('append', '../../base/redis/watermark'),
+  append: script('append', 'base/redis/watermark'),
   change: script('change'),
   turns: script('turns'),
   find: script('find'),

@@ -15,7 +15,7 @@ import {
   type Success,
 } from './store.js';
 
-const SHARED = ['../tasks/redis/lua/common', 'common'];
+const SHARED = ['features/tasks/redis/lua/common', 'common'];
 const script = (name: string) => loadScript('features/dead-letters', name, SHARED);
 const load = loadReader('features/dead-letters', 'load', SHARED);
 const scripts = {

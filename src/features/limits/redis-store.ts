@@ -31,7 +31,7 @@ import {
 import { readUses } from './uses.js';
 
 const script = (name: string) =>
-  loadScript('features/limits', name, ['../tasks/redis/lua/common', ...LIMITS_AND_LOCKS]);
+  loadScript('features/limits', name, ['features/tasks/redis/lua/common', ...LIMITS_AND_LOCKS]);
 const scripts = {
   set: script('limit-set'),
   clear: script('limit-clear'),

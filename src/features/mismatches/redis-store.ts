@@ -16,7 +16,7 @@ import {
   type MissingVersion,
 } from './store.js';
 
-const script = (name: string) => loadScript('features/mismatches', name, ['../workflows/common', 'common']);
+const script = (name: string) => loadScript('features/mismatches', name, ['features/workflows/common', 'common']);
 const scripts = { add: script('add'), recent: script('recent'), erase: script('erase') };
 
 type Row = [type: string, count: number, id: string, at: string, behind: string | null, unreached: string | null];

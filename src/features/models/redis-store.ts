@@ -7,7 +7,7 @@ import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { Keys } from '../catalog.js';
 import { type AnswerCache, MAX_ANSWER_BYTES, MAX_CACHE_BYTES, sizeOf } from './store.js';
 
-const put = loadScript('features/models', 'put', ['../../base/redis/watermark']);
+const put = loadScript('features/models', 'put', ['base/redis/watermark']);
 
 export class RedisAnswerCache implements AnswerCache {
   readonly #redis: Redis;

@@ -10,7 +10,7 @@ import { CHANGED_CODE_ERRORS } from '../tasks/rules/verdict.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
 
-const script = (name: string) => loadScript('features/overview', name, ['../tasks/redis/lua/common']);
+const script = (name: string) => loadScript('features/overview', name, ['features/tasks/redis/lua/common']);
 const scripts = {
   countReady: script('count-ready'),
   countDeferred: script('count-deferred'),

@@ -14,7 +14,7 @@ import { EPOCH } from '../tasks/keys.js';
 const READ_MS = 10_000;
 const STARTUP_TIMEOUT_MS = 10_000;
 const STARTUP_POLL_MS = 250;
-const raise = loadScript('features/partitions', 'raise', ['../tasks/redis/lua/common']);
+const raise = loadScript('features/partitions', 'raise', ['features/tasks/redis/lua/common']);
 
 /** The number of partitions in use, stored in Redis. */
 export class PartitionsUsed {

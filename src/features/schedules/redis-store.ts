@@ -18,7 +18,7 @@ import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './
 
 const script = (name: string, ...shared: string[]) =>
   loadScript('features/schedules', name, [
-    '../tasks/redis/lua/common',
+    'features/tasks/redis/lua/common',
     ...LIMITS_AND_LOCKS,
     DEBOUNCE,
     'schedule-common',
@@ -32,10 +32,10 @@ const scripts = {
   track: script('schedule-track'),
   fire: script(
     'schedule-fire',
-    '../../base/redis/watermark',
-    '../budgets/open-budget',
-    '../tasks/redis/lua/run-indexes',
-    '../tasks/redis/lua/accept',
+    'base/redis/watermark',
+    'features/budgets/open-budget',
+    'features/tasks/redis/lua/run-indexes',
+    'features/tasks/redis/lua/accept',
   ),
 };
 

@@ -46,7 +46,7 @@ const scripts = {
   post: script('post'),
   propose: script('propose'),
   use: script('use'),
-  move: loadScript('features/sessions', 'move', ['common', '../ledger/outbox']),
+  move: loadScript('features/sessions', 'move', ['common', 'features/ledger/outbox']),
   complete: script('complete'),
   review: script('review'),
 };

@@ -6,18 +6,18 @@ const FOLDER = 'features/tasks/redis/lua';
 const LIMITS: LuaModule = {
   loads: 'load_limits',
   files: [
-    'hash-writes',
-    'capacity',
-    'invitations',
-    'class-order',
-    'wait-queues',
-    'lanes',
-    '../tasks/redis/lua/blockers',
-    'lending',
-    'declared',
-    'earlier-versions',
-    'limits',
-  ].map((file) => `features/admission/${file}`),
+    'features/admission/hash-writes',
+    'features/admission/capacity',
+    'features/admission/invitations',
+    'features/admission/class-order',
+    'features/admission/wait-queues',
+    'features/admission/lanes',
+    `${FOLDER}/blockers`,
+    'features/admission/lending',
+    'features/admission/declared',
+    'features/admission/earlier-versions',
+    'features/admission/limits',
+  ],
 };
 const SUSPENDED: LuaModule = { loads: 'load_suspended', files: [`${FOLDER}/suspended`] };
 const WAIT_CYCLES: LuaModule = { loads: 'load_wait_cycles', files: [`${FOLDER}/blockers`, `${FOLDER}/wait-cycles`] };
@@ -27,21 +27,21 @@ const UPSTREAM: LuaModule = { loads: 'load_upstream', files: [`${FOLDER}/upstrea
 const GATES: LuaModule = { loads: 'load_gates', files: ['features/admission/gates'] };
 const GRACE: LuaModule = { loads: 'load_grace', files: ['features/admission/grace'] };
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
-const ARCHIVE_MARKS = '../../../archive/lua/marks';
+const ARCHIVE_MARKS = 'features/archive/lua/marks';
 const MERGES = [ARCHIVE_MARKS, { loads: 'load_merges', files: [`${FOLDER}/merges`] }] as const;
-const OUTBOX = '../../../ledger/outbox';
+const OUTBOX = 'features/ledger/outbox';
 /** Loaded by scripts that include accept.lua. */
 export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/debounce`] };
 
 /** Loaded by scripts that store new work. */
-const WATERMARK = '../../../../base/redis/watermark';
+const WATERMARK = 'base/redis/watermark';
 
 /** Loaded after common.lua by scripts that make tasks ready or end them. */
 export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES, UPSTREAM, GRACE] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
 /** Loaded by scripts that start tasks. */
-const STARTING = [...CANCEL_GATE, '../../../admission/start'] as const;
+const STARTING = [...CANCEL_GATE, 'features/admission/start'] as const;
 /** Loaded by scripts that assign ready tasks to agents with free slots. */
 const ASSIGNING = [...STARTING, FREE_AGENTS, 'assign-ready'] as const;
 
@@ -49,7 +49,7 @@ const ASSIGNING = [...STARTING, FREE_AGENTS, 'assign-ready'] as const;
 const FINISHING = [UNTRUSTED, 'finish-task'] as const;
 
 /** Loaded by scripts that delete finished runs. */
-const EXPIRING = ['run-indexes', '../../../budgets/forget-budget', 'expiry'] as const;
+const EXPIRING = ['run-indexes', 'features/budgets/forget-budget', 'expiry'] as const;
 
 /** A script in FOLDER. `shared` lists its dependencies other than common.lua, limits and locks. */
 export const taskScript = (name: string, ...shared: (string | LuaModule)[]) =>
@@ -67,7 +67,7 @@ export const scripts = {
   submit: taskScript(
     'submit',
     ...STARTING,
-    '../../../budgets/descendants',
+    'features/budgets/descendants',
     FREE_AGENTS,
     DEBOUNCE,
     ...MERGES,
@@ -96,7 +96,7 @@ export const scripts = {
   handOff: taskScript('hand-off', SUSPENDED, 'transfer'),
   answerHandoff: taskScript('answer-handoff', SUSPENDED, 'transfer'),
   release: taskScript('release', SUSPENDED, ...FINISHING, ...ASSIGNING),
-  setGates: taskScript('../../../admission/set-gates'),
+  setGates: taskScript('features/admission/set-gates'),
   setOpenings: taskScript('set-openings'),
   dispatched: taskScript('dispatched'),
   due: taskScript('due'),
