@@ -15,7 +15,7 @@ import { conclude, conclusionOf, recoveryStoreOf } from './conclusions.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
 import { adopt, writeOwn } from './ownership.js';
-import { readProgress } from './read-progress.js';
+import { copyForFormat1 } from './release-0.1/copy-event.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
 
 /** If the sender fails between storing a message and waking the task, a manager wakes the task after this time. */
@@ -89,22 +89,6 @@ export async function sendMessage(
   // Wake the task for a duplicate too, since the first call may have failed before this point.
   taskCommands.release(await ports.tasks.wake(id, target));
   return outcome === 'written';
-}
-
-/**
- * Copies an event from the history to where format 1 reads it. An agent that registers no format may instead read format
- * 2, and then prefers the copy, which has neither a time nor an untrusted mark. So the copy is omitted if that matters.
- */
-async function copyForFormat1({ ports }: CoreInstance, id: string, name: string): Promise<void> {
-  const history = await ports.workflows.find(id);
-  if (history === undefined) return;
-  const { events, waits } = await readProgress(ports.workflows, history);
-  const event = events.get(name);
-  // Format 1 cannot read a value in the blob store.
-  if (event?.data === undefined) return;
-  const isLate = event.at > (waits.get(name)?.until ?? event.at);
-  if (isLate || event.untrusted !== undefined) return;
-  await ports.formats.copyEvent(id, `${EVENT}:${name}`, JSON.stringify(event.data));
 }
 
 export function historyRecorder(instance: CoreInstance): HistoryRecorder {

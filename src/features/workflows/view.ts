@@ -3,20 +3,17 @@
 import { redactError } from '../../base/telemetry/redact.js';
 import { isoTime } from '../../base/time/clock.js';
 import type { Task } from '../tasks/contract.js';
-import { runIdOfKey } from '../tasks/prepare.js';
 import { RUN_PATTERN } from '../tasks/rules/of-pattern.js';
-import { APPROVAL, EVENT } from '../tasks/rules/reserved-keys.js';
+import { APPROVAL } from '../tasks/rules/reserved-keys.js';
 import { marked } from '../tasks/untrusted/caller.js';
 import { markOfResult } from '../tasks/untrusted/contract.js';
 import type { Values } from '../values/values.js';
 import type { Phase, Status, WorkflowState, WorkflowStep } from './contract.js';
 import { type Entry, isInternal, questionOf } from './history.js';
 import { type Interrupted, interruptedSteps, type TimelineStores as Stores } from './interrupted.js';
-import { isOver, keyOfStep } from './rules.js';
+import { waitOfFormat1 } from './release-0.1/implied-wait.js';
+import { isOver } from './rules.js';
 import type { StoredEntry, StoredWorkflow, WorkflowStore } from './store.js';
-
-/** Format 1: a step that was repeated more often is shown without its task. */
-const MAX_TIMES = 10;
 
 type Doing = WorkflowState['doing'][number];
 
@@ -74,19 +71,6 @@ function viewDoing({ id, doing, waits }: StoredWorkflow, step: string, task: Tas
     ...(inbox !== undefined && { inbox }),
     ...(until !== undefined && { until: isoTime(until) }),
   };
-}
-
-/** Each wait target of a suspended task contains the name of its step, or is a task that the step submitted. */
-function waitOfFormat1(id: string, step: string, task: Task | undefined): Pick<Doing, 'waits_for' | 'task'> {
-  const targets = task?.status === 'suspended' ? task.waiting_for : [];
-  if (targets.includes(`${APPROVAL}:${step}`)) return { waits_for: 'approval' };
-  if (targets.includes(`${EVENT}:${step}`)) return { waits_for: 'event' };
-  const tasks = targets.filter((target) => !target.startsWith('#'));
-  for (let time = 1; time <= MAX_TIMES && tasks.length > 0; time++) {
-    const own = runIdOfKey(keyOfStep(id, step, time));
-    if (tasks.includes(own)) return { waits_for: 'task', task: own };
-  }
-  return {};
 }
 
 /** `parameters` are those of a task of `run-pattern`, which its agent checks. */
