@@ -6,6 +6,8 @@ import type { CoreInstance } from '../instance.js';
 export type { Client };
 
 /** The part that the workflow engine uses. */
-export interface EngineClient extends Pick<Client, 'cancel' | 'handoffs' | 'identity' | 'locks' | 'marks' | 'submit'> {
+export interface EngineClient extends Pick<Client, 'cancel' | 'handoffs' | 'identity' | 'locks' | 'submit'> {
   readonly instance: CoreInstance;
+  /** @internal */
+  readonly marks: Client['marks'];
 }
