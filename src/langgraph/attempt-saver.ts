@@ -49,7 +49,7 @@ export class AttemptSaver extends MusterSaver {
   /** Those of the current invocation. */
   limits: StepLimits | undefined;
   #root: RunnableConfig | undefined;
-  #writing = 0;
+  #openCalls = 0;
   /** The ids of the nodes that have begun, and whose writes have not arrived. */
   readonly #begun = new Set<string>();
   /** Add it to the callbacks of the graph. */
@@ -82,8 +82,8 @@ export class AttemptSaver extends MusterSaver {
     this.#takeover = takeover;
   }
 
-  get isWriting(): boolean {
-    return this.#writing > 0;
+  get isBusy(): boolean {
+    return this.#openCalls > 0;
   }
 
   async note(key: string, value: unknown): Promise<void> {
@@ -93,7 +93,7 @@ export class AttemptSaver extends MusterSaver {
 
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
     this.namespaces.add(namespaceOf(config));
-    const found = await super.getTuple(this.#toStored(config));
+    const found = await this.#counted(super.getTuple(this.#toStored(config)));
     const removed = found && removedNode(this.#graph, namespaceOf(config), found);
     if (removed !== undefined)
       throw new NonRetryableError(
@@ -179,7 +179,11 @@ export class AttemptSaver extends MusterSaver {
     const { client, signal } = this.#context;
     const { emitter, ports } = client.instance;
     const options = { what: 'store the state of a graph', emitter, clock: ports.clock, isOver: () => signal.aborted };
-    this.#writing += 1;
-    return untilStored(options, call).finally(() => (this.#writing -= 1));
+    return this.#counted(untilStored(options, call));
+  }
+
+  #counted<T>(call: Promise<T>): Promise<T> {
+    this.#openCalls += 1;
+    return call.finally(() => (this.#openCalls -= 1));
   }
 }

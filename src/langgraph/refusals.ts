@@ -52,6 +52,10 @@ export class Refusals extends BaseCallbackHandler {
     this.#stop = skipped && wasSkipped(skipped);
   }
 
+  get hasStopped(): boolean {
+    return this.#stop !== undefined;
+  }
+
   /** Throws GRAPH_CHANGED if the graph was stopped, even if it has caught that error. */
   check(): void {
     if (this.#stop !== undefined) throw this.#stop;

@@ -45,7 +45,9 @@ export class GraphRun {
   #isRefused = false;
   /** That of the current invocation. */
   #refusals: Refusals | undefined;
-  readonly #nodes: RunningNodes | undefined;
+  /** Aborts the nodes of the latest invocation. */
+  #abort: AbortController | undefined;
+  readonly #nodes: RunningNodes;
   readonly #control = new RunControl();
   /**
    * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
@@ -68,10 +70,10 @@ export class GraphRun {
     );
     context.calls.findRun = () => this.#output.currentRun;
     const { nodesOutlastFailure } = context.client.marks.defaults;
-    this.#nodes = nodesOutlastFailure ? new RunningNodes(context, this.#saver) : undefined;
+    this.#nodes = new RunningNodes(context, this.#saver, () => this.#refusals?.hasStopped === true);
     context.calls.graph = {
-      isWorking: () => this.#nodes?.isWorking === true,
-      waitFor: (wait) => this.#nodes?.waitFor(wait),
+      isWorking: () => this.#nodes.isWorking,
+      waitFor: (wait) => this.#nodes.waitFor(wait),
       beforeEffect: (effect) => this.#refusals?.beforeEffect(callingNode(), effect),
     };
     // LangGraph numbers the tasks of a node, and the code of once() is not repeated with it.
@@ -206,10 +208,15 @@ export class GraphRun {
   }
 
   async #invoke(input: unknown): Promise<Invocation> {
+    if (this.#abort !== undefined) {
+      if (!(await this.#nodes.ended())) this.#abort.abort();
+      this.#context.signal.throwIfAborted();
+    }
     if (this.#isRefused) throw concurrentQuestions();
     const refusals = await this.#applyDecisions();
     const { id, signal } = this.#context;
     const abort = new AbortController();
+    this.#abort = abort;
     const off = onAbort(signal, (reason) => abort.abort(reason));
     try {
       const config = {
@@ -220,7 +227,7 @@ export class GraphRun {
         control: this.#control,
         ...(this.#spec.stream && { writer: this.#context.emit }),
       };
-      const callbacks = [this.#output, this.#saver.observer, refusals, this.#nodes ?? []].flat();
+      const callbacks = [this.#output, this.#saver.observer, refusals, this.#nodes];
       const watcher = { ...this.#watcher, onInterrupt: refusals.onInterrupt.bind(refusals) };
       const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, watcher);
       if (this.#isRefused) throw concurrentQuestions();

@@ -8,7 +8,6 @@ import { ToolNode } from '@langchain/langgraph/prebuilt';
 import fc from 'fast-check';
 import { z } from 'zod';
 import { type Graph, graphCapability } from '../../src/langgraph/index.js';
-import { eventually } from '../support/eventually.js';
 import { caseCount } from '../support/seeds.js';
 import { parallel, Stage } from './stage.js';
 
@@ -80,8 +79,30 @@ const ORDERED: Record<string, (desk: Desk) => Graph> = {
   },
 };
 
+interface Person {
+  /** Otherwise the person decides in the first turn of the event loop in which a question is open. */
+  readonly awaitsSuspension: boolean;
+  /** Selects the open questions that are decided together. */
+  readonly picks: (keys: string[]) => string[];
+}
+
+const PICKS: Person['picks'][] = [(keys) => keys, (keys) => keys.slice(0, 1), (keys) => keys.slice(-1)];
+const PEOPLE = [true, false].flatMap((awaitsSuspension) => PICKS.map((picks): Person => ({ awaitsSuspension, picks })));
+
+async function decideUntilEnd({ client }: Stage, id: string, { awaitsSuspension, picks }: Person) {
+  const decide = (key: string) =>
+    key.startsWith('Pay ann?') ? client.approve(id, { key }) : client.refuse(id, { key, reason: 'no' });
+  for (;;) {
+    await nextTurn();
+    const found = (await client.task(id))!;
+    if (found.status === 'completed' || found.status === 'dead') return found;
+    if (awaitsSuspension && found.status !== 'suspended') continue;
+    for (const { approvals } of await client.approvals()) await Promise.all(picks([...approvals].sort()).map(decide));
+  }
+}
+
 /** `turns`: of the event loop, for each look-up. One with -1 never ends. */
-async function play(defaults: string, graphOf: (desk: Desk) => Graph, turns: readonly number[]) {
+async function play(defaults: string, graphOf: (desk: Desk) => Graph, turns: readonly number[], person = PEOPLE[0]!) {
   const stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
   const paid = new Set<string>();
   let calls = 0;
@@ -99,15 +120,7 @@ async function play(defaults: string, graphOf: (desk: Desk) => Graph, turns: rea
   try {
     await stage.start(graphCapability('desk', graph));
     const { id } = await stage.client.submit('desk', {});
-    const decide = async () => {
-      for (const { questions = {} } of await stage.client.approvals())
-        for (const [key, text] of Object.entries(questions))
-          await (text === 'Pay ann?'
-            ? stage.client.approve(id, { key })
-            : stage.client.refuse(id, { key, reason: 'no' }));
-      return (await stage.client.task(id))!;
-    };
-    const { error } = await eventually(decide, ({ status }) => status === 'completed' || status === 'dead');
+    const { error } = await decideUntilEnd(stage, id, person);
     return { paid: [...paid], error: error?.message };
   } finally {
     await stage.close();
@@ -129,7 +142,16 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
   });
 
   it.each(Object.entries(ORDERED))('each question has its answer in %s', async (_, graphOf) => {
-    expect(await play(defaults, graphOf, [0, 3, 3, 0, 1, 2])).toEqual({ paid: ['ann'] });
+    for (const person of PEOPLE)
+      expect(await play(defaults, graphOf, [0, 3, 3, 0, 1, 2], person)).toEqual({ paid: ['ann'] });
+  });
+
+  it('each question has its answer, however long a subgraph outlasts the question beside it', async () => {
+    const lags = fc.array(fc.oneof(fc.nat(3), fc.nat(40)), { minLength: 12, maxLength: 12 });
+    const property = fc.asyncProperty(lags, fc.constantFrom(...PEOPLE), async (turns, person) => {
+      expect(await play(defaults, ORDERED['subgraphs that start together']!, turns, person)).toEqual({ paid: ['ann'] });
+    });
+    await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });
   });
 });
 

@@ -25,11 +25,14 @@ import { z } from 'zod';
 import { contextOf, graphCapability } from '../../src/langgraph/index.js';
 import { eventually } from '../support/eventually.js';
 import { caseCount } from '../support/seeds.js';
-import { Stage } from './stage.js';
+import { parallel, Stage } from './stage.js';
 
 type Kind = 'works' | 'lingers' | 'fails' | 'asks' | 'waits';
 type Step =
-  | { readonly shape: 'parallel' | 'send' | 'loop' | 'tasks' | 'tools' | 'handled'; readonly kinds: readonly Kind[] }
+  | {
+      readonly shape: 'parallel' | 'send' | 'loop' | 'tasks' | 'tools' | 'handled' | 'gathered';
+      readonly kinds: readonly Kind[];
+    }
   | { readonly shape: 'subgraph' | 'invoked'; readonly steps: readonly Step[] };
 interface Program {
   readonly steps: readonly Step[];
@@ -39,7 +42,7 @@ interface Program {
 
 const some = <T>(items: fc.Arbitrary<T>, maxLength: number) => fc.array(items, { minLength: 1, maxLength });
 const flat = fc.record({
-  shape: fc.constantFrom('parallel', 'send', 'loop', 'tasks', 'tools', 'handled'),
+  shape: fc.constantFrom('parallel', 'send', 'loop', 'tasks', 'tools', 'handled', 'gathered'),
   kinds: some(fc.constantFrom('works', 'lingers', 'fails', 'asks', 'waits'), 3),
 });
 const nested = fc.record({ shape: fc.constantFrom('subgraph', 'invoked'), steps: some(flat, 2) });
@@ -119,6 +122,8 @@ function addStep(builder: Builder, step: Step, outside: Outside, names: Record<'
       return add(() => callTools(kinds, act));
     case 'tasks':
       return add(async () => ({ log: await Promise.all(kinds.map((_, i) => task('act', act)(i))) }));
+    case 'gathered':
+      return add(() => gather(kinds.map((_, i) => parallel({ act: () => logs(i) }).invoke({}))));
     case 'handled': {
       const errorHandler = () => ({ log: ['handled'] });
       builder.addNode(name, () => Promise.reject(new Error('declined')), { errorHandler }).addEdge(last, name);
@@ -130,6 +135,12 @@ function addStep(builder: Builder, step: Step, outside: Outside, names: Record<'
       return builder.addNode(name, loops, { ends: [name, join] }).addEdge(last, name);
     }
   }
+}
+
+/** LangGraph alone returns the first question while the other subgraphs still run, so there the node waits for them. */
+async function gather(subgraphs: readonly Promise<{ log: string[] }>[]) {
+  if (contextOf(getConfig()) === undefined) await Promise.allSettled(subgraphs);
+  return { log: (await Promise.all(subgraphs)).flatMap((state) => state.log) };
 }
 
 /** LangGraph alone mixes up the questions of parallel calls, so there each call gets a task. */
@@ -198,6 +209,8 @@ it.each<[string, Step, Partial<Program['config']>]>([
   ['a node begins beside a failure', { shape: 'send', kinds: ['fails', 'works', 'lingers'] }, { maxConcurrency: 2 }],
   ['a tool works beside a failure', { shape: 'tools', kinds: ['lingers', 'fails', 'works'] }, {}],
   ['tools ask beside each other', { shape: 'tools', kinds: ['asks', 'works', 'asks'] }, {}],
+  ['a subgraph works beside a failure', { shape: 'gathered', kinds: ['fails', 'lingers'] }, {}],
+  ['a subgraph works beside a question', { shape: 'gathered', kinds: ['asks', 'lingers', 'waits'] }, {}],
   ['a loop waits and fails', { shape: 'loop', kinds: ['waits', 'fails', 'waits'] }, { recursionLimit: 3 }],
 ])('equals LangGraph if %s', (_, step, config) =>
   compare({ steps: [step], root: 'graph', config: { recursionLimit: 25, ...config } }),
