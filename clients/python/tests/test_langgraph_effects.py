@@ -13,7 +13,7 @@ import pytest
 from langchain.agents import AgentState, create_agent
 from langchain.agents.middleware import HumanInTheLoopMiddleware
 from langchain_core.language_models import BaseChatModel
-from langchain_core.messages import AIMessage, AIMessageChunk
+from langchain_core.messages import AIMessage, AIMessageChunk, ToolMessage
 from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
 from langchain_core.runnables import RunnableLambda
 from langchain_core.tools import tool
@@ -131,6 +131,84 @@ def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: 
         assert (muster_world.result(task), did) == ({"log": []}, [])
 
 
+@pytest.mark.parametrize("approved", ["ann", "bob", None])
+def test_a_refusal_is_guarded_beside_another_decision(muster_world: World, approved: str | None) -> None:
+    limits = [50]
+
+    def refund(state: Any) -> None:
+        who = get_config()["metadata"]["langgraph_node"]
+        if max(limits) >= 80 or interrupt(who, response_schema=bool):
+            sync_task_context().once(who, lambda: did.append(who))
+
+    graph = parallel(ann=refund, bob=refund)
+    with deployed(graph, "0.3"):
+        muster_world.approval(task := muster_world.client.submit("graph", {"log": []}))
+    limits.append(100)
+    for each in muster_world.client.approvals():
+        if each.question == approved:
+            muster_world.client.approve(task, key=each.key)
+        else:
+            muster_world.client.refuse(task, "Fraud", key=each.key)
+    with deployed(graph, "0.3"):
+        assert error_of(muster_world, task) == "GRAPH_CHANGED"
+    assert set(did) <= {approved}
+
+
+def test_a_schema_that_allows_anything_expects_no_refusal(muster_world: World) -> None:
+    def refund(state: Any) -> None:
+        if interrupt("Pay?", response_schema={"description": "yes or no"}) != "no":
+            pay()
+
+    with deployed(parallel(refund=refund), "0.3"):
+        assert (error_of(muster_world, refused_below_new_limit(muster_world, [])), did) == ("QUESTION_REFUSED", [])
+
+
+@pytest.mark.parametrize("stop", ["asks", "fails"])
+def test_a_gathered_subgraph_finishes_beside_one_that_stops(muster_world: World, stop: str) -> None:
+    has_paid = threading.Event()
+
+    async def pays(state: Any) -> None:
+        pay()
+        has_paid.set()
+        # Round trips, during which the other subgraph stops and could be resumed.
+        for _ in range(150):
+            await task_context().client.task(task_context().id)
+
+    def stops(state: Any) -> None:
+        assert has_paid.wait(30)
+        if stop == "asks":
+            interrupt("Mail?")
+        elif task_context().attempt == 1:
+            raise ValueError("broken")
+
+    async def both(state: Any) -> None:
+        await asyncio.gather(parallel(pays=pays).ainvoke(state), parallel(stops=stops).ainvoke(state))
+
+    with deployed(parallel(both=both)):
+        task = muster_world.client.submit("graph", {"log": []})
+        if stop == "asks":
+            muster_world.client.approve(task, key=key_of(muster_world, "Mail?"))
+        assert (muster_world.result(task), did) == ({"log": []}, ["pay"])
+
+
+def test_the_fixture_restarts_a_node_after_a_short_wait(muster_world: World) -> None:
+    def asks(state: Any) -> None:
+        did.append("before")
+        ask_sync("pay", {})
+        did.append("after")
+
+    with deployed(parallel(asks=asks)):
+        muster_world.result(muster_world.client.submit("graph", {"log": []}))
+    assert did == ["before", "pay", "before", "after"]
+
+
+def test_a_result_keeps_values_that_json_lacks(muster_world: World) -> None:
+    log = [float("nan"), -float("inf"), b"\xff", ToolMessage("Chart", tool_call_id="1", artifact=b"\xff")]
+    with deployed(parallel(draws=lambda state: {"log": log})):
+        *values, message = muster_world.result(muster_world.client.submit("graph", {"log": []}))["log"]
+    assert (values, message["content"], message["artifact"]) == (["NaN", "-Infinity", "/w=="], "Chart", "/w==")
+
+
 def test_a_node_that_has_skipped_its_refusal_is_not_replayed(muster_world: World) -> None:
     limits = [50]
 
@@ -178,10 +256,8 @@ class Provider(BaseChatModel):
         yield ChatGenerationChunk(message=AIMessageChunk(content="Hi", usage_metadata=USAGE, chunk_position="last"))
 
 
-@pytest.mark.parametrize(
-    ("style", "when_spent"),
-    [("sync", "fail"), ("async", "fail"), ("blocking", "fail"), ("nested", "fail"), ("sync", "ask"), ("async", "ask")],
-)
+@pytest.mark.parametrize("style", ["sync", "async", "blocking", "nested"])
+@pytest.mark.parametrize("when_spent", ["fail", "ask"])
 def test_nodes_finish_beside_a_spent_budget(muster_world: World, style: str, when_spent: Any) -> None:
     has_paid = threading.Event()
 
@@ -295,6 +371,38 @@ def test_the_next_turn_learns_what_an_open_call_has_done(muster_world: World) ->
         unapproved, failed, _ = (it["content"] for it in muster_world.result(task)["messages"] if it["type"] == "tool")
     assert "has had no effect" in unapproved
     assert "refund({}) returned: receipt 7" in failed
+
+
+def test_the_next_turn_learns_what_a_sub_agent_was_refused_and_has_lost(muster_world: World) -> None:
+    class State(AgentState[Any]):
+        files: list[str]
+
+    @tool("refund", description="Refunds.")
+    def writes() -> str:
+        get_config()["configurable"]["__pregel_send"]([("files", ["receipt"])])
+        return "Saved"
+
+    review: Any = HumanInTheLoopMiddleware({"refund": True})
+    clerk: Any = create_agent(Provider(), [writes], middleware=[review], state_schema=State)
+    client = muster_world.client
+
+    def refund() -> None:
+        """Delegates, and fails the first time."""
+        if not did:
+            did.append(clerk.invoke({"messages": [("user", "Refund")]})["messages"][-1].text)
+            raise NonRetryable("broken")
+
+    with deployed(create_agent(Provider(), [refund]), thread=lambda _: "ann"):
+        muster_world.approval(task := client.submit("graph", {"messages": [["user", "Refund"]]}))
+        client.refuse(task, "Too dear")
+        muster_world.approval(task)
+        client.approve(task)
+        error_of(muster_world, task)
+        messages = muster_world.result(client.submit("graph", {"messages": [["user", "Refund"]]}))["messages"]
+    refused, lost = next(it["content"] for it in messages if it["type"] == "tool").splitlines()[-2:]
+    assert refused.startswith("refund({}) was not called")
+    assert "Too dear" in refused
+    assert "changes to the agent's files are lost" in lost
 
 
 def test_a_tool_node_may_have_fallbacks(muster_world: World) -> None:

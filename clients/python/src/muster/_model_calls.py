@@ -7,7 +7,7 @@ loop of the attempt.
 import asyncio
 import re
 import uuid
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import asdict, dataclass, field
@@ -45,6 +45,8 @@ class GraphHalt(Protocol):
     def fail(self, error: Exception) -> None: ...
 
     async def drain(self) -> None: ...
+
+    def defer(self, suspend: Callable[[], Awaitable[None]]) -> BaseException: ...
 
 
 graph_halt: ContextVar[GraphHalt | None] = ContextVar("muster.graph_halt", default=None)
@@ -143,14 +145,15 @@ class ModelCall:
         """Waits for room in the budget, and returns the limit of output tokens to send if the prompt has none.
 
         Raises BudgetSpent, RateLimited while the fleet pauses the model, or PRICE_UNKNOWN under a budget in usd.
-        `blocks_loop`: the agent's event loop waits for this call, so no other work can finish before a suspension.
+        `blocks_loop`: the agent's event loop waits for this call, so no other work can finish until it returns.
         """
         if self._attempt.requester is not None and not self._attempt.has_default("charges_all_models"):
             return None
         with self._enforced():
-            return await self._reserve(None if blocks_loop else current_steps() or graph_halt.get())
+            steps = None if blocks_loop else current_steps()
+            return await self._reserve(steps or graph_halt.get(), blocks_loop=blocks_loop)
 
-    async def _reserve(self, others: Steps | GraphHalt | None) -> int | None:
+    async def _reserve(self, others: Steps | GraphHalt | None, *, blocks_loop: bool = False) -> int | None:
         self._call["key"], self._received = uuid.uuid4().hex, 0
         terms = present(wait_seconds=_WAIT, default_output_tokens=self._lowered, may_suspend=others is None)
         body = {**self._call, **terms}
@@ -159,11 +162,13 @@ class ModelCall:
                 if "paused_seconds" in grant:
                     raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
                 if others is not None and grant.get("would_suspend"):
+                    if blocks_loop and not isinstance(others, Steps):
+                        raise others.defer(self._suspend)
                     await self._drain(others)
                     body["may_suspend"] = True
         except asyncio.CancelledError:
             # The API may have granted the request, and would charge a reservation that stays open.
-            await self._end(None, {"message": "The call was not made.", "retryable": False})
+            await self._release()
             raise
         except MusterError as error:
             if error.code == "ROUTE_NOT_FOUND" and self._attempt.requester is not None:
@@ -177,6 +182,14 @@ class ModelCall:
             raise
         self._grant = grant
         return self._limit
+
+    async def _suspend(self) -> None:
+        """Returns only if the budget was raised in the meantime."""
+        await self._reserve(None)
+        await self._release()
+
+    async def _release(self) -> None:
+        await self._end(None, {"message": "The call was not made.", "retryable": False})
 
     async def _drain(self, others: Steps | GraphHalt) -> None:
         """The caller may be on another loop, and may be blocking that of the steps."""

@@ -146,7 +146,7 @@ class Steps:
             step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
             self.begun[name] = step
             self.changes.began(name)
-            if _replays.forced and self.is_replayed and not is_timer(name):
+            if _replays.forced and not is_timer(name):
                 _replays.forced.began(self.attempt, command)
             if self.probation is None:
                 self._admit(step)
@@ -474,7 +474,7 @@ class Steps:
             _replays.forced and name in self._open and _replays.forced.is_due(self.attempt, self._open[name].command)
         ):
             return
-        if not self.is_held and not any(step.code for step in self._open.values()):
+        if not (self.is_held or any(step.code for step in self._open.values()) or self._is_working()):
             self.attempt.abort(Stopping(f"Task '{self.attempt.id}' is replayed after the wait '{name}'."))
             self.attempt.check()
 

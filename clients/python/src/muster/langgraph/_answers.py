@@ -75,7 +75,9 @@ def expects_refusal(question: Interrupt) -> bool:
     if _is_tool_batch(question.value):
         return all("reject" in review["allowed_decisions"] for review in question.value["review_configs"])
     schema = question.response_schema
-    return _is_tool_approval(question.value) or (isinstance(schema, dict) and _allows_false(schema))
+    # A schema that allows any type declares nothing.
+    declares_false = isinstance(schema, dict) and _allows_false(schema, default_type="")
+    return declares_false or _is_tool_approval(question.value)
 
 
 def is_about_tools(question: Interrupt) -> bool:
@@ -100,12 +102,12 @@ def _note_type_of(question: Interrupt) -> type | None:
     return _NOTE_TYPES.get(str(schema.get("type"))) if isinstance(schema, dict) and is_plain else None
 
 
-def _allows_false(schema: Mapping[str, Any]) -> bool:
+def _allows_false(schema: Mapping[str, Any], default_type: str = "boolean") -> bool:
     if options := schema.get("anyOf") or schema.get("oneOf"):
-        return any(map(_allows_false, options))
+        return any(_allows_false(option, default_type) for option in options)
     if "const" in schema or "enum" in schema:
         return any(value is False for value in schema.get("enum") or [schema["const"]])
-    return "$ref" not in schema and "boolean" in schema.get("type", "boolean")
+    return "$ref" not in schema and "boolean" in schema.get("type", default_type)
 
 
 def _is_tool_approval(value: object) -> bool:

@@ -1,8 +1,10 @@
 """Offers a graph as a capability of an agent."""
 
+import base64
 import dataclasses
 import functools
 import inspect
+import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -131,9 +133,26 @@ def _result_of(spec: Spec, state: Any, output: Any) -> Any:
     if output is not Any:
         return schema.convert(state, what)
     try:
-        return plain(state)
+        return json.loads(json.dumps(state, default=_json_form), parse_constant=str)
     except (TypeError, ValueError) as error:
-        raise InvalidInput(f"{what} is not JSON: {error}. Next: select its fields with `output`.") from error
+        advice = "select its fields with `output`, and replay the task, which runs no node again"
+        raise InvalidInput(f"{what} is not JSON: {error}. Next: {advice}.") from error
+
+
+def _json_form(value: Any) -> Any:
+    """The graph has had its effects, so binary data in its state must not fail the task."""
+    if isinstance(value, bytes | bytearray):
+        return base64.b64encode(value).decode()
+    try:
+        return plain(value)
+    except (TypeError, ValueError):
+        if hasattr(value, "model_dump"):
+            return value.model_dump(by_alias=True)
+        if hasattr(value, "tolist"):
+            return value.tolist()
+        if dataclasses.is_dataclass(value):
+            return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        raise
 
 
 def _roots_of(graph: Pregel[Any, Any, Any, Any]) -> list[object]:

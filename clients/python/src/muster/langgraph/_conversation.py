@@ -11,6 +11,7 @@ import itertools
 import time
 from collections.abc import AsyncIterator, Coroutine, Sequence
 from contextlib import asynccontextmanager
+from contextvars import ContextVar
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -29,7 +30,7 @@ from ..errors import InvalidInput, NonRetryable, TaskNotFound
 from ._running_tools import RunningTool, has_running_tool
 from ._saver import MusterSaver, Place
 from ._task_saver import TaskSaver
-from ._unfinished import INNER, TOOL, Writes, answered_by, closing_writes
+from ._unfinished import INNER, REVIEW, TOOL, Writes, answered_by, closing_writes, intercepted
 from ._values import Values
 
 _BASE = "muster_base"
@@ -37,6 +38,9 @@ _BASE = "muster_base"
 _TASK = "muster_task"
 """In the metadata of the thread's checkpoints: the task of their turn."""
 _MAX_POLL = 30
+
+outermost_call: ContextVar[Any] = ContextVar("muster.outermost_call", default=None)
+"""The conversation's own tool call, in which a sub-agent may make others."""
 
 
 class _ThreadSaver(MusterSaver):
@@ -196,6 +200,8 @@ class TurnSaver(TaskSaver):
         self, place: Place, writes: Sequence[tuple[str, Any]], task: str, path: str, number: int | None = None
     ) -> Coroutine[Any, Any, None]:
         saving = super()._write(place, writes, task, path, number)
+        if path.endswith(REVIEW) and (outer := outermost_call.get()):
+            saving = _in_sequence(*(self.keep_inner(outer["id"], each) for each in intercepted(writes)), saving)
         # Only a node has a path. The input of a turn may contain results too.
         is_result = bool(path) and START not in path and not any(channel == ERROR for channel, _ in writes)
         return _in_sequence(self.keep(place.namespace, str(place.id), writes), saving) if is_result else saving

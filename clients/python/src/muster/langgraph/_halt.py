@@ -6,10 +6,12 @@ nor a retry policy can turn a spent budget into an answer.
 
 import asyncio
 import time
+from collections.abc import Awaitable, Callable
 
-from .._attempt import Failed
+from .._attempt import Failed, Stopping
 from .._model_calls import MAX_DRAIN
 from .._steps import Steps
+from ..errors import Suspended
 from ._link import LinkedAttempt, start
 from ._runs import Node, Run, Runs
 from ._task_saver import TaskSaver
@@ -23,7 +25,7 @@ class Halt:
         self._attempt = LinkedAttempt(steps.attempt)
         self._runs = runs
         self._saver = saver
-        self._errors: dict[str, Exception] = {}
+        self._errors: dict[str, BaseException] = {}
         """By the namespace of a stopped node."""
         self._draining: list[str] = []
         """The namespaces of the nodes that are about to suspend the task."""
@@ -33,9 +35,9 @@ class Halt:
         if node := self._runs.current_node:
             self._errors[node.namespace] = error
         if node is None or self._is_idle():
-            self._abort(error)
+            self._abort(Failed(error))
         else:
-            start(self._until_idle()).add_done_callback(lambda _: self._abort(error))
+            start(self._until_idle()).add_done_callback(lambda _: self._abort(Failed(error)))
 
     async def drain(self) -> None:
         if (node := self._runs.current_node) is None:
@@ -45,6 +47,24 @@ class Halt:
             await self._until_idle()
         finally:
             self._draining.remove(node.namespace)
+
+    def defer(self, suspend: Callable[[], Awaitable[None]]) -> BaseException:
+        """Like drain(), for a node that blocks the loop. It must raise the result, so that the others can finish."""
+        stop = Suspended(f"Task '{self._attempt.id}' waits for its budget.")
+        if node := self._runs.current_node:
+            self._errors[node.namespace] = stop
+        start(self._suspend_when_idle(suspend))
+        return stop
+
+    async def _suspend_when_idle(self, suspend: Callable[[], Awaitable[None]]) -> None:
+        await self._until_idle()
+        try:
+            await suspend()
+            self._abort(Stopping(f"The budget of task '{self._attempt.id}' was raised, so its node runs again."))
+        except Suspended as reason:
+            self._abort(reason)
+        except Exception as error:
+            self._abort(Failed(error))
 
     def require_running(self, node: Node | None) -> None:
         if node and (error := self._errors.get(node.namespace)):
@@ -60,8 +80,8 @@ class Halt:
             self._errors[outer.namespace] = error
         raise error
 
-    def _abort(self, error: Exception) -> None:
-        self._attempt.abort(Failed(error))
+    def _abort(self, reason: BaseException) -> None:
+        self._attempt.abort(reason)
         self._attempt.stopped.set()
 
     async def _until_idle(self) -> None:

@@ -21,6 +21,12 @@ from ._run import GraphRun, current_graph
 from ._threaded import threaded
 
 
+def _create_loop(run: GraphRun, create: Any, loop: Any, input: Any, **options: Any) -> None:
+    _callers.create_loop(run, create, loop, input, **options)
+    if loop.manager and (chain := run.runs.get(loop.manager.run_id)):
+        chain.is_graph = True
+
+
 def _enter(run: GraphRun, first: Any, loop: Any, **options: Any) -> Any:
     """A graph has loaded its checkpoint, and is about to apply its input or to resume."""
     loop.nodes = {name: threaded(node) for name, node in loop.nodes.items()}
@@ -70,7 +76,7 @@ def _running(run: GraphRun, task: Any) -> Iterator[None]:
 
 
 _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
-    (PregelLoop, "__init__", _callers.create_loop),
+    (PregelLoop, "__init__", _create_loop),
     (PregelLoop, "accept_push", _callers.accept_push),
     (PregelLoop, "_first", _enter),
     (PregelLoop, "_put_checkpoint", _checkpoint),

@@ -38,7 +38,7 @@ _FUNCTIONS: dict[Any, dict[str, str]] = {
 
 _FIELDS: dict[Any, str] = {
     PregelLoop: "channels checkpoint checkpoint_metadata checkpoint_ns checkpoint_pending_writes checkpointer config "
-    "nodes specs stop stream_keys _delta_channel_names _delta_channels_forced_snapshot",
+    "manager nodes specs stop stream_keys _delta_channel_names _delta_channels_forced_snapshot",
     PregelRunner: "submit",
     AsyncBackgroundExecutor: "loop semaphore",
     BackgroundExecutor: "executor",

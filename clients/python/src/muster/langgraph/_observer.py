@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
@@ -10,8 +11,16 @@ from langgraph.callbacks import GraphCallbackHandler, GraphInterruptEvent
 from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.types import Interrupt
 
+from .._model_calls import MAX_DRAIN
+
 if TYPE_CHECKING:
     from ._run import GraphRun
+    from ._runs import Node
+    from ._task_saver import TaskSaver
+
+_POLL = 0.02
+_MAX_IDLE_POLLS = 100
+"""A subgraph whose stream has lost its reader neither continues nor ends."""
 
 
 class Observer(GraphCallbackHandler):
@@ -54,6 +63,8 @@ class Observer(GraphCallbackHandler):
             if run is None or run.node is None or not run.is_node:
                 return
             self._run.halt.on_node_end(run, run.node)
+            if isinstance(error, Exception) and self._run.saver is not None and not run.blocks_loop:
+                self._await_subgraphs(run.node, self._run.saver)
             if error is None and self._run.saver is not None:
                 self._run.saver.unsaved.add(run.node.namespace)
             # An interrupt or a command for the parent graph is no failure.
@@ -65,6 +76,16 @@ class Observer(GraphCallbackHandler):
                 self._run.asks.on_failure(run.node)
         finally:
             self._run.runs.end(id)
+
+    def _await_subgraphs(self, node: Node, saver: TaskSaver) -> None:
+        """gather() ends a node when one subgraph asks or fails. Its next run would repeat the work of the others."""
+        runs = self._run.runs
+        deadline = time.monotonic() + MAX_DRAIN
+        idle_polls = 0
+        while (subgraphs := runs.subgraphs_of(node)) and idle_polls < _MAX_IDLE_POLLS and time.monotonic() < deadline:
+            idle_polls = 0 if saver.is_busy or runs.has_run_within(subgraphs) else idle_polls + 1
+            if self._run.attempt.stopped.wait(_POLL):
+                return
 
     def on_tool_start(self, serialized: Any, input_str: str, *, run_id: UUID, **given: Any) -> None:
         # A middleware may retry a call that has outlasted its attempt.

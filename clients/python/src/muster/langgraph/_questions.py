@@ -42,6 +42,10 @@ Deaths = Callable[[], Awaitable[int]]
 """Reads how often the task was dead-lettered."""
 
 
+def _position_of(question: Interrupt) -> str:
+    return f"#graph question:{question.id}/"
+
+
 class Questions:
     def __init__(self, context: Context, saver: TaskSaver, timeout: float | None) -> None:
         self.is_waiting = False
@@ -52,7 +56,8 @@ class Questions:
         self._saver = saver
         self._timeout = timeout
         self._given: dict[str, Any] = {}
-        self._validated: Interrupt | None = None
+        self._validated: list[Interrupt] = []
+        """The questions whose latest answers LangGraph checks against a schema."""
         self._expired: set[str] = set()
         saver.before_next_question = self._forget
 
@@ -110,7 +115,7 @@ class Questions:
     async def answers(self) -> dict[str, Any]:
         """By the ids of their questions. Waits for at least one, unless the graph has no open question."""
         questions: list[Interrupt] = self._saver.notes.get(_QUESTIONS, [])
-        self._given, self.seen, self._validated = {}, {}, None
+        self._given, self.seen, self._validated = {}, {}, []
         # Any answer runs all interrupted nodes, and a refused one might no longer ask.
         for question in (each for each in questions if f"refused {each.id}" in self._saver.notes):
             for other in questions:
@@ -118,7 +123,8 @@ class Questions:
                 self._begin(other).cancel()
             await self._decisions([question])
         while questions and not self._given:
-            for question, decision in await self._decisions(questions):
+            decided = await self._decisions(questions)
+            for question, decision in sorted(decided, key=lambda each: each[1]["outcome"] == "approved"):
                 await self._accept(question, decision)
         return self._given
 
@@ -129,8 +135,10 @@ class Questions:
             _, pending = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
             self.is_waiting = False
             with unobserved():
-                while pending and len(left := (await asyncio.wait(pending, timeout=_GATHER))[1]) < len(pending):
-                    pending = left
+                while pending:
+                    done, pending = await asyncio.wait(pending, timeout=_GATHER)
+                    if not done and not any(self._is_decided(waits[each]) for each in pending):
+                        break
             decided = [(each, self._steps.output_of(wait.result())) for wait, each in waits.items() if wait.done()]
         finally:
             for wait in waits:
@@ -154,9 +162,17 @@ class Questions:
                 code="QUESTION_REFUSED",
             )
 
+    def _is_decided(self, question: Interrupt) -> bool:
+        name = self._name_of(question)
+        return self._steps.expects(name) or self._steps.begun[name].completion.done()
+
+    def _name_of(self, question: Interrupt) -> str:
+        return f"{_position_of(question)}{digest_of(question)}/{self._round_of(question.id)}"
+
     def _begin(self, question: Interrupt) -> Any:
-        position, text = f"#graph question:{question.id}/", text_of(question)
-        name = f"{position}{digest_of(question)}/{self._round_of(question.id)}"
+        position = _position_of(question)
+        name = self._name_of(question)
+        text = text_of(question)
         requests = [step.command for step in self._steps.open_steps if step.command["name"].startswith(position)]
         if any(request["question"] != text for request in requests):
             # The next attempt withdraws the request with the earlier text.
@@ -174,19 +190,21 @@ class Questions:
             await self._ask_again(question, problem)
             return
         # LangGraph's error for an invalid answer does not name the question, so it validates one at a time.
+        # Refusals come first and are never held back: their nodes run too, and Delivery must guard them.
         if question.response_schema is not None:
-            if self._validated is not None:
+            if self._validated and decision["outcome"] == "approved":
                 return
-            self._validated = question
+            self._validated.append(question)
         self._given[question.id] = answer
         terms = is_consent(question, answer), is_about_tools(question)
         self.seen[question.id] = Seen(question.id, text_of(question), *terms)
 
     async def reject(self, problem: Exception) -> None:
         """LangGraph has refused an answer."""
-        if self._validated is None:
+        if not self._validated:
             raise problem
-        await self._ask_again(self._validated, problem)
+        for question in self._validated:
+            await self._ask_again(question, problem)
 
     async def _ask_again(self, question: Interrupt, problem: Exception) -> None:
         key = key_of(question)

@@ -52,6 +52,7 @@ class Run:
     is_node: bool
     blocks_loop: bool
     """The agent's event loop is waiting for this run."""
+    is_graph: bool = False
 
 
 class Runs:
@@ -86,6 +87,12 @@ class Runs:
 
     def node_of(self, id: UUID | None) -> Node | None:
         return run.node if id and (run := self._open.get(id)) else None
+
+    def subgraphs_of(self, node: Node) -> set[UUID]:
+        return {id for id, run in self._open.copy().items() if run.is_graph and run.node is node}
+
+    def has_run_within(self, ids: Collection[UUID]) -> bool:
+        return any(run.parent in ids for run in self._open.copy().values())
 
     def end(self, id: UUID) -> None:
         """Also forgets the runs within it, since a cancelled run may not report its end."""

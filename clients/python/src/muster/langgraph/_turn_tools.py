@@ -13,7 +13,7 @@ from langgraph.prebuilt import ToolNode
 from langgraph.types import Command, PregelExecutableTask
 
 from ..errors import LeaseLost, TaskNotFound
-from ._conversation import TurnSaver
+from ._conversation import TurnSaver, outermost_call
 from ._link import start
 from ._unfinished import described, listed
 
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from ._run import GraphRun
 
 running_task: ContextVar[PregelExecutableTask] = ContextVar("muster.running_task")
-_outermost: ContextVar[Any] = ContextVar("muster.outermost_call", default=None)
-"""The conversation's own tool call, in which a sub-agent may make others."""
 
 
 def run_one(run: GraphRun, call_tool: Any, node: ToolNode, call: Any, kind: Any, runtime: Any) -> Any:
@@ -70,12 +68,12 @@ def _cancel_unless_lost(run: GraphRun, tool: asyncio.Future[Any]) -> None:
 
 @contextmanager
 def _calling(saver: TurnSaver, call: Any) -> Iterator[Future[None]]:
-    token = _outermost.set(_outermost.get() or call)
+    token = outermost_call.set(outermost_call.get() or call)
     try:
         with saver.running_tool() as announced:
             yield announced
     finally:
-        _outermost.reset(token)
+        outermost_call.reset(token)
 
 
 async def _keep(run: GraphRun, saver: TurnSaver, node: ToolNode, call: Any, runtime: Any, output: Any) -> None:
@@ -85,7 +83,7 @@ async def _keep(run: GraphRun, saver: TurnSaver, node: ToolNode, call: Any, runt
     writes = list(running_task.get().writes)
     for each in listed(output):
         writes += each._update_as_tuples() if isinstance(each, Command) else [(node._messages_key, [each])]
-    if (outermost := _outermost.get()) is not call:
+    if (outermost := outermost_call.get()) is not call:
         await saver.keep_inner(outermost["id"], described(call, writes))
     for namespace, checkpoint in runtime.config["configurable"].get("checkpoint_map", {}).items():
         if checkpoint == runtime.execution_info.checkpoint_id:

@@ -18,12 +18,11 @@ TOOL = "#tool"
 """The channel of the pending writes that hold the writes of a finished tool call."""
 INNER = "#inner"
 """The channel of those that hold the id of a call, and the description of a finished call within it."""
+REVIEW = ".after_model"
+"""Ends the names of the nodes of create_agent() that run between the model and its tools."""
 
 _MAX_TEXT = 500
-_INNER_CALLS = (
-    "These calls within it have finished. Their outside effects remain, but their changes to the agent's state, such "
-    "as files that are kept in it, were discarded:"
-)
+_INNER_CALLS = "These calls within it have ended, and their outside effects remain:"
 _NOT_CALLED = "The turn ended before this call was made. It has had no effect."
 _NO_RESULT = "The turn ended before this call returned a result. It may or may not have taken effect."
 
@@ -55,14 +54,27 @@ def closing_writes(channels: Mapping[str, BaseChannel[Any, Any, Any]], earlier: 
 def described(call: Mapping[str, Any], writes: Writes) -> str:
     messages = [each for _, value in writes for each in listed(value) if isinstance(each, ToolMessage)]
     result = " ".join(message.text for message in messages if message.tool_call_id == call["id"])
-    return f"{call['name']}({str(call['args'])[:_MAX_TEXT]}) returned: {result[:_MAX_TEXT]}"
+    changed = {name for name, value in writes if not any(map(_answered, listed(value)))}
+    if lost := sorted(name for name in changed if not name.startswith("__")):
+        loss = f"its changes to the agent's {', '.join(lost)} are lost"
+        return f"{_signature(call)} ran, but {loss}. It had returned: {result[:_MAX_TEXT]}"
+    return f"{_signature(call)} returned: {result[:_MAX_TEXT]}"
+
+
+def intercepted(writes: Writes) -> list[str]:
+    """Describes the calls that a review has answered in place of their tools."""
+    messages = [each for _, value in writes for each in listed(value)]
+    calls = {call["id"]: call for each in messages if isinstance(each, AIMessage) for call in each.tool_calls}
+    answers = [each for each in messages if isinstance(each, ToolMessage) and each.tool_call_id in calls]
+    return [f"{_signature(calls[each.tool_call_id])} was not called: {each.text[:_MAX_TEXT]}" for each in answers]
+
+
+def _signature(call: Mapping[str, Any]) -> str:
+    return f"{call['name']}({str(call['args'])[:_MAX_TEXT]})"
 
 
 def _outcome(call: str, earlier: CheckpointTuple) -> str:
-    # In create_agent(), the nodes of these hooks, such as a review, precede the tools.
-    if any(
-        name.startswith("branch:to:") and name.endswith(".after_model") for name in earlier.checkpoint["channel_values"]
-    ):
+    if any(name.startswith("branch:to:") and name.endswith(REVIEW) for name in earlier.checkpoint["channel_values"]):
         return _NOT_CALLED
     inner = [value[1] for _, channel, value in earlier.pending_writes or () if channel == INNER and value[0] == call]
     return "\n".join([_NO_RESULT, _INNER_CALLS, *inner]) if inner else _NO_RESULT
