@@ -2,6 +2,8 @@
 
 import asyncio
 import random
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 import anyio
 import pytest
@@ -18,6 +20,10 @@ async def within(form: str, limit: float, waits: list[int], context: Context) ->
             await context.sleep(f"wait {number}", hours * HOUR)
             await context.once(f"note {number}", str)
 
+    await limited(form, limit, work, context)
+
+
+async def limited(form: str, limit: float, work: Callable[[], Coroutine[Any, Any, None]], context: Context) -> None:
     if form == "wait_for":
         await asyncio.wait_for(work(), limit)
     elif form == "gather":
@@ -83,3 +89,38 @@ def test_a_retry_has_a_new_limit_unless_the_handler_has_acted_on_it(muster_world
     muster_world.client.submit("order")
     muster_world.advance(24 * HOUR)
     assert effects == ["refunded" if reacts else "shipped"]
+
+
+@pytest.mark.parametrize("level", ["0.2", "0.3"])
+@pytest.mark.parametrize("form", ["wait_for", "anyio", "race"])
+@pytest.mark.parametrize("then", ["waits", "raises", "refunds and raises"])
+def test_a_limit_around_once_takes_one_branch(muster_world: World, level: Any, form: str, then: str) -> None:
+    agent = Agent("shop", defaults=level)
+    effects: list[str] = []
+    expiries: list[int] = []
+
+    async def ship() -> None:
+        if not expiries:
+            await asyncio.Event().wait()
+        effects.append("shipped")
+
+    @agent.capability
+    async def order(context: Context) -> None:
+        async def work() -> None:
+            await context.once("pack", str)
+            await context.once("ship", ship)
+
+        try:
+            await limited(form, HOUR if expiries else 0.2, work, context)
+        except TimeoutError:
+            expiries.append(context.attempt)
+            if then != "raises":
+                await context.once("refund", effects.append, "refunded")
+            if then != "waits" and len(expiries) == 1:
+                raise
+        await context.sleep("survey", HOUR)
+
+    muster_world.start(agent)
+    muster_world.result(muster_world.client.submit("order"))
+    is_retried = then == "raises" or (then, level) == ("refunds and raises", "0.2")
+    assert effects == ["refunded"] * (then != "raises") + ["shipped"] * is_retried

@@ -24,6 +24,7 @@ _SINCE = {
     "refuses_unused_approval_data": "0.3",
     "refuses_own_checkpointer": "0.3",
     "refuses_late_calls": "0.3",
+    "retry_keeps_expiry": "0.3",
     "strict_workflows": "0.3",
     "types_tool_results": "0.3",
 }

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
 from . import _waits
 from ._blocking import Jobs, wait_on
 from ._codec import encode_refusal
+from ._effect_timers import EffectTimers
 from ._json import present
 from ._locks import Lock, attempt_lock, held_tickets, workflow_lock
 from ._loop import unordered_branch
@@ -68,13 +69,16 @@ class Durable:
 
     async def _once(self, code: Code) -> Any:
         steps, key = self._steps, code.name
-        if steps.versions is not None:
+        timers = steps.timers
+        if not isinstance(timers, EffectTimers):
             raise not_supported("A workflow cannot call once()", "use flow.step()")
         is_alone = not steps.is_held
         with steps.hold():
-            async with steps.effects[key]:
-                found = await steps.call("once", {"key": key, "is_alone": is_alone})
+            async with steps.effects[key], timers.around(key):
+                with timers.deferred():
+                    found = await steps.call("once", {"key": key, "is_alone": is_alone})
                 if "output" not in found:
+                    await timers.expire_overdue()
                     try:
                         output = await code.run(steps.attempt, found["idempotency_key"], "once")
                     except UnrecordableResult as error:
@@ -82,7 +86,8 @@ class Durable:
                             raise
                         output = encode_refusal(error)
                     # The effect has happened, so it is recorded even if the caller is cancelled.
-                    found = await asyncio.shield(self._record(code, output))
+                    with timers.deferred():
+                        found = await asyncio.shield(self._record(code, output))
         return code.read(found["output"])
 
     async def _record(self, code: Code, output: Any) -> Json:

@@ -13,14 +13,14 @@ import gc
 import math
 import types
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ._loop import Callback, observer
 from ._timers import LIMIT, Timer, Timers
 
 if TYPE_CHECKING:
-    from ._steps import Step, Steps
+    from ._steps import Steps
 
 _MAX_PER_STEP = 50
 """A loop that polls during a long wait must not fill the history."""
@@ -56,8 +56,10 @@ class HandlerTimers(Timers):
         if not (self._ordinary and self._steps.is_running):
             return
         steps = [step for step in self._steps.open_steps if step.command["name"] not in self._expired]
+        exposed = [(step, _interrupters_of(step.completion, step.variables)) for step in steps]
         for timer in list(self._ordinary):
-            rival = next(_rivals_of(timer, steps), None)
+            ended = _ended_by(timer)
+            rival = next((step for step, interrupters in exposed if not interrupters.isdisjoint(ended)), None)
             if timer.step is None:
                 if rival is not None:
                     self._begin_beside(timer, rival.command["name"])
@@ -91,6 +93,13 @@ class HandlerTimers(Timers):
     def _acts(self) -> int:
         return len(self._steps.begun) + len(self._steps.effects)
 
+    def _limits_of_caller(self) -> list[Timer]:
+        task = asyncio.current_task()
+        if task is None or not self._steps.is_replayed:
+            return []
+        interrupters = _interrupters_of(task, contextvars.copy_context())
+        return [timer for timer in self._ordinary if not interrupters.isdisjoint(_ended_by(timer))]
+
     def _begin_beside(self, timer: Timer, rival: str) -> None:
         counts = self._steps.counts
         counts[LIMIT, rival] += 1
@@ -120,19 +129,18 @@ def _is_limit(timer: Timer) -> bool:
     return (getattr(timer.callback, "__module__", None) or "").startswith(_LIMITING_MODULES)
 
 
-def _rivals_of(timer: Timer, steps: list[Step]) -> Iterator[Step]:
-    """The steps that the code stops waiting for when the timer fires."""
-    if not steps:
-        return
+def _ended_by(timer: Timer) -> Sequence[object]:
+    """The time limit, tasks and futures whose wait ends when the timer fires."""
     if _is_limit(timer):
-        ended: set[Any] = {timer.task}
-    elif timer.is_sleep:
-        ended = {waiter for waiter, is_race in _waiters_of(timer.args[0]).items() if is_race}
-    else:
-        ended = set(_futures_in(timer.callback))
-    for step in steps if ended else ():
-        if timer in step.variables.get(_enclosing, ()) or not ended.isdisjoint(_waiters_of(step.completion)):
-            yield step
+        return [timer, timer.task]
+    if timer.is_sleep:
+        return [waiter for waiter, is_race in _waiters_of(timer.args[0]).items() if is_race]
+    return _futures_in(timer.callback)
+
+
+def _interrupters_of(work: asyncio.Future[Any], variables: contextvars.Context) -> set[object]:
+    """The time limits around some work, and the tasks and futures that wait for it."""
+    return {*variables.get(_enclosing, ()), *_waiters_of(work)}
 
 
 def _waiters_of(future: asyncio.Future[Any]) -> dict[asyncio.Future[Any], bool]:

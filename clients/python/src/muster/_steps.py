@@ -18,8 +18,8 @@ from . import _replays
 from ._attempt import Attempt, Stopping
 from ._changes import Changes
 from ._current import current
+from ._effect_timers import EffectTimers
 from ._failure import failure_of
-from ._handler_timers import HandlerTimers
 from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
@@ -88,8 +88,8 @@ class Steps:
         self.inherited = contextvars.copy_context()
         """The context variables from before the code began."""
         # A reference cycle would slow down every short task. The context of a timer keeps this object alive.
-        self._timers = HandlerTimers(weakref.proxy(self)) if versions is None else Timers(self)
-        self.observer = Observer(attempt.loop, self._timers.add)
+        self.timers = EffectTimers(weakref.proxy(self)) if versions is None else Timers(self)
+        self.observer = Observer(attempt.loop, self.timers.add)
         self._open: dict[str, Step] = {}
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
@@ -315,7 +315,7 @@ class Steps:
 
     def close(self) -> None:
         self._stop()
-        self._timers.close()
+        self.timers.close()
         for task in self._tasks:
             task.cancel()
         for step in self._open.values():
@@ -389,6 +389,8 @@ class Steps:
 
     async def _take_turn(self, report: Json, steps: Iterable[Step] | None = None) -> Json:
         """Reports the open steps, or else these."""
+        if "end" not in report:
+            await self.timers.save()
         self.attempt.output.keep()
         listed = self._open.values() if steps is None else steps
         received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
@@ -481,7 +483,7 @@ class Steps:
     async def _deliver(self, completion: Json) -> bool:
         """Returns once the code has reacted. False if the code does not ask for this step."""
         name = completion["name"]
-        if not await self._reach(lambda: name in self.begun, self._timers.patience_for(name)):
+        if not await self._reach(lambda: name in self.begun, self.timers.patience_for(name)):
             return False
         step = self.begun[name]
         if step.command["kind"] != completion["kind"]:
@@ -490,7 +492,7 @@ class Steps:
             self._received += 1
             self._numbered.clear()
             self.observer.advance_to(completion.get("elapsed_seconds", 0))
-            self._timers.received(completion)
+            self.timers.received(completion)
             self.changes.received(completion)
             self._last = (name, self.attempt.loop.time())
             self._is_outrun |= completion["kind"] in ("sleep", "event", "approval") and bool(self._running())
@@ -512,7 +514,7 @@ class Steps:
 
     async def quiescent(self) -> None:
         await self.observer.quiescent()
-        self._timers.settle()
+        self.timers.settle()
 
     async def _returned(self) -> None:
         self._stop()
@@ -538,7 +540,7 @@ class Steps:
             "as": "threw",
             "failure": failure,
             "failed": [name for name, step in self.begun.items() if has_failed(step)],
-            "causes": [*causes, *self._timers.to_restart(thrown)],
+            "causes": [*causes, *self.timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
         final = (await self._end_turn(end))["error"]

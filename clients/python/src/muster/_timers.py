@@ -100,6 +100,9 @@ class Timers:
         """The steps of the timers that start again after the code has raised these errors."""
         return []
 
+    async def save(self) -> None:
+        """Records the expiries that are no steps. Call this before the code acts."""
+
     def remove(self, timer: Timer) -> None:
         self._ordinary.pop(timer, None)
         self._durable.discard(timer)

@@ -1,0 +1,138 @@
+"""Makes a handler's time limit around once() durable.
+
+Invariant: if the handler has acted on an expiry, the limit expires in every replay, after the same effects. once() is
+no step, so the history cannot order it against a timer. The expiry is instead an effect, saved before the next action.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import zlib
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ._handler_timers import HandlerTimers
+from ._loop import unobserved
+from ._timers import Timer
+from ._transport import log
+from .errors import BudgetSpent
+
+if TYPE_CHECKING:
+    from ._steps import Steps
+
+_POLL = 0.01
+
+
+@dataclass
+class _Limit:
+    key: str
+    expires_after: asyncio.Task[set[str] | None]
+    """The effects that had finished at its recorded expiry. None if there is no such record."""
+    finished: set[str] = field(default_factory=set)
+    ended: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class EffectTimers(HandlerTimers):
+    def __init__(self, steps: Steps) -> None:
+        super().__init__(steps)
+        self._limits: dict[Timer, _Limit] = {}
+        self._unsaved: dict[str, list[str]] = {}
+        self._deferrals = 0
+        self._overdue: set[Timer] = set()
+
+    @asynccontextmanager
+    async def around(self, effect: str) -> AsyncIterator[None]:
+        """For a call of once(). If a limit has interrupted that call before, it expires ahead of the block."""
+        with self.deferred():
+            await self._let_code_react()
+            limits = {timer: self._limit_of(timer, effect) for timer in self._limits_of_caller()}
+            await self.save()
+            for limit in limits.values():
+                await asyncio.shield(limit.expires_after)
+        self._repeat_expiries(limits)
+        for limit in limits.values():
+            if (in_time := limit.expires_after.result()) is not None and effect not in in_time:
+                await limit.ended.wait()
+                await self._let_code_react()
+        yield
+        for limit in limits.values():
+            limit.finished.add(effect)
+        self._repeat_expiries(limits)
+
+    @contextmanager
+    def deferred(self) -> Iterator[None]:
+        """For a call to the API, whose delay must not make a finished effect late."""
+        self._deferrals += 1
+        try:
+            yield
+        finally:
+            self._deferrals -= 1
+
+    async def expire_overdue(self) -> None:
+        """Call this before an effect begins."""
+        while self._overdue:
+            super()._on_time(self._overdue.pop())
+            await self._let_code_react()
+
+    async def save(self) -> None:
+        while self._unsaved:
+            key = next(iter(self._unsaved))
+            await self._steps.call("once", {"key": key, "output": self._unsaved[key]})
+            self._unsaved.pop(key, None)
+
+    def remove(self, timer: Timer) -> None:
+        super().remove(timer)
+        self._overdue.discard(timer)
+        if limit := self._limits.pop(timer, None):
+            limit.ended.set()
+
+    def _limit_of(self, timer: Timer, effect: str) -> _Limit:
+        """A limit is named after its first effect."""
+        steps = self._steps
+        if timer not in self._limits:
+            steps.counts[_Limit, effect] += 1
+            key = f"time limit {steps.counts[_Limit, effect]} of {effect[:40]} {zlib.crc32(effect.encode()):08x}"
+            self._limits[timer] = _Limit(key, steps.spawn(self._read(key)))
+        return self._limits[timer]
+
+    async def _read(self, key: str) -> set[str] | None:
+        # The API checks the budget only if it has no record.
+        with suppress(BudgetSpent):
+            found = await self._steps.call("once", {"key": key, "is_alone": False})
+            if "output" in found and await self._is_binding(key):
+                return set(found["output"])
+        return None
+
+    async def _is_binding(self, key: str) -> bool:
+        """A program of release 0.2 may report an expiry, raise, and rely on its retry."""
+        attempt = self._steps.attempt
+        if attempt.has_default("retry_keeps_expiry"):
+            return True
+        outline = await attempt.call("outline", {})
+        is_retry = outline["has_failed"] or outline.get("is_replayed", False)
+        if is_retry:
+            log.warning("The retry of task '%s' restarts '%s', which defaults 0.3 would keep expired.", attempt.id, key)
+        return not is_retry
+
+    def _repeat_expiries(self, limits: dict[Timer, _Limit]) -> None:
+        for timer, limit in limits.items():
+            if limit.finished == limit.expires_after.result() and not limit.ended.is_set():
+                super()._fire(timer)
+
+    def _on_time(self, timer: Timer) -> None:
+        if self._deferrals and timer in self._limits:
+            self._overdue.add(timer)
+            timer.handle = self._loop.call_later(_POLL, self._on_time, timer)
+        else:
+            super()._on_time(timer)
+
+    def _fire(self, timer: Timer) -> None:
+        if timer.step is None and (limit := self._limits.get(timer)):
+            self._unsaved[limit.key] = sorted(limit.finished)
+        super()._fire(timer)
+
+    async def _let_code_react(self) -> None:
+        with unobserved():
+            await self._steps.observer.quiescent()
