@@ -1,5 +1,6 @@
 """A generated agent has the same results and effects on Muster, with a suspension at every wait, as without it."""
 
+import array
 import asyncio
 import io
 import itertools
@@ -52,13 +53,17 @@ class Cart:
     dice: random.Random = field(default_factory=lambda: random.Random(1))
     log: io.StringIO = field(default_factory=io.StringIO)
     purses: list[Wallet] = field(default_factory=list)
+    payees: list[list[Wallet]] = field(default_factory=list)
     pair: tuple[list[int], ...] = field(default_factory=lambda: ([],))
 
     def __str__(self) -> str:
         cents = [each.cents for each in self.purses]
-        more = [cents, self.pair, self.log.getvalue()]
+        more = [cents, self.pair, self.log.getvalue(), [each is HOUSE["till"] for (each,) in self.payees]]
         return f"{more} {self.prices} {self.notes} {sorted(self.tags)} {self.coupon!r} {self.wallet.cents}"
 
+
+HOUSE = {"till": Wallet()}
+OFFER = Coupon()
 
 EDITS: list[Callable[[Cart, int], object]] = [
     lambda cart, n: cart.prices.append(n),
@@ -79,6 +84,7 @@ EDITS: list[Callable[[Cart, int], object]] = [
     lambda cart, n: cart.notes.update({n % 3: cart.notes.pop(n % 3, cart.prices)}),
     lambda cart, n: setattr(cart, "pair", (cart.prices, *cart.pair)),
     lambda cart, n: cart.pair[-1].append(n),
+    lambda cart, n: cart.payees.append([HOUSE["till"]]),
 ]
 
 
@@ -331,31 +337,108 @@ def test_state_that_other_threads_change_is_neither_stored_nor_rewound(muster_wo
     assert outcome_of(muster_world, work) == [[42], {}, True, False]
 
 
+class Token(pydantic.SecretStr):
+    pass
+
+
+SETUPS: dict[str, tuple[Callable[[Any], object], Callable[[Any], object]]] = {
+    "lock": (lambda notes: notes.update(lock=threading.Lock()), lambda notes: notes["lock"]),
+    "table": (lambda notes: notes.update(table=array.array("i", [1])), lambda notes: notes["table"][0]),
+    "secret": (lambda notes: notes.update(secret=[Token("hunter2")]), lambda notes: notes["secret"][0]),
+    "large": (lambda notes: notes.update(large="x" * 600_000), lambda notes: notes["large"][0]),
+    "array": (lambda notes: notes["array"].append(1), lambda notes: notes["array"][0]),
+    "http": (
+        lambda notes: notes["http"].headers.update({"key": "hunter2"}),
+        lambda notes: notes["http"].headers["key"],
+    ),
+}
+"""Changes that cannot be stored, each with a use that raises without it."""
+
+
+@pytest.mark.parametrize("level", ["0.2", "0.3"])
+@pytest.mark.parametrize("kind", SETUPS)
+def test_a_change_that_cannot_be_stored_stops_the_task_or_is_made_again(
+    muster_world: World, caplog: pytest.LogCaptureFixture, kind: str, level: str
+) -> None:
+    set_up, use = SETUPS[kind]
+    calls: list[str | None] = []
+
+    async def look(run: RunContext[Cart]) -> None:
+        if not run.deps.tags:
+            set_up(run.deps.notes)
+        run.deps.tags.add(len(calls))
+        use(run.deps.notes)
+        calls.append(run.tool_name)
+
+    async def work() -> Any:
+        pay = pydantic_ai.Tool(look, name="pay", requires_approval=True)
+        clerk = clerk_with([[("look", {})], [("look", {})], [("pay", {})]], look, pay)
+        with httpx.Client(transport=httpx.BaseTransport()) as http:
+            return (await clerk.run("Buy.", deps=Cart(notes={"array": array.array("i"), "http": http}))).output
+
+    outcome = outcome_of(muster_world, work, level)
+    assert calls == (["look"] if level == "0.3" else ["look", "look", "pay"])
+    assert f"deps.notes.{kind}" in (outcome if level == "0.3" else caplog.text)
+
+
+def test_a_secret_is_not_stored_and_an_output_function_sets_it_again(muster_world: World) -> None:
+    async def sign_in(run: RunContext[Cart], item: str) -> str:
+        run.deps.notes[item] = Token("hunter2")
+        return item
+
+    async def work(flow: Flow) -> Any:
+        cart = Cart()
+        await clerk_with([[("sign_in", {"item": "desk"})]], sign_in, output_type=sign_in).run("Go.", deps=cart)
+        await flow.approve("ship")
+        export = await asyncio.to_thread(httpx.get, f"{muster_world.url}/api/v1/workflow-export", trust_env=False)
+        return [len(cart.notes["lamp"]), "tool sign_in" in export.text, "hunter2" in export.text]
+
+    assert outcome_of(muster_world, work) == [7, True, False]
+
+
 @pytest.mark.parametrize(
-    ("kept", "problem"),
-    [("unused", None), ("lock", None), ("table", "cannot be stored"), ("global", "global variable")],
+    ("kind", "outcome"),
+    [
+        ("live objects", "Done."),
+        ("global cart", "global variable"),
+        ("changed global", "has changed since"),
+        ("new tool", "the tool 'extra'"),
+        ("new tool in workflow code", "Done."),
+        ("untyped result", "hooks receive the Login"),
+    ],
 )
-def test_a_lost_change_stops_the_task_where_it_matters(muster_world: World, kept: str, problem: str | None) -> None:
+def test_a_payment_follows_only_what_a_replay_restores(muster_world: World, kind: str, outcome: str) -> None:
     paid: list[int] = []
     carts: list[Cart] = []
 
-    async def add(run: RunContext[Cart]) -> None:
-        run.deps.prices.append(42)
-        run.deps.notes[kept] = threading.Lock() if kept == "lock" else itertools.repeat(1, 2)
+    class Login(pydantic.BaseModel):
+        token: pydantic.SecretStr
 
     async def pay(run: RunContext[Cart]) -> None:
-        with run.deps.notes.setdefault("lock", threading.Lock()):
-            paid.append(sum([*run.deps.prices, *run.deps.notes.get("table", ())]))
+        paid.extend(run.deps.prices)
 
     async def work() -> Any:
-        cart = Cart()
-        if kept == "global":
-            carts.append(cart)
-        clerk = clerk_with([[("add", {})], [("pay", {})]], add, pydantic_ai.Tool(pay, requires_approval=True))
-        return (await clerk.run("Buy.", deps=cart)).output
+        async def add(run: RunContext[Cart]) -> Login | None:
+            run.deps.prices.append(run.deps.notes["array"][0])
+            run.deps.coupon = OFFER
+            await run.deps.notes["queue"].put(await run.deps.notes["http"].get("http://shop.test"))
+            if kind.startswith("new tool"):
+                tools.add_function(pay, name="extra")
+            return Login(token=Token("hunter2")) if kind == "untyped result" else None
 
-    assert (problem or "Done.") in outcome_of(muster_world, work)
-    assert paid == ([] if problem else [42])
+        tools = pydantic_ai.FunctionToolset[Cart](id="shop")
+        tools.add_function(add, durable=kind != "new tool in workflow code")
+        tools.add_function(pay, requires_approval=True)
+        OFFER.percent += kind == "changed global"
+        async with httpx.AsyncClient(transport=httpx.MockTransport(lambda _: httpx.Response(200))) as http:
+            cart = Cart(notes={"array": array.array("i", [42]), "queue": asyncio.Queue(), "http": http})
+            if kind == "global cart":
+                carts.append(cart)
+            clerk = clerk_with([[("add", {})], [("pay", {})]], toolsets=[tools])
+            return (await clerk.run("Buy.", deps=cart, capabilities=[pydantic_ai.capabilities.Hooks()])).output
+
+    assert outcome in outcome_of(muster_world, work, "0.3")
+    assert paid == ([42] if outcome == "Done." else [])
 
 
 @pytest.mark.parametrize("changes_first", [False, True])
@@ -386,29 +469,8 @@ def test_a_failing_tool_neither_loses_nor_doubles_a_change(muster_world: World, 
         await flow.approve("ship")
         return str(cart.prices)
 
-    assert ("changed deps.prices twice" if changes_first else "[30, 12]") in outcome_of(muster_world, work)
+    assert ("changed deps.prices twice" if changes_first else "[30, 12]") in outcome_of(muster_world, work, "0.3")
     assert sorted(calls) == ["flaky", "flaky", "slow"]
-
-
-def test_a_change_that_cannot_be_stored_stops_the_run(muster_world: World) -> None:
-    agent = Agent("desk", defaults="0.3")
-    calls: list[str] = []
-
-    async def connect(run: RunContext[Cart]) -> None:
-        calls.append("connect")
-        run.deps.notes["socket"] = object()
-
-    @agent.workflow
-    async def work() -> None:
-        model = following([[("connect", {})]] * 2)
-        await pydantic_ai.Agent(model, deps_type=Cart, tools=[connect], capabilities=[MusterDurability()]).run(
-            "Go.", deps=Cart()
-        )
-
-    muster_world.start(agent)
-    with pytest.raises(TaskFailed, match=r"deps\.notes\.socket cannot be stored"):
-        muster_world.result(muster_world.client.submit("work"))
-    assert calls == ["connect"]
 
 
 @pytest.mark.parametrize(("level", "other"), [("0.2", [500]), ("0.3", [])])

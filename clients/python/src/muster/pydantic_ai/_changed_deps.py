@@ -1,21 +1,22 @@
 """Records what steps change in the `deps` of their runs, and repeats those changes when a replay skips the steps.
 
-Invariant: the code of a step finds the task's own objects as all earlier steps have left them, or the task stops. Each
-change is in one numbered record, and a replay applies the records in that order.
+Invariant: the changes of a step are stored whole or not at all, in one numbered record, and a replay applies the
+records in that order. Whatever a replay cannot restore exactly goes to report().
 """
 
 import itertools
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from contextlib import contextmanager, suppress
-from typing import Any, NoReturn
 
 from .._step_code import not_supported
 from .._steps import Json, Steps
-from ..errors import InvalidInput, UnrecordableResult
+from ..errors import InvalidInput
 from ._containers import SEQUENCES, Container, Parts, containers_in, parts_of
-from ._edits import Change, EditReader, EditWriter, change_of, text_of
+from ._edits import Change, EditReader, EditWriter, Unrestorable, change_of, text_of
 from ._history import History, prompt_changed
+from ._loss import loss, report
+from ._opaque import fingerprint, is_opaque
 from ._sharing import is_replaced, mark_of, shared_among
 
 _ATTRIBUTE = "muster_changes"
@@ -44,6 +45,8 @@ class ChangedDeps:
         """The tools that have raised in this attempt."""
         self._judged: dict[int, object] = {}
         self._shared: set[int] = set()
+        self.diverged: dict[int, str] = {}
+        """By id: the containers with changes that were not stored, and why. Later changes may depend on those."""
 
     def expect(self, step: str, root: Parts) -> None:
         """Call this when a step begins."""
@@ -92,7 +95,8 @@ class ChangedDeps:
             self._unrecorded.discard(step)
             return
         if len(json.dumps(record)) > _MAX_IN_ERROR:
-            record = {"number": record["number"], "beside": [], "problems": ["they are too large for its error"]}
+            problem = "its changes are too large for its error. Next: raise ModelRetry or ToolFailed instead"
+            record = {"number": record["number"], "beside": [], "lost": problem}
         vars(error)[_ATTRIBUTE] = json.dumps(record)
 
     def repeat_failed(self, step: str, root: Parts, error: Exception) -> None:
@@ -111,15 +115,22 @@ class ChangedDeps:
 
     def require_recorded(self, step: str, result: Json) -> None:
         """Call this with the stored result of a step, whose effect is then not repeated."""
-        record = json.loads(result.get("prompt", {}).get("changes", "{}"))
+        record = record_in(result)
         if "doubled" in record:
             what = f"Step '{step}' has run again, and may have changed {record['doubled']} twice"
-            self._stop(not_supported(what, "give `sequential=True` to tools that change the same value"))
-        if record.get("problems") and self._steps.attempt.has_default("refuses_unstorable_state"):
-            self._stop_for_loss(step, record["problems"][0])
+            remedy = "give `sequential=True` to tools that change the same value"
+            report(self._steps.attempt, not_supported(what, remedy))
+        if "lost" in record:
+            report(self._steps.attempt, loss(step, record["lost"]))
 
     def read(self, root: Parts) -> dict[int, Container]:
-        return containers_in(root, lambda value: None if id(value) in self._shared else parts_of(value))
+        found = containers_in(root, self._watched_parts)
+        opaque = {own: each for own, each in found.items() if not each.parts and parts_of(each.value) is None}
+        # A shared one may be a model of several gigabytes.
+        self._judge(opaque)
+        for own in opaque.keys() - self._shared:
+            found[own].parts["fingerprint"] = fingerprint(found[own].value)
+        return found
 
     def has_changed(self, before: Mapping[int, Container]) -> bool:
         """Whether an object of the task differs from this result of read()."""
@@ -128,17 +139,44 @@ class ChangedDeps:
     def _known_parts(self, value: object) -> Parts | None:
         return self._known[id(value)].parts if id(value) in self._known else None
 
+    def _watched_parts(self, value: object) -> Parts | None:
+        if id(value) in self._shared:
+            return None
+        parts = parts_of(value)
+        return {} if parts is None and is_opaque(value) else parts
+
+    def _shared_among(self, ids: Set[int]) -> set[int]:
+        return shared_among(ids, self._steps.inherited.values())
+
+    def _judge(self, containers: Mapping[int, Container]) -> None:
+        if new := containers.keys() - self._judged.keys():
+            self._shared |= self._shared_among(new)
+            self._judged.update((own, containers[own].value) for own in new)
+
     def _changes_in(self, before: Mapping[int, Container]) -> list[Change]:
-        changes = [change for each in before.values() if (change := change_of(each, parts_of(each.value) or {}))]
+        changes = [change for each in before.values() if (change := change_of(each, _current_parts(each)))]
         if any(id(change.before.value) not in self._judged for change in changes):
-            self._shared |= shared_among(before.keys() - self._judged.keys(), self._steps.inherited.values())
-            self._judged.update((own, each.value) for own, each in before.items())
+            self._judge(before)
         return changes
 
     def _record(self, step: str, root: Parts) -> Json | None:
         before = containers_in(root, self._known_parts)
         if not (changes := self._changes_in(before)):
             return None
+        changed = {id(each.before.value): each.after for each in changes if id(each.before.value) not in self._shared}
+        record: Json = {"number": next(self._numbers), "beside": sorted(self._unrecorded)}
+        earlier = next((problem for own, problem in self.diverged.items() if own in before), None)
+        try:
+            record |= {"lost": earlier} if earlier and changed else self._written(step, root, before, changes)
+        except Unrestorable as problem:
+            record["lost"] = str(problem)
+        if "lost" in record:
+            self.diverged |= dict.fromkeys(changed, str(record["lost"]))
+        # A thread may have made further changes meanwhile, which its own step must still find.
+        self._known = {**self.read(root), **self._known, **changed}
+        return record
+
+    def _written(self, step: str, root: Parts, before: Mapping[int, Container], changes: list[Change]) -> Json:
         own = {key: each for key, each in before.items() if key not in self._shared}
         paths = [change.before.path for change in changes if id(change.before.value) not in own]
         # The keys within a shared object are not the task's either.
@@ -149,19 +187,15 @@ class ChangedDeps:
             if id(each.value) not in own and any(path[: len(each.path)] == each.path for path in paths)
         ]
         changes = [change for change in changes if id(change.before.value) in own]
-        writer = EditWriter(own, _near(root), changes)
-        record: Json = {"number": next(self._numbers), "beside": sorted(self._unrecorded)}
-        try:
-            record["shared"] = [[writer.path(each.path), mark_of(each.value)] for each in shared]
-            record["edits"] = [writer.write(change) for change in changes]
-        except UnrecordableResult:
-            writer.problems.insert(0, "a key of a dict, or an element of a set, cannot be stored")
-        for change, edit in zip(changes, record.get("edits", ()), strict=False):
+        writer = EditWriter(root, own, changes, self._shared_among)
+        written: Json = {
+            "shared": [[writer.path(each.path), mark_of(each.value)] for each in shared],
+            "edits": [writer.write(change) for change in changes],
+        }
+        for change, edit in zip(changes, written["edits"], strict=True):
             if self._is_doubled(step, change, edit):
-                record["doubled"] = text_of(change.before.path)
-        # A thread may have made further changes meanwhile, which its own step must still find.
-        self._known = {**self.read(root), **self._known, **{id(each.before.value): each.after for each in changes}}
-        return {**record, "problems": writer.problems[:1]}
+                written["doubled"] = text_of(change.before.path)
+        return written
 
     def _is_doubled(self, step: str, change: Change, edit: Json) -> bool:
         """Whether a parallel step may have recorded this change during an earlier run of the step."""
@@ -179,35 +213,35 @@ class ChangedDeps:
 
     def _apply(self, step: str, root: Parts) -> None:
         record = self._records[step]
-        if "edits" not in record:
-            self._stop_for_loss(step, record["problems"][0])
-        reader = EditReader(root, _near(root), lambda problem: self._stop_for_loss(step, problem))
-        for path, mark in record["shared"]:
-            with suppress(LookupError):  # The code no longer has that object.
-                if is_replaced(mark, reader.at(path)):
-                    self._stop_for_loss(step, f"{text_of(path)} is not stored, because a global variable leads to it")
-        try:
-            edited = reader.apply(record["edits"])
-        except (LookupError, InvalidInput) as error:
-            self._stop(prompt_changed(step, f"its changes do not fit `deps` ({error})"))
-        if self._running:
-            now = self.read(root)
-            self._known = {**now, **self._known, **{own: now[own] for own in map(id, edited) if own in now}}
-
-    def _stop_for_loss(self, step: str, problem: str) -> NoReturn:
-        self._stop(
-            UnrecordableResult(
-                f"A replay loses what step '{step}' has changed: {problem}. Next: let tools change only data that "
-                "the handler has created for this task, and keep other values in a file or a database."
-            )
-        )
-
-    def _stop(self, error: Exception) -> NoReturn:
-        """The code may catch the error, and may be running in a thread."""
         attempt = self._steps.attempt
-        attempt.loop.call_soon_threadsafe(attempt.fail, error)
-        raise error
+        if "lost" in record:
+            report(attempt, loss(step, record["lost"]))
+            return
+        reader = EditReader(root)
+        try:
+            for path, mark in record["shared"]:
+                with suppress(LookupError):  # The code no longer has that object.
+                    if is_replaced(mark, reader.at(path)):
+                        raise Unrestorable(path, "is not stored, because a global variable leads to it")
+            edited = reader.apply(record["edits"])
+        except Unrestorable as problem:
+            report(attempt, loss(step, str(problem)))
+        except (LookupError, InvalidInput) as error:
+            report(attempt, prompt_changed(step, f"its changes do not fit `deps` ({error})"))
+        else:
+            if self._running:
+                now = self.read(root)
+                self._known = {**now, **self._known, **{own: now[own] for own in map(id, edited) if own in now}}
 
 
-def _near(root: Parts) -> list[Any]:
-    return list(root.values())
+def record_in(result: Json) -> Json:
+    """The changes that accompany the result of a step."""
+    return dict(json.loads(result.get("prompt", {}).get("changes", "{}")))
+
+
+def _current_parts(container: Container) -> Parts:
+    if (parts := parts_of(container.value)) is not None:
+        return parts
+    # A client that connects on first use has a fingerprint only until then.
+    current = container.parts.get("fingerprint") and fingerprint(container.value)
+    return {"fingerprint": current} if current else container.parts

@@ -45,7 +45,7 @@ def containers_in(root: object, read: Callable[[Any], Parts | None]) -> dict[int
 
 
 def parts_of(value: Any) -> Parts | None:
-    """A copy. None for a scalar, and for the objects of libraries, such as clients."""
+    """A copy. None for a scalar, a secret, and the objects of libraries, such as clients."""
     kind = type(value)
     if issubclass(kind, dict):
         return dict(value)
@@ -53,7 +53,7 @@ def parts_of(value: Any) -> Parts | None:
         return dict(enumerate(value))
     if issubclass(kind, set):
         return dict.fromkeys(value)
-    if issubclass(kind, (*SCALARS, type)):
+    if issubclass(kind, (*SCALARS, type)) or hasattr(kind, "get_secret_value"):
         return None
     if kind in STATES:
         return {"state": STATES[kind].read(value)}
@@ -82,8 +82,8 @@ def _bound_in(value: Any) -> Parts | None:
 
 
 def is_resource(value: object) -> bool:
-    """Whether it is a connection, a lock or a credential."""
-    return any(hasattr(type(value), name) for name in ("close", "aclose", "__exit__", "__aexit__", "get_secret_value"))
+    """Whether it is a connection or a lock."""
+    return any(hasattr(type(value), name) for name in ("close", "aclose", "__exit__", "__aexit__"))
 
 
 def is_same(old: object, new: object) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Set
 from datetime import date, time, timedelta
 from enum import Enum
 from numbers import Number
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import UUID
@@ -89,4 +89,8 @@ def _bound_in(function: FunctionType) -> dict[str, Any]:
 @functools.cache
 def is_installed(module: str) -> bool:
     file = getattr(sys.modules.get(module), "__file__", None) or ""
-    return file.startswith(sysconfig.get_path("stdlib")) or "-packages" in file
+    if file.startswith(sysconfig.get_path("stdlib")) or "-packages" in file:
+        return True
+    # `pip install --target` uses any directory.
+    package = module.partition(".")[0]
+    return any(any(each.parent.glob(f"{package}-*.dist-info")) for each in Path(file).parents if each.name == package)

@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Literal
 
 from pydantic_ai import RunContext
 from pydantic_ai.agent import AgentRunResult
-from pydantic_ai.capabilities import AbstractCapability, ModelFallback
+from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.durable_exec import (
     JSON_CODEC,
     BaseDurabilityCapability,
@@ -252,8 +252,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         capabilities: list[AbstractCapability[Any]] = []
         if ctx.root_capability is not None:
             ctx.root_capability.apply(capabilities.append)
-        falls_back = any(isinstance(each, ModelFallback) for each in capabilities)
-        run = Run(conversations, start, self._options, ctx, current_call.get(Call()), falls_back=falls_back)
+        run = Run(conversations, start, self._options, ctx, current_call.get(Call()), capabilities)
         state.runs[ctx.run_id] = run
         try:
             await conversations.load()

@@ -4,19 +4,19 @@ An edit removes and assigns parts of one container, so applying it twice changes
 object by its path before the changes, so objects keep their identity. An assigned value is one of:
 
     ["at", path]                     an existing object
+    ["shared", path, digest]         an object of the process, whose contents are not stored
     ["value", encoded]               a new value that has no part in common with another
     ["new", number, shell, parts]    any other new container; ["same", number] refers to it again
     ["tuple", items]
-    ["lost", reason]                 a value that cannot be stored
 """
 
 import copy
 import json
 from collections import Counter, deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from types import SimpleNamespace
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
 
 from pydantic import BaseModel
 
@@ -24,21 +24,9 @@ from .._classes import Classes, bare, name_of
 from .._codec import decode, encode
 from .._steps import Json
 from ..errors import UnrecordableResult
-from ._containers import (
-    SEQUENCES,
-    Container,
-    Parts,
-    Path,
-    containers_in,
-    find,
-    is_resource,
-    is_same,
-    parts_of,
-    put,
-    remove,
-)
-from ._deps import SCALARS
-from ._sharing import is_library
+from ._containers import SEQUENCES, Container, Parts, Path, containers_in, find, is_same, parts_of, put, remove
+from ._deps import SCALARS, deps_digest
+from ._sharing import is_library, process_state
 
 MAX_CHARACTERS = 512 * 1024
 """Of what accompanies the result of a step, which must still fit into a request."""
@@ -75,25 +63,33 @@ def _is_plain(kind: type) -> bool:
     return is_own and vars(kind).keys().isdisjoint({"__del__", "__setstate__", "__reduce__", "__reduce_ex__"})
 
 
-class Lost:
-    """Takes the place of a value that was not stored. Any use of it stops the task."""
+def _reachable_before(root: Parts, existing: Mapping[int, Container]) -> dict[int, Container]:
+    """The objects of the task and of the process, with their paths before the changes."""
+    return containers_in(
+        existing[id(root)].parts | process_state(),
+        lambda value: existing[id(value)].parts if id(value) in existing else parts_of(value),
+    )
 
-    def __init__(self, stop: Callable[[], NoReturn]) -> None:
-        self._stop = stop
 
-    def _refuse(self, *_: object, **__: object) -> NoReturn:
-        self._stop()
-
-    __getattr__ = __getitem__ = __call__ = __iter__ = __len__ = __bool__ = __str__ = __repr__ = __eq__ = _refuse
+class Unrestorable(Exception):
+    def __init__(self, path: Path, why: str) -> None:
+        super().__init__(
+            f"{text_of(path)} {why}. Next: let tools change only the task's own data, or a deep copy of shared data. "
+            "Set up clients and secrets before the run, and keep tables and other values in a file or a database"
+        )
 
 
 class EditWriter:
-    """`existing`: the containers before the changes. `near`: what leads to the classes of values."""
+    """`existing`: the task's containers before the changes. Its methods raise Unrestorable."""
 
-    def __init__(self, existing: Mapping[int, Container], near: list[object], changes: list[Change]) -> None:
-        self.problems: list[str] = []
-        """Says which values were not stored."""
-        self._near = near
+    def __init__(
+        self,
+        root: Parts,
+        existing: Mapping[int, Container],
+        changes: list[Change],
+        shared_among: Callable[[Set[int]], set[int]],
+    ) -> None:
+        self._near = list(root.values())
         self._room = MAX_CHARACTERS
         self._numbers: dict[int, int] = {}
         self._paths = {
@@ -103,38 +99,40 @@ class EditWriter:
             if not isinstance(part, SCALARS)
         }
         assigned = [part for change in changes for part in change.assigned.values()]
-        self._uses = Counter(id(part) for each in self._new_in(assigned).values() for part in each.parts.values())
+        new = self._new_in(assigned)
+        self._uses = Counter(id(part) for each in new.values() for part in each.parts.values())
+        mutable = {own for own, each in new.items() if each.path and type(each.value) is not tuple}
+        self._shared = shared_among(mutable) if mutable else set()
+        self._named = _reachable_before(root, existing) if self._shared else {}
 
     def write(self, change: Change) -> Json:
-        """Raises UnrecordableResult if a key cannot be stored."""
-        path = change.before.path
-        assigned = {}
-        for key, part in change.assigned.items():
-            # Code that opens a connection on first use opens it again.
-            if self._is_opened(part) and not isinstance(change.before.value, SEQUENCES):
-                self.problems.append(f"{text_of((*path, key))} cannot be stored: it is a connection or a secret")
-            else:
-                assigned[key] = part
-        return {"at": self.path(path), "remove": self._encode(change.removed), "assign": self._parts(assigned, path)}
+        holder, path, _ = change.before
+        if parts_of(holder) is None:
+            raise Unrestorable(path, f"has changed, and its type {type(holder).__name__} cannot be stored")
+        removed = self._key(change.removed, path)
+        return {"at": self.path(path), "remove": removed, "assign": self._parts(change.assigned, path)}
 
     def path(self, path: Path) -> Any:
-        return self._encode(list(path))
+        return self._key(list(path), path)
 
-    def _is_opened(self, value: object) -> bool:
-        """An object of the application that wraps a resource counts as one."""
-        if id(value) in self._paths or isinstance(value, (dict, *SEQUENCES)):
-            return False
-        parts = [value, *(parts_of(value) or {}).values()]
-        return any(id(part) not in self._paths and parts_of(part) is None and is_resource(part) for part in parts)
+    def _key(self, key: object, path: Path) -> Any:
+        try:
+            return self._encode(key)
+        except UnrecordableResult:
+            raise Unrestorable(path, "has a key or an element that cannot be stored") from None
 
     def _parts(self, parts: Parts, path: Path) -> list[Any]:
-        return [[self._encode(key), self._value(part, (*path, key))] for key, part in parts.items()]
+        return [[self._key(key, path), self._value(part, (*path, key))] for key, part in parts.items()]
 
     def _value(self, value: Any, path: Path) -> list[Any]:
         if id(value) in self._paths:
             return ["at", self.path(self._paths[id(value)])]
         if id(value) in self._numbers:
             return ["same", self._numbers[id(value)]]
+        if id(value) in self._shared:
+            if id(value) not in self._named:
+                raise Unrestorable(path, "is shared with other tasks")
+            return ["shared", self.path(self._named[id(value)].path), deps_digest(value)]
         shell = self._shell(value)
         if (shell is None and type(value) is not tuple) or self._is_separate(value):
             with suppress(UnrecordableResult):
@@ -142,26 +140,24 @@ class EditWriter:
         if type(value) is tuple:
             return ["tuple", [self._value(item, path) for item in value]]
         if shell is None:
-            return self._lost(path, f"it is a {type(value).__name__}")
+            raise Unrestorable(path, f"cannot be stored, because its type is {type(value).__name__}")
         number = self._numbers[id(value)] = len(self._numbers)
         return ["new", number, shell, self._parts(parts_of(value) or {}, path)]
 
     def _within_room(self, written: Any, path: Path) -> list[Any]:
         if (size := len(json.dumps(written))) > self._room:
-            return self._lost(path, f"the changes of one step exceed {MAX_CHARACTERS // 1024} KiB")
+            raise Unrestorable(path, f"makes the changes of one step exceed {MAX_CHARACTERS // 1024} KiB")
         self._room -= size
         return ["value", written]
-
-    def _lost(self, path: Path, why: str) -> list[Any]:
-        self.problems.append(f"{text_of(path)} cannot be stored: {why}")
-        return ["lost", self.problems[-1]]
 
     def _new_in(self, value: object) -> dict[int, Container]:
         return containers_in(value, lambda each: None if id(each) in self._paths else parts_of(each))
 
     def _is_separate(self, value: object) -> bool:
         return all(
-            self._uses[own] == 1 and self._paths.keys().isdisjoint(map(id, each.parts.values()))
+            self._uses[own] == 1
+            and own not in self._shared
+            and self._paths.keys().isdisjoint(map(id, each.parts.values()))
             for own, each in self._new_in(value).items()
         )
 
@@ -188,12 +184,11 @@ class EditWriter:
 
 
 class EditReader:
-    """Its methods raise LookupError or InvalidInput if the objects or their classes no longer fit."""
+    """Its methods raise Unrestorable, LookupError or InvalidInput if the objects or their classes no longer fit."""
 
-    def __init__(self, root: Parts, near: list[object], stop: Callable[[str], NoReturn]) -> None:
+    def __init__(self, root: Parts) -> None:
         self._root = root
-        self._near = near
-        self._stop = stop
+        self._near = list(root.values())
         self._new: dict[int, object] = {}
 
     def apply(self, edits: list[Json]) -> list[object]:
@@ -217,6 +212,8 @@ class EditReader:
         match written:
             case ["at", path]:
                 return self.at(path)
+            case ["shared", path, digest]:
+                return self._shared(self._decode(path), digest)
             case ["value", encoded]:
                 return self._decode(encoded)
             case ["same", number]:
@@ -228,7 +225,14 @@ class EditReader:
                 for key, part in self._parts(parts):
                     put(self._new[number], key, part)
                 return self._new[number]
-        return Lost(lambda: self._stop(written[1]))
+        raise LookupError(written[0])
+
+    def _shared(self, path: Path, digest: str) -> object:
+        with suppress(LookupError):
+            value = find(self._root | process_state(), path)
+            if deps_digest(value) == digest:
+                return value
+        raise Unrestorable(path, "is shared with other tasks, and has changed since the step put it into `deps`")
 
     def _bare(self, name: str) -> object:
         if (kind := Classes(*self._near).find(name)) is None:

@@ -18,6 +18,7 @@ from pydantic_ai.output import OutputContext
 from .._codec import decode, encode, encode_refusal
 from .._steps import Json
 from ..errors import InvalidInput, UnrecordableResult
+from ._changed_deps import record_in
 from ._containers import Parts, containers_in, parts_of
 from ._conversations import Conversations
 from ._history import BOOKKEEPING, prompt_changed
@@ -76,9 +77,14 @@ class Output:
                 if stored := await self._store(with_steps, {}):
                     return self._restored(stored)
         elif not self._has(alone) and (outcome := self._written(proposed, result, rejection)):
-            stored = await (
-                self._store(with_steps, outcome) if self._has_begun_steps() else self._store(alone, outcome | changed)
-            )
+            is_repeated = self._has_begun_steps()
+            if "lost" in record_in(changed) and not self.conversations.steps.attempt.has_default(
+                "refuses_unstorable_state"
+            ):
+                # As in release 0.2, each replay makes these changes by running the code.
+                deps.require_recorded(alone, changed)
+                is_repeated = True
+            stored = await (self._store(with_steps, outcome) if is_repeated else self._store(alone, outcome | changed))
             if stored:
                 deps.require_recorded(alone, stored)
                 if "is_refused" in stored:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypedDict
 
 from pydantic_ai import RunContext
+from pydantic_ai.capabilities import ModelFallback
 from pydantic_ai.durable_exec import JSON_CODEC, ModelRequestParams, record_durable_unit
 from pydantic_ai.exceptions import (
     ApprovalRequired,
@@ -25,6 +26,7 @@ from pydantic_ai.exceptions import (
 from pydantic_ai.messages import ModelResponse, ToolCallPart
 from pydantic_ai.output import OutputContext
 from pydantic_ai.tools import ToolApproved, ToolDenied
+from pydantic_ai.toolsets import FunctionToolset
 
 from .. import _waits
 from .._attempt import Attempt
@@ -41,10 +43,12 @@ from ._containers import containers_in, parts_of
 from ._conversations import Conversations
 from ._history import BOOKKEEPING
 from ._hook_changes import HookChanges
+from ._loss import loss, report
 from ._messages import digest_of, instructions_of, new_messages, schemas_of, shown, shown_answer, text_of
 from ._metered import Try, tries, unpriced
 from ._output import Output
 from ._records import Start, identity_step
+from ._typed import may_read_results
 from ._usage import catch_up, usage_of
 
 Body = Callable[[], Awaitable[Any]]
@@ -99,8 +103,7 @@ class Run:
         options: Options,
         ctx: RunContext[Any],
         call: Call,
-        *,
-        falls_back: bool,
+        capabilities: Sequence[object],
     ) -> None:
         self._conversations = conversations
         self._steps = conversations.steps
@@ -116,7 +119,8 @@ class Run:
         self._hooks: HookChanges | None = None
         self._is_streamed = False
         self._options = options
-        self._falls_back = falls_back
+        self._falls_back = any(isinstance(each, ModelFallback) for each in capabilities)
+        self._has_result_hooks = any(map(may_read_results, capabilities))
         self.conversation: str | None = None
         self._identifying = asyncio.Lock()
         self._round = 0
@@ -135,7 +139,9 @@ class Run:
 
     def has_other_effects(self) -> bool:
         """Whether the caller may have noticed more of the run than its result and its steps."""
-        return self._is_streamed or self._hooks is None or self._hooks.has_any()
+        if self._is_streamed or self._conversations.deps.diverged:
+            return True
+        return self._hooks is None or self._hooks.has_any()
 
     async def pass_steps(self, steps: Sequence[tuple[str, Json]]) -> None:
         """Replays recorded steps, given with their roles, without the code around them."""
@@ -223,6 +229,7 @@ class Run:
 
         async def call() -> Json:
             before = usage_of(ctx.usage)
+            tools = _tools_of(ctx)
             value = await body()
             after = usage_of(ctx.usage)
             output, error = _outcome_of(value)
@@ -230,12 +237,29 @@ class Run:
                 await self._emit(
                     _chunks.tool_error(stream_id, error) if error else _chunks.tool_output(stream_id, output)
                 )
-            used = present(usage=None if after == before else after)
-            return {"tool": name, "input": input, "output": output, "value": _packed(value), **used}
+            lost = self._loss_in(value, tools ^ _tools_of(ctx))
+            optional = present(usage=None if after == before else after, lost=lost)
+            return {"tool": name, "input": input, "output": output, "value": _packed(value), **optional}
 
         record = await self._changing_step(step, "tool", call, records_start=True)
+        if "lost" in record:
+            report(self._steps.attempt, loss(step, record["lost"]))
         catch_up(ctx.usage, record.get("usage", {}))
         return json.loads(record["value"])
+
+    def _loss_in(self, outcome: Json, changed_tools: set[str]) -> str | None:
+        """What the record of a tool call lacks, apart from changes to `deps`."""
+        if changed_tools:
+            return (
+                f"it has added or removed the tool '{min(changed_tools)}'. Next: give `durable=False` and "
+                "`sequential=True` to a tool that changes a toolset"
+            )
+        if "lost_class" in outcome and self._has_result_hooks:
+            return (
+                f"hooks receive the {outcome['lost_class']} in its result as plain JSON. Next: return a dict, or with "
+                "defaults 0.3 a storable value of up to 256 KiB without secrets"
+            )
+        return None
 
     async def settle_output(self, context: OutputContext, proposed: Any, process: Callable[[Any], Any]) -> Any:
         if not self.records_output:
@@ -415,6 +439,13 @@ class Run:
 
     async def _emit(self, chunk: Json) -> None:
         await self._steps.attempt.output.emit(chunk)
+
+
+def _tools_of(ctx: RunContext[Any]) -> set[str]:
+    toolsets: list[object] = []
+    if ctx.tool_manager is not None:
+        ctx.tool_manager.toolset.apply(toolsets.append)
+    return {name for each in toolsets if isinstance(each, FunctionToolset) for name in list(each.tools)}
 
 
 def _leaves_of(output_type: object) -> list[object]:

@@ -38,19 +38,32 @@ def is_library(module: str | None) -> bool:
     return package not in application_packages and is_installed(str(module))
 
 
+def _is_application(module: str) -> bool:
+    return not is_library(module) and module not in sys.stdlib_module_names
+
+
+def process_state() -> dict[str, object]:
+    """What leads to shared objects, under names that are the same in every process."""
+    modules = {name: module for name, module in sys.modules.copy().items() if _is_application(name)}
+    variables = {name: getattr(module, "__dict__", None) for name, module in modules.items()}
+    return {"globals": variables}
+
+
 def shared_among(ids: Set[int], inherited: Iterable[object]) -> set[int]:
     """Takes time in proportion to the application's global objects."""
     level: list[object] = [*inherited, *(each.function for each in signatures.copy())]
     seen = {id(sys.modules)}
     for name, module in sys.modules.copy().items():
-        if is_library(name) or name in sys.stdlib_module_names:
+        if not _is_application(name):
             seen.update((id(module), *map(id, gc.get_referents(module))))
         else:
             level.append(module)
     shared: set[int] = set()
     while level:
         shared.update(filter(ids.__contains__, map(id, level)))
-        unseen = {id(each): each for each in filter(gc.is_tracked, level) if id(each) not in seen}
+        # The collector does not track a dict of arrays.
+        holders = (each for each in level if gc.is_tracked(each) or type(each) is dict)
+        unseen = {id(each): each for each in holders if id(each) not in seen}
         seen.update(unseen)
         level = gc.get_referents(*filter(_may_hold_state, unseen.values()))
     return shared
@@ -58,11 +71,11 @@ def shared_among(ids: Set[int], inherited: Iterable[object]) -> set[int]:
 
 def _may_hold_state(value: object) -> bool:
     kind: Any = type(value)
-    return not is_library(value.__module__) if issubclass(kind, type) else _is_passive(kind)
+    return not is_library(value.__module__) if issubclass(kind, type) else is_passive(kind)
 
 
 @functools.lru_cache(maxsize=4096)
-def _is_passive(kind: type) -> bool:
+def is_passive(kind: type) -> bool:
     return str(kind.__module__).partition(".")[0] not in _RUNTIME and not issubclass(kind, _RUNNING)
 
 

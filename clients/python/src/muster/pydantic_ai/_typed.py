@@ -4,13 +4,17 @@ import json
 from contextlib import suppress
 from typing import Any
 
+from pydantic_ai.capabilities import Hooks
+
 from .._attempt import current_attempt
 from .._codec import decode, encode
 from .._steps import Json
 from .._tagged import TAG
 from ..errors import InvalidInput, UnrecordableResult
+from ._containers import containers_in, parts_of
 from ._edits import MAX_CHARACTERS
 from ._history import prompt_changed
+from ._sharing import is_library
 
 _WHAT = "The result of a tool"
 
@@ -24,7 +28,14 @@ def with_types(value: Json, result: object, tool: object) -> Json:
             text = json.dumps(encode(result, _WHAT, near=_near(tool)))
             if TAG in text and len(text) <= MAX_CHARACTERS // 2:
                 return {**value, "typed": text}
-    return value
+    kinds = (type(each.value) for each in containers_in(result, parts_of).values())
+    lost = next((kind for kind in kinds if not is_library(kind.__module__)), None)
+    return value if lost is None else {**value, "lost_class": lost.__name__}
+
+
+def may_read_results(capability: object) -> bool:
+    """Whether it has hooks of the application."""
+    return isinstance(capability, Hooks) or not is_library(type(capability).__module__)
 
 
 def typed_result(value: Json, name: str, tool: object) -> Any:
