@@ -40,14 +40,14 @@ class EffectTimers(HandlerTimers):
         self._limits: dict[Timer, _Limit] = {}
         self._unsaved: dict[str, list[str]] = {}
         self._deferrals = 0
+        self._searches = 0
         self._overdue: set[Timer] = set()
 
     @asynccontextmanager
     async def around(self, effect: str) -> AsyncIterator[None]:
         """For a call of once(). If a limit has interrupted that call before, it expires ahead of the block."""
+        limits = await self._find_limits(effect)
         with self.deferred():
-            await self._let_code_react()
-            limits = {timer: self._limit_of(timer, effect) for timer in self._limits_of_caller()}
             await self.save()
             for limit in limits.values():
                 await asyncio.shield(limit.expires_after)
@@ -88,6 +88,15 @@ class EffectTimers(HandlerTimers):
         if limit := self._limits.pop(timer, None):
             limit.ended.set()
 
+    async def _find_limits(self, effect: str) -> dict[Timer, _Limit]:
+        """A sleep that races the effect may not have begun yet, and must not end before it is found."""
+        self._searches += 1
+        try:
+            await self._let_code_react()
+        finally:
+            self._searches -= 1
+        return {timer: self._limit_of(timer, effect) for timer in self._limits_of_caller()}
+
     def _limit_of(self, timer: Timer, effect: str) -> _Limit:
         """A limit is named after its first effect."""
         steps = self._steps
@@ -122,7 +131,9 @@ class EffectTimers(HandlerTimers):
                 super()._fire(timer)
 
     def _on_time(self, timer: Timer) -> None:
-        if self._deferrals and timer in self._limits:
+        if self._searches:
+            timer.handle = self._loop.call_later(0, self._on_time, timer)
+        elif self._deferrals and timer in self._limits:
             self._overdue.add(timer)
             timer.handle = self._loop.call_later(_POLL, self._on_time, timer)
         else:
