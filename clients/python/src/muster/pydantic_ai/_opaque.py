@@ -7,6 +7,7 @@ from typing import Any
 
 import httpx
 
+from .._classes import imported
 from .._standard_types import BY_TYPE
 from ._containers import is_resource
 from ._deps import SCALARS, deps_digest
@@ -24,9 +25,13 @@ def is_opaque(value: object) -> bool:
 
 
 class _DataPickler(pickle.Pickler):
-    def reducer_override(self, value: object) -> Any:
+    def reducer_override(self, value: Any) -> Any:
         if is_resource(value):
             raise pickle.PicklingError
+        if type(value) is imported("pandas", "DataFrame"):
+            # Reading a table may rearrange its memory.
+            parts = [value.index, value.columns, *(column.to_numpy() for _, column in value.items())]
+            return list, (list(map(fingerprint, parts)),)
         return NotImplemented
 
 
