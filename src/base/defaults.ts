@@ -23,6 +23,7 @@ const SINCE = {
   nodesOutlastFailure: '0.3',
   refusalEndsGraph: '0.3',
   countsGraphSteps: '0.3',
+  typedGraphState: '0.3',
   strictWorkflows: '0.3',
   threadsPerTenant: '0.3',
   namesPerTenant: '0.3',

@@ -1,9 +1,9 @@
 // Converts the questions of interrupt() to approvals, and decisions to the values that interrupt() returns.
-import { types as is } from 'node:util';
 import type { Interrupt } from '@langchain/langgraph';
 import { z } from 'zod';
 import type { Decision } from '../agent/durable/waits.js';
 import { compileSchema } from '../base/json/schema.js';
+import { withEntries } from './values.js';
 
 const MAX_TEXT = 80;
 
@@ -20,9 +20,6 @@ export function keyOf(question: Interrupt): string {
 export const textOf = ({ value }: Interrupt): string =>
   typeof value === 'string' ? value : (JSON.stringify(value, withEntries) ?? '');
 
-/** JSON shows every Map and Set as {}. */
-const withEntries = (_: string, value: unknown): unknown => (is.isMap(value) || is.isSet(value) ? [...value] : value);
-
 /** The value for interrupt(), or why the decision does not provide one that fits the question's `responseSchema`. */
 export type Answer = { readonly value: unknown } | { readonly problem: string };
 
@@ -33,37 +30,58 @@ export function dataSchemaOf(question: Interrupt): z.ZodType | undefined {
 }
 
 export function answerOf(question: Interrupt, decision: Decision): Answer {
-  const calls = reviewedCalls(question);
-  if (calls !== undefined && !(decision.approved && decision.data !== undefined)) {
-    const { approved, comment } = decision;
-    const verdict = approved ? { type: 'approve' } : { type: 'reject', ...(comment && { message: comment }) };
-    return { value: { decisions: calls.map(() => verdict) } };
-  }
-  if (calls !== undefined && decision.approved && [Object(decision.data).decisions].flat().some(hasIgnoredEdit))
-    return { problem: "only the type 'edit' changes a call" };
   const schema = jsonSchemaOf(question);
-  const candidates = candidatesOf(decision, schema?.type === 'boolean');
+  const candidates = isReview(question)
+    ? reviewsOf(question, decision)
+    : candidatesOf(decision, schema?.type === 'boolean');
+  const problem = isReview(question) ? problemOfReview(question, candidates[0]) : undefined;
+  if (problem !== undefined) return { problem };
   if (schema === undefined) return { value: candidates[0] };
   const problemsOf = compileSchema(JSON.stringify(schema));
   const fitting = candidates.findIndex((value) => problemsOf(value).length === 0);
   return fitting < 0 ? { problem: problemsOf(candidates[0]).join('; ') } : { value: candidates[fitting] };
 }
 
-/** Whether the question declares an answer that means no. */
+/** Whether the question declares an answer that means no. A schema that allows any type declares nothing. */
 export function expectsRefusal(question: Interrupt): boolean {
-  if (reviewedCalls(question) !== undefined) return true;
-  const schema = jsonSchemaOf(question);
-  return schema !== undefined && compileSchema(JSON.stringify(schema))(false).length === 0;
+  const problemsOf = compileSchema(JSON.stringify(jsonSchemaOf(question) ?? {}));
+  const allows = (value: unknown) => problemsOf(value).length === 0;
+  return isReview(question) ? allows({ type: 'reject' }) : allows(false) && ![null, 0, '', []].every(allows);
 }
 
-/** The middleware would ignore the new arguments, and run the original call. */
-const hasIgnoredEdit = (verdict: Record<string, unknown> | undefined): boolean =>
-  verdict?.type === 'approve' && (verdict.args ?? verdict.editedAction) !== undefined;
+/** Whether an answer forbids what was proposed. The data or note of an approval can. */
+export const declines = (question: Interrupt, answer: unknown): boolean =>
+  isReview(question) ? verdictsIn(question, answer).some(({ type }) => type !== 'approve') : answer === false;
 
-/** The tool calls of a question of LangChain's humanInTheLoopMiddleware, which needs a decision for each. */
-function reviewedCalls({ value }: Interrupt): unknown[] | undefined {
+/** LangChain's humanInTheLoopMiddleware asks about one tool call, or about a batch. It needs a verdict for each. */
+function isReview(question: Interrupt): boolean {
+  const { type, tool_call_id } = Object(question.value);
+  const isAboutOneCall = type === 'tool_approval' && tool_call_id !== undefined && jsonSchemaOf(question) !== undefined;
+  return isAboutOneCall || batchOf(question) !== undefined;
+}
+
+function batchOf({ value }: Interrupt): unknown[] | undefined {
   const { actionRequests, reviewConfigs } = Object(value);
   return Array.isArray(actionRequests) && Array.isArray(reviewConfigs) ? actionRequests : undefined;
+}
+
+function reviewsOf(question: Interrupt, { approved, data, comment }: Decision): unknown[] {
+  if (approved && data !== undefined) return [data];
+  const verdict = approved ? { type: 'approve' } : { type: 'reject', ...(comment && { message: comment }) };
+  const batch = batchOf(question);
+  const noted = approved && comment?.trimStart().startsWith('{') ? [...parsed(comment), comment] : undefined;
+  return noted ?? [batch === undefined ? verdict : { decisions: batch.map(() => verdict) }];
+}
+
+const verdictsIn = (question: Interrupt, answer: unknown): Record<string, unknown>[] =>
+  [batchOf(question) === undefined ? answer : (Object(answer).decisions ?? [])].flat().map(Object);
+
+/** The middleware would fail in every attempt, or would ignore the new arguments and run the original call. */
+function problemOfReview(question: Interrupt, answer: unknown): string | undefined {
+  const verdicts = verdictsIn(question, answer);
+  if (verdicts.length !== (batchOf(question)?.length ?? 1)) return '`decisions` needs one entry for each call';
+  const edits = verdicts.filter((each) => (each.args ?? each.editedAction ?? each.edited_action) !== undefined);
+  return edits.some(({ type }) => type === 'approve') ? "only the type 'edit' changes a call" : undefined;
 }
 
 /** The possible interpretations of a decision, most direct first. */

@@ -22,6 +22,7 @@ import { MusterSaver } from './saver.js';
 import type { StepLimits } from './step-limits.js';
 import type { Takeover } from './takeovers.js';
 import { FAILED_CALL } from './tool-calls.js';
+import { keepingTypes } from './values.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
 const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
@@ -69,6 +70,7 @@ export class AttemptSaver extends MusterSaver {
     super(context.client, { token: context.token, perTenant: false });
     this.#context = context;
     this.#asks = asks;
+    if (context.client.marks.defaults.typedGraphState) this.serde = keepingTypes(this.serde);
   }
 
   /** Takes over the thread from earlier attempts. */

@@ -17,6 +17,7 @@ import { ModelMeter } from './meter.js';
 import { separateCaches } from './node-cache.js';
 import { GraphRun } from './run.js';
 import { Takeovers } from './takeovers.js';
+import { resultOf } from './values.js';
 
 export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
   /**
@@ -63,11 +64,15 @@ export function graphCapability<
       takeovers.during(attempt, (custody) => new GraphRun(run, attempt, custody).run(input)),
     );
   };
-  const offer = capability(name, rest as object).handle((input, context) => {
+  const offer = capability(name, rest as object).handle(async (input, context) => {
     const meter = new ModelMeter(context, prices);
-    return start({ name, version, graph, config, stream, meter }, input, context);
+    const state = await start({ name, version, graph, config, stream, meter }, input, context);
+    return rest.output === undefined ? resultOf(state) : state;
   });
-  return { ...offer, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
+  // A schema must see the state's own values.
+  const invoke: Offer['invoke'] =
+    rest.output === undefined ? offer.invoke : async (...given) => resultOf(await offer.invoke(...given));
+  return { ...offer, invoke, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
 }
 
 const isSet = (value: unknown): boolean => value !== undefined && (value as unknown[]).length !== 0;

@@ -9,7 +9,7 @@ import { digestOf } from '../base/json/digest.js';
 import { changedReadings, replaceReadings } from '../base/time/readings.js';
 import { QuestionRefused } from '../features/graphs/errors.js';
 import { type Asked, questionOf, type StepEntry } from '../features/workflows/history.js';
-import { answerOf, dataSchemaOf, expectsRefusal, keyOf, textOf } from './answers.js';
+import { answerOf, dataSchemaOf, declines, expectsRefusal, keyOf, textOf } from './answers.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import type { Question } from './invoke.js';
 import { GRAPH_STEP, type GraphSteps } from './steps.js';
@@ -30,6 +30,8 @@ interface Request {
 const QUESTION_STEP = `${GRAPH_STEP}question:`;
 /** A note: a refusal of this question has ended the task. */
 const REFUSED = 'refused ';
+/** A note: whether the latest answer to this question forbids what it proposes. */
+const DECLINED = 'declined ';
 
 const positionOf = ({ id }: Question): string => `${QUESTION_STEP}${id}/`;
 /** A different question at the same position is a different request. */
@@ -64,6 +66,10 @@ export class Questions {
       if (this.#saver.notes.has(REFUSED + id)) await this.#steps.whileStopped(this.#requests.get(name)!.answered);
     const given = [...asked.keys()].flatMap((name) => this.#requests.get(name)!.answer ?? []);
     await this.#requireNoRefusal(given);
+    for (const { question, value } of given) {
+      const isDeclined = declines(question, value);
+      if (isDeclined !== this.#isDeclined(question.id)) await this.#saver.note(DECLINED + question.id, isDeclined);
+    }
     // Until then, a node that receives its earlier answers again may still be on the way to its open question.
     if (given.length === 0) await this.#withdraw((name) => !asked.has(name));
     return given;
@@ -117,13 +123,20 @@ export class Questions {
     await this.#drop(question, problem);
   }
 
-  /** By the id of each decided question: whether its latest decision is an approval. */
+  /** By the id of each decided question: whether its latest decision allows what it proposes. */
   async decisions(): Promise<Map<string, boolean>> {
     const { steps } = (await this.#steps.open()).progress;
     const decided = [...steps.values()].filter(({ name }) => name.startsWith(QUESTION_STEP));
     return new Map(
-      decided.map(({ name, output }) => [name.slice(QUESTION_STEP.length).split('/')[0]!, output === true]),
+      decided.map(({ name, output }) => {
+        const id = name.slice(QUESTION_STEP.length).split('/')[0]!;
+        return [id, output === true && !this.#isDeclined(id)];
+      }),
     );
+  }
+
+  #isDeclined(id: string): boolean {
+    return this.#saver.notes.get(DECLINED + id) === true;
   }
 
   /** Code that expects no refusal could ignore or misread it. A replay asks again. */

@@ -10,7 +10,8 @@ interface Structure {
 
 /** A subgraph that the code of a node invokes is not known, and not checked. */
 export function removedNode(root: object, namespace: string, found: CheckpointTuple): string | undefined {
-  let graph: Structure | undefined = root;
+  // LangChain's createAgent() wraps its graph.
+  let graph: Structure | undefined = Object(root).graph ?? root;
   for (const part of namespace.split('|').filter(Boolean)) {
     const subgraphs: readonly Structure[] | undefined = graph?.nodes?.[part.split(':', 1)[0]!]?.subgraphs;
     graph = subgraphs?.length === 1 ? subgraphs[0] : undefined;
