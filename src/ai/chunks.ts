@@ -5,8 +5,11 @@ import { errorMessage, propertyOf } from '../base/errors/record.js';
 import { redactText } from '../base/telemetry/redact.js';
 import { GAP, LOST, SUBTASK } from '../features/output/markers.js';
 import { parsedInput, streamIdOf } from '../features/workflows/tool-calls.js';
+import { FAILED } from '../features/workflows/tool-failures.js';
 import { enclosingCall } from './enclosing.js';
+import { asJson } from './exact.js';
 import { fitted, MAX_DELTA, shrunk } from './fit.js';
+import { conversationOf } from './in-chat.js';
 import type { Part, ToolCallPart } from './protocol.js';
 import type { Steps } from './steps.js';
 
@@ -34,7 +37,10 @@ export class Chunks {
     const chunk = this.#under === undefined ? given : { ...given, under: this.#under };
     try {
       // Nothing may come between the pieces of a chunk.
-      const emitted = fitted(chunk, stream.roomForLarge).map((each) => context.emit(each));
+      const emitted = fitted(
+        chunk.type === 'tool-output-available' ? (asJson(chunk) as Part) : chunk,
+        stream.roomForLarge,
+      ).map((each) => context.emit(each));
       await (emitted.length === 1 ? emitted[0] : Promise.all(emitted));
     } catch (error) {
       context.signal.throwIfAborted();
@@ -118,6 +124,10 @@ export const toolError = (toolCallId: string, error: unknown): Part => ({
   errorText: redactText(errorMessage(error)).slice(0, MAX_DELTA),
 });
 
+/** What readers get for a call that the SDK has rejected. Its own text lists all tools, or quotes a schema. */
+export const shownRejection = (context: Context, text: unknown): unknown =>
+  conversationOf(context) !== undefined && context.client.marks.defaults.hidesToolErrors ? FAILED : text;
+
 /** Emits the error with which the SDK has answered a tool call. A chat cannot continue while a call has no result. */
 export async function reportRejected(
   steps: Steps,
@@ -126,7 +136,9 @@ export async function reportRejected(
 ): Promise<void> {
   if (streamId === undefined) return;
   const chunk =
-    type === 'error-text' ? toolError(streamId, value) : { type: 'tool-output-denied', toolCallId: streamId };
+    type === 'error-text'
+      ? toolError(streamId, shownRejection(steps.context, value))
+      : { type: 'tool-output-denied', toolCallId: streamId };
   await steps.code(`report ${position}`, () => new Chunks(steps.context).emit(chunk)).catch(steps.abort);
 }
 

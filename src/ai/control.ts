@@ -20,10 +20,12 @@ const CONTROL_CODES: readonly unknown[] = [
 /** Compares names, not classes, since a program may have loaded Muster twice. */
 export const isMusterError = (error: unknown): boolean => propertyOf(error, 'name') === 'MusterError';
 
-export function isControlError(thrown: unknown): boolean {
+/** `handled`: the code of an error that this caller can handle. */
+export function isControlError(thrown: unknown, handled?: string): boolean {
   const chain = causesOf(thrown);
   const has = (field: string, value: string): boolean => chain.some((error) => propertyOf(error, field) === value);
   // A subtask shares the budget. If it died of anything else, that is an ordinary failure of the tool.
   if (has('code', 'BUDGET_SPENT') || has('name', 'RateLimitedError') || isOutage(thrown)) return true;
-  return CONTROL_CODES.includes(propertyOf(chain.find(isMusterError), 'code'));
+  const code = propertyOf(chain.find(isMusterError), 'code');
+  return code !== handled && CONTROL_CODES.includes(code);
 }

@@ -6,6 +6,7 @@ import type { Flow } from '../agent/workflow/flow.js';
 import type { RunningFlow } from '../agent/workflow/running-flow.js';
 import { InvalidInput } from '../base/errors/errors.js';
 import type { ChatMessage } from '../features/conversations/contract.js';
+import { WorkNotRepeatable } from '../features/conversations/errors.js';
 import { AnswerKey } from './answer-key.js';
 import type { Models } from './call.js';
 import { type Earlier, EarlierWork } from './earlier-work.js';
@@ -107,11 +108,14 @@ export function withholdResults(flow: Flow, messages: readonly ChatMessage[], ou
 export function continueWork(flow: Flow, earlier: Earlier): void {
   const { context } = flow;
   const { calls } = byContext.get(context)!;
-  const { guardsRewordedCalls, waitsForPageTools } = context.client.marks.defaults;
+  const { guardsRewordedCalls } = context.client.marks.defaults;
   calls.earlier = new EarlierWork(earlier, guardsRewordedCalls);
-  calls.waitsForPage = waitsForPageTools;
-  const { steps = [], keysOf } = earlier.work ?? {};
-  (flow as RunningFlow).inherit({ results: new Map(steps.map((step) => [step.name, step])), keysOf });
+  const { steps = [], partialSteps = [], keysOf } = earlier.work ?? {};
+  (flow as RunningFlow).inherit({
+    results: new Map(steps.map((step) => [step.name, step])),
+    refusals: new Map(partialSteps.map((name) => [name, WorkNotRepeatable(name)])),
+    keysOf,
+  });
 }
 
 /** Durable.stream() for the turn of a chat. With defaults 0.3, the conversation that `make` returns has a key. */

@@ -1,9 +1,13 @@
-// Keeps the turn of a chat from repeating the calls of the turn that it replaces, and calls that are still running.
+// The guard that every tool call in the tree of a chat's turn passes, whichever task or page would run it.
+//
+// Invariant: a call that has had effects for this message, at any depth, is not made again unless the model asks once
+// more after being told so. One that still runs, or would repeat its own steps, is not made at all.
 
 import { decodeValue } from '../agent/durable/values.js';
 import { canonical } from '../base/json/digest.js';
-import type { CalledTool, KeptCall, KeptStep, KeptWork } from '../features/conversations/contract.js';
+import type { CalledTool, KeptCall, KeptStep, KeptWork, MadeCall } from '../features/conversations/contract.js';
 import { ToolFailed } from '../features/models/errors.js';
+import type { RecordedCall } from '../features/workflows/tool-calls.js';
 import { effectsText } from '../features/workflows/tool-failures.js';
 import type { CallResult } from './call.js';
 import { type Exact, fromExact } from './exact.js';
@@ -13,12 +17,14 @@ import type { Outcome } from './tool-run.js';
 const STILL_RUNNING =
   'The tool was not called, because its call for an earlier message is still running.\nDo not call it again now. A later message will have its result.';
 const ALREADY_RUN =
-  'The tool was not called, because it has already run for this message.\nCall it again only for additional work.';
+  'The tool was not called, because it has already run for this message.\nCall it again only for additional work, or if it only reads.';
+const PARTLY_RUN =
+  'The tool was not called, because it has already done part of its work for this message. Write a new message to continue.\nDo not call it again now. Tell the user what has been done.';
 
 export interface Earlier {
   readonly work?: KeptWork | undefined;
-  /** The finished calls of a regenerated answer. The model sees them, but `prepareStep` may force it to call again. */
-  readonly shown?: readonly CalledTool[] | undefined;
+  /** For a regenerated answer: the calls with effects in the trees of the earlier answers. */
+  readonly made?: readonly MadeCall[] | undefined;
   /** The calls of earlier turns that still have no result. */
   readonly running?: readonly CalledTool[] | undefined;
 }
@@ -26,16 +32,16 @@ export interface Earlier {
 export class EarlierWork {
   readonly #responses: KeptStep[];
   readonly #calls: KeptCall[];
-  readonly #shown: readonly CalledTool[];
+  readonly #made: readonly MadeCall[];
   readonly #running: readonly CalledTool[];
   readonly #coversOtherInput: boolean;
   /** By tool: the round in which a model was told about its earlier calls. */
   readonly #toldIn = new Map<string, unknown>();
 
   /** `coversOtherInput`: a call with other input may be the same request in other words. */
-  constructor({ work = {}, shown = [], running = [] }: Earlier, coversOtherInput: boolean) {
+  constructor({ work = {}, made = [], running = [] }: Earlier, coversOtherInput: boolean) {
     const { responses = [], calls = [] } = work;
-    this.#shown = shown;
+    this.#made = made.filter((call) => !calls.some((kept) => isSame(kept, call)));
     this.#responses = [...responses];
     this.#calls = [...calls];
     this.#running = running;
@@ -51,21 +57,31 @@ export class EarlierWork {
   }
 
   /** The code that replaces the tool in this call. Undefined if the tool may run. */
-  takeCall({ name, input }: CalledTool, round: unknown): (() => unknown) | undefined {
-    const isSame = (call: CalledTool): boolean => call.name === name && canonical(call.input) === canonical(input);
-    const mayBeSame = (call: CalledTool): boolean => (this.#coversOtherInput ? call.name === name : isSame(call));
-    const kept = take(this.#calls, isSame);
+  takeCall(asked: CalledTool, round: unknown): (() => unknown) | undefined {
+    const { name } = asked;
+    const mayBeSame = (call: CalledTool): boolean =>
+      this.#coversOtherInput ? call.name === name : isSame(call, asked);
+    const kept = take(this.#calls, (call) => isSame(call, asked));
     if (kept !== undefined) return () => outcomeOf(kept).output;
-    if (this.#running.some(mayBeSame)) return () => Promise.reject(ToolFailed(STILL_RUNNING));
-    const similar = this.#calls.filter(mayBeSame);
-    if (similar.length === 0 && !this.#shown.some(mayBeSame)) return undefined;
-    if ((this.#toldIn.get(name) ?? round) !== round) return undefined;
+    if (this.#running.some(mayBeSame)) return refusal(STILL_RUNNING);
+    const earlier = [...this.#made, ...this.#calls].filter(mayBeSame).map(reportOf);
+    if (this.#coversOtherInput && earlier.some(({ state }) => state !== 'returned')) return refusal(PARTLY_RUN);
+    if (earlier.length === 0 || (this.#toldIn.get(name) ?? round) !== round) return undefined;
     this.#toldIn.set(name, round);
-    const done = similar.map(
-      (call) => ({ ...outcomeOf(call), id: '', name, input: call.input, state: 'returned', inner: [] }) as const,
-    );
-    return () => Promise.reject(ToolFailed(ALREADY_RUN + effectsText(done)));
+    return refusal(ALREADY_RUN + effectsText(earlier));
   }
+}
+
+/** The code of a call that does not run. */
+const refusal = (text: string) => (): Promise<never> => Promise.reject(ToolFailed(text));
+
+const isSame = (a: CalledTool, b: CalledTool): boolean =>
+  a.name === b.name && canonical(a.input) === canonical(b.input);
+
+function reportOf(call: MadeCall | KeptCall): RecordedCall {
+  const common = { id: '', name: call.name, input: call.input, inner: [] };
+  if ('isTask' in call) return { ...outcomeOf(call), ...common, state: 'returned' };
+  return { ...common, state: call.isPartial ? 'interrupted' : 'returned' };
 }
 
 const outcomeOf = (call: KeptCall): Outcome =>

@@ -37,6 +37,10 @@ export function fromExact<T extends object>(stored: Exact<T>): T {
   return stored;
 }
 
+/** The result of a tool as models and readers get it. JSON has no BigInt, and a number would lose digits. */
+export const asJson = (value: unknown): unknown =>
+  JSON.parse(JSON.stringify(value, (_, each) => (typeof each === 'bigint' ? String(each) : each)) ?? 'null');
+
 /** Like canonical(), but does not expand binary data into JSON. */
 export const exactJson = (value: unknown): string =>
   canonical(hasBinary(value) ? replace(value, (each) => (is.isUint8Array(each) ? hash('sha256', each) : each)) : value);

@@ -7,7 +7,7 @@ import type { Turn } from '../features/conversations/contract.js';
 import { HISTORY_STEP } from '../features/conversations/kept-work.js';
 import { conversationOfTask } from '../features/tasks/replay/position.js';
 import { loadedEntry, progressOfTask } from '../features/workflows/tool-calls.js';
-import { type Earlier, EarlierWork } from './earlier-work.js';
+import { EarlierWork } from './earlier-work.js';
 
 /** Undefined outside a chat. */
 export const conversationOf = (context: Context): string | undefined =>
@@ -31,6 +31,5 @@ export async function earlierWorkOf(context: Context): Promise<EarlierWork | und
     const entry = (await progressOfTask(instance, turn.task))?.steps.get(HISTORY_STEP);
     return entry && loadedEntry(instance, entry);
   });
-  const { work, running }: Earlier = Object(recalled?.output);
-  return new EarlierWork({ work, running }, marks.defaults.guardsRewordedCalls);
+  return new EarlierWork(Object(recalled?.output), marks.defaults.guardsRewordedCalls);
 }

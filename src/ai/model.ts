@@ -49,7 +49,7 @@ export interface ModelOptions extends CallOptions {
   readonly retry?: RetryPolicy;
   /** Whether answers and tool results are emitted to the task's stream. Default: only those of streamed calls. */
   readonly emit?: boolean;
-  /** Whether ai.stream() joins deltas that arrive within 60 ms, to save CPU time. Default: true with defaults 0.3. */
+  /** Whether ai.stream() joins deltas that arrive within 60 ms, to save CPU time. Default: false. */
   readonly joinDeltas?: boolean;
   /**
    * With defaults 0.2 and without a key: what happens if the request of a recorded conversation has changed. 'fail', the
@@ -72,6 +72,8 @@ export interface ModelRecord extends CallResult {
   readonly emitted?: true;
   /** Set in the turn of a chat if the call is not streamed. */
   readonly aside?: true;
+  /** Inside ai.stream(): the lengths of the deltas in which each block of text arrived. */
+  readonly deltas?: Readonly<Record<string, string>>;
 }
 
 // Unlike Pick, this keeps a union of versions a union.
@@ -117,7 +119,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
   }
 
   /** `pipe`: set inside ai.stream(). */
-  async function call(sent: ModelRequest, isStreamed: boolean, pipe?: Pipe, feed?: Feed): Promise<Answer> {
+  async function call(sent: ModelRequest, isStreamed: boolean, pipe?: Pipe, feed?: Feed): Promise<ModelRecord> {
     const needsAnswer = isStreamed && !options.optional;
     throwIfAborted(steps, sent.abortSignal, needsAnswer);
     await steps.recorded();
@@ -130,7 +132,6 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       : await conversations.begin(request, digests, { ...options, key: options.key ?? supplied });
     const position = positionOf(turn);
     feed?.place(position);
-    const live = pipe?.isLive ? feed : undefined;
     const emits = context.kind === 'task' && pipe === undefined && (options.emit ?? isStreamed);
     const isAside = calls.earlier !== undefined && !isStreamed && steps.pass() === undefined;
     const kept = isAside ? calls.earlier!.takeResponse(digests.request) : undefined;
@@ -138,8 +139,9 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     const act = async (guard: Guard): Promise<ModelRecord> => {
       receipts = Receipts.of(context);
       try {
-        const output = emits ? new AnswerChunks(steps, position) : live;
+        const output = emits ? new AnswerChunks(steps, position) : feed;
         const result = kept ?? (await guard(() => run(request, isStreamed, output, receipts)));
+        const deltas = feed?.deltaLengths();
         return toExact({
           ...result,
           prompt: turn.prompt,
@@ -147,6 +149,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
           ...(rejected && { rejected }),
           ...(emits && { emitted: true }),
           ...(isAside && { aside: true }),
+          ...(deltas && { deltas }),
         });
       } catch (error) {
         throw withDigests(error, turn.prompt);
@@ -180,7 +183,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     // The SDK will reject the recorded answer, which must not fail a workflow that has already used it.
     if (steps.isWorkflow && recorded.format !== digests.format && !callsTools && !isValid(request, answer))
       records.verify(step);
-    return answer;
+    return record;
   }
 
   /** Returns a function that removes the answers to a request from the cache. */
@@ -216,10 +219,10 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
 
   /** The SDK gets the answer only once it is recorded: it could not take back the text of a try that breaks off. */
   const recordedStream = (request: ModelRequest) =>
-    call(request, true).then((answer) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream);
+    call(request, true).then(({ answer }) => ({ stream: ReadableStream.from(partsOf(answer)) }), failedStream);
 
   async function pipedStream(request: ModelRequest, pipe: Pipe): Promise<{ stream: ReadableStream<Part> }> {
-    const feed = new Feed(pipe, context.client, options.joinDeltas);
+    const feed = new Feed(pipe, context.client.instance.ports.clock, options.joinDeltas);
     const failed = async (error: unknown): Promise<void> => {
       pipe.failure = { error };
       const isStopped = context.signal.aborted || request.abortSignal?.aborted;
@@ -231,7 +234,9 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     };
     const answered = call(request, true, pipe, feed);
     pipe.answers.push(answered);
-    void answered.then((answer) => (feed.isBroken ? steps.replay() : feed.end(answer))).catch(failed);
+    void answered
+      .then(({ answer, deltas }) => (feed.isBroken ? steps.replay() : feed.end(answer, deltas)))
+      .catch(failed);
     return { stream: await feed.stream };
   }
 
@@ -244,10 +249,13 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
     },
     doGenerate(request: ModelRequest) {
       const pipe = session.pipes.current;
-      return call(request, false, pipe).catch((error) => {
-        if (pipe !== undefined) pipe.failure = { error };
-        throw error;
-      });
+      return call(request, false, pipe).then(
+        ({ answer }) => answer,
+        (error) => {
+          if (pipe !== undefined) pipe.failure = { error };
+          throw error;
+        },
+      );
     },
     doStream(request: ModelRequest) {
       const pipe = session.pipes.current;

@@ -6,7 +6,7 @@ import { afterMicrotasks } from '../base/async/after-microtasks.js';
 import type { Cancel } from '../base/time/clock.js';
 import type { StepRun } from '../features/output/segments.js';
 import { streamIdOf } from '../features/workflows/tool-calls.js';
-import { Chunks } from './chunks.js';
+import { Chunks, shownRejection } from './chunks.js';
 import type { Part } from './protocol.js';
 import { type Segment, Shown, type Unit } from './shown.js';
 import type { Steps } from './steps.js';
@@ -22,6 +22,7 @@ interface Call {
   readonly id: unknown;
   readonly name: unknown;
   readonly streamId: string;
+  isRejected?: boolean;
 }
 
 interface Block {
@@ -57,7 +58,7 @@ export class Pipe implements RunWatcher {
   readonly #calls = new Map<unknown, Call | undefined>();
   /** Those whose input has come out. */
   readonly #complete = new Set<string>();
-  readonly #keptFromPage = new Set<string>();
+  readonly #keptFromPage = new Map<string, boolean | Promise<boolean>>();
   readonly #blocks = new Map<string, Block>();
   /** Called after each chunk. */
   readonly #listeners = new Set<() => void>();
@@ -166,8 +167,8 @@ export class Pipe implements RunWatcher {
   }
 
   /** The page passes each call to `onToolCall`, unless it is marked as the provider's until its result arrives. */
-  keepFromPage(streamId: string): void {
-    this.#keptFromPage.add(streamId);
+  keepFromPage(streamId: string, isKept: boolean | Promise<boolean> = true): void {
+    this.#keptFromPage.set(streamId, isKept);
   }
 
   hasShown(streamId: string): boolean {
@@ -224,7 +225,8 @@ export class Pipe implements RunWatcher {
     const isFirst = (phase ?? input) === 'start' || !this.#blocks.has(key);
     if (input !== undefined && isFirst) this.#identify(given);
     const call = this.#calls.get(given.toolCallId);
-    const chunk = call === undefined ? given : this.#ofCall(given, call);
+    if (call !== undefined && input === 'error') call.isRejected = true;
+    const chunk = call === undefined ? given : await this.#ofCall(given, call);
     const position = kind === undefined ? call?.position : this.#positions.get(given.id);
     if (this.#emitted.has(position!) && input === undefined) return;
     if (kind === undefined && input === undefined) return this.#single(chunk, call);
@@ -251,9 +253,13 @@ export class Pipe implements RunWatcher {
     if (call !== undefined) this.#complete.add(call.streamId);
   }
 
-  #ofCall(chunk: Part, { streamId }: Call): Part {
-    const mark = this.#keptFromPage.has(streamId) && { providerExecuted: chunk.type === 'tool-input-available' };
-    return { ...chunk, toolCallId: streamId, ...mark };
+  async #ofCall(chunk: Part, { streamId, isRejected }: Call): Promise<Part> {
+    const mark = (await this.#keptFromPage.get(streamId)) && {
+      providerExecuted: chunk.type === 'tool-input-available',
+    };
+    const error = isRejected &&
+      'errorText' in chunk && { errorText: shownRejection(this.#steps.context, chunk.errorText) };
+    return { ...chunk, toolCallId: streamId, ...mark, ...error };
   }
 
   /** A deployment may have made a call invalid whose input is already shown. */

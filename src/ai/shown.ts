@@ -1,6 +1,6 @@
 // Stores what ai.stream() shows, and tells a replay which of its chunks an earlier attempt has shown.
 //
-// A replay splits deltas differently and omits what finished tools wrote, so chunks cannot be counted. The stream is
+// A replay may split deltas differently, and omits what finished tools wrote, so chunks cannot be counted. The stream is
 // divided into units instead: a block of text, the input of a tool call, or any other single chunk. Units are stored in
 // segments, each of which ends with a memo of its units and of the steps on which they depend.
 //

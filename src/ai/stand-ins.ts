@@ -15,12 +15,17 @@ export class Offer {
   readonly mark: object;
   /** The page of a chat runs the tool. */
   isForPage = false;
+  readonly mayNeedApproval: boolean;
   readonly #schema: unknown;
   #jsonSchema: unknown;
   /** The finished calls that the SDK is about to parse. */
   readonly #expected: { readonly written: string; readonly recorded: Recorded }[] = [];
 
-  constructor(set: ToolSet, tool: { readonly inputSchema?: unknown; readonly providerOptions?: object }) {
+  constructor(
+    set: ToolSet,
+    tool: { readonly inputSchema?: unknown; readonly providerOptions?: object; readonly needsApproval?: unknown },
+  ) {
+    this.mayNeedApproval = Boolean(tool.needsApproval);
     this.set = set;
     this.providerOptions = tool.providerOptions;
     this.mark = { ...tool.providerOptions };

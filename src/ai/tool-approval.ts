@@ -1,10 +1,11 @@
 // Makes the setting `toolApproval` of version 7 of the AI SDK durable. The SDK would end its loop at a call that needs a
 // person, so such a call passes the SDK, and waits in its tool instead.
 import { propertyOf } from '../base/errors/record.js';
+import { refusedForApproval } from './page-refusals.js';
 import type { Message } from './protocol.js';
 import { offerOf } from './stand-ins.js';
 import type { Steps } from './steps.js';
-import type { ToolCalls } from './tool-calls.js';
+import type { Pending, ToolCalls } from './tool-calls.js';
 
 /** The argument of the SDK's function for all tools. */
 interface Asked {
@@ -21,6 +22,8 @@ export function durableApproval(steps: Steps, calls: ToolCalls, policy: unknown)
     const { toolCallId, toolName, input } = asked.toolCall;
     const offer = offerOf(asked.tools?.[toolName]);
     const call = calls.find(toolName, input, { toolCallId, messages: asked.messages }, offer, 'cleared');
+    if (call?.replacement !== undefined) return undefined;
+    if (call?.pipe?.isLive && offer?.isForPage) return statusForPage(call, async () => statusOf(policy, asked));
     // Muster does not execute this call, so the SDK's own approval applies.
     if (call === undefined || offer === undefined || offer.isForPage)
       return (await statusOf(policy, asked)) ?? ownStatusOf(policy, asked);
@@ -29,10 +32,27 @@ export function durableApproval(steps: Steps, calls: ToolCalls, policy: unknown)
     const step = run.step('policy');
     if (run.isKnown && steps.ended(step) === undefined) return undefined;
     const status = await steps.code(step, async () => statusOf(policy, asked));
-    if ((propertyOf(status, 'type') ?? status) !== 'user-approval') return status;
+    if (typeOf(status) !== 'user-approval') return status;
     call.needsApproval = true;
     return undefined;
   };
+}
+
+const typeOf = (status: unknown): unknown => propertyOf(status, 'type') ?? status;
+
+/** The SDK has already passed the call on, and the page would run it whatever the policy decides. */
+async function statusForPage(call: Pending, decide: () => Promise<unknown>): Promise<unknown> {
+  const deciding = decide();
+  const isWithheld = (status: unknown): boolean => typeOf(status) === 'denied' || typeOf(status) === 'user-approval';
+  call.pipe!.keepFromPage(
+    call.streamId!,
+    deciding.then(isWithheld, () => true),
+  );
+  const status = await deciding;
+  if (typeOf(status) !== 'user-approval') return status;
+  call.page = undefined;
+  call.replacement = refusedForApproval(call.part.toolName);
+  return undefined;
 }
 
 function statusOf(policy: unknown, asked: Asked): unknown {

@@ -12,8 +12,9 @@ import { Corrections } from './corrections.js';
 import type { EarlierWork } from './earlier-work.js';
 import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
-import { earlierWorkOf } from './in-chat.js';
+import { conversationOf, earlierWorkOf } from './in-chat.js';
 import type { ModelRecord } from './model.js';
+import { refusedForApproval, refusedInSubAgent } from './page-refusals.js';
 import { PageWait } from './page-wait.js';
 import type { Pipe } from './pipe.js';
 import { type Message, type ModelRequest, type Part, type ToolCallPart, toolCallsIn } from './protocol.js';
@@ -70,7 +71,6 @@ export class ToolCalls {
   readonly corrections = new Corrections();
   /** Set in the turn of a chat. */
   earlier: EarlierWork | undefined;
-  waitsForPage = false;
   #ofTurn: Promise<EarlierWork | undefined> | undefined;
   readonly #steps: Steps;
   readonly #records: Records;
@@ -113,7 +113,13 @@ export class ToolCalls {
         stages: new Set(),
       }),
     );
-    if (this.waitsForPage && pipe?.isLive && !aside) this.#addPageWait(positionOf(turn), calls, pipe);
+    const toPage = this.earlier !== undefined && pipe?.isLive && !aside ? pipe : undefined;
+    for (const call of calls.filter(({ offer }) => offer?.isForPage)) {
+      // The page runs a call as soon as it sees it, so this cannot wait until the SDK executes the tool.
+      call.replacement = this.#insteadOfPage(call, toPage !== undefined);
+      if (call.replacement !== undefined) toPage?.keepFromPage(call.streamId!);
+    }
+    if (toPage !== undefined && this.#waitsForPage) this.#addPageWait(positionOf(turn), calls, toPage);
     const runs = calls.map((call) => this.run(call.part.toolName, call));
     for (const [i, run] of runs.entries())
       if (run.hasEnded) this.standIns.expect(request, parts[i]!, run.recordedInput());
@@ -129,13 +135,24 @@ export class ToolCalls {
     return this.#ofTurn;
   }
 
+  /** Whether a tool without execute() counts as one of a chat's page. */
+  get guardsPageTools(): boolean {
+    return this.earlier !== undefined || (this.#waitsForPage && conversationOf(this.#steps.context) !== undefined);
+  }
+
+  get #waitsForPage(): boolean {
+    return this.#steps.context.client.marks.defaults.waitsForPageTools;
+  }
+
+  #insteadOfPage({ part, round, offer, isNested }: Pending, reachesPage: boolean): Pending['replacement'] {
+    const name = part.toolName;
+    if (this.#waitsForPage && (isNested || this.earlier === undefined)) return refusedInSubAgent(name);
+    if (!reachesPage) return undefined;
+    if (offer!.mayNeedApproval) return refusedForApproval(name);
+    return this.earlier!.takeCall({ name, input: parsedInput(part) }, round);
+  }
+
   #addPageWait(position: string, calls: readonly Pending[], pipe: Pipe): void {
-    // The page runs a call as soon as it sees it, so a repeated one must be recognized before that.
-    for (const call of calls.filter(({ offer }) => offer?.isForPage)) {
-      const { part, round, streamId } = call;
-      call.replacement = this.earlier!.takeCall({ name: part.toolName, input: parsedInput(part) }, round);
-      if (call.replacement !== undefined) pipe.keepFromPage(streamId!);
-    }
     const streamed = calls.map(({ streamId, offer, replacement }) => ({
       id: streamId!,
       isForPage: offer?.isForPage === true && replacement === undefined,

@@ -25,7 +25,7 @@ import { afterWait, inRound, type Round } from './aborts.js';
 import { Chunks, linkSubtask, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
 import { enclosingCall, inCall } from './enclosing.js';
-import { copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
+import { asJson, copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
 import { conversationOf, turnOf } from './in-chat.js';
 import { waitInsideTool } from './nested-wait.js';
 import type { PageWait } from './page-wait.js';
@@ -110,8 +110,8 @@ export interface Requested {
   /** The setting `toolApproval` asks for a person. */
   readonly needsApproval?: boolean;
   /** Set if the page of a chat runs the call. */
-  page?: PageWait;
-  /** Set instead if the page has run it before. */
+  page?: PageWait | undefined;
+  /** Set instead if the page must not run it. */
   replacement?: (() => unknown) | undefined;
 }
 
@@ -209,12 +209,19 @@ export class ToolRun {
         return await this.#execute(chosen, input, { ...options, abortSignal });
       } catch (error) {
         // The SDK would pass any error on to the model, and continue the loop.
-        if (steps.context.signal.aborted || isControlError(error)) return steps.abort(error);
+        if (this.#endsAttempt(error)) return steps.abort(error);
         if (!(error instanceof NotApproved)) throw await this.#fail(error);
         await this.#report((toolCallId) => ({ type: 'tool-output-denied', toolCallId }));
         throw error;
       }
     });
+  }
+
+  /** In a chat, a loop inside a tool fails like any sub-agent, and the outer model answers the user. */
+  #endsAttempt(error: unknown): boolean {
+    const { context } = this.#steps;
+    const survives = conversationOf(context) !== undefined && context.client.marks.defaults.survivesInlineFailures;
+    return context.signal.aborted || isControlError(error, survives ? 'MODEL_CALL_FAILED' : undefined);
   }
 
   /** The code that replaces the tool, if an earlier turn of a chat has made this call. */
@@ -342,7 +349,7 @@ export class ToolRun {
     const { context } = steps;
     const failure = conversationOf(context) && !call.round?.signal?.aborted && toolFailureOf(errorRecord(error));
     const isHidden = failure && (failure.isInternal || context.client.marks.defaults.hidesToolErrors);
-    const shown = isHidden ? ToolFailed(failure.forUser, { cause: error }) : error;
+    const shown = isHidden ? errorForUser(failure.forUser, error) : error;
     const effects = await this.#report((id) => toolError(id, shown), this.#effects());
     if (isHidden || effects) call.told = (isHidden ? failure.forModel : errorMessage(error)) + (effects ?? '');
     return shown;
@@ -366,7 +373,7 @@ export class ToolRun {
     const step = this.step('tool');
     const recorded = steps.ended(step);
     const failed = (error: unknown): never => {
-      if (!steps.context.signal.aborted && !isControlError(error)) steps.reportToolError(this.#name, error);
+      if (!this.#endsAttempt(error)) steps.reportToolError(this.#name, error);
       throw error;
     };
     if (recorded === undefined && this.#call.pipe !== undefined) await this.#shown(UNSHOWN_MS.tool);
@@ -485,11 +492,13 @@ export class ToolRun {
   }
 }
 
+/** Version 7 of the SDK shows the result of toString(), which would begin with the name of the class. */
+const errorForUser = (text: string, cause: unknown): Error =>
+  Object.defineProperty(ToolFailed(text, { cause }), 'toString', { value: () => text });
+
 /** How the SDK passes on the result of a tool without toModelOutput(). */
 export const modelOutputOf = (output: unknown): Part =>
-  typeof output === 'string'
-    ? { type: 'text', value: output }
-    : { type: 'json', value: JSON.parse(JSON.stringify(output) ?? 'null') };
+  typeof output === 'string' ? { type: 'text', value: output } : { type: 'json', value: asJson(output) };
 
 async function toldBy(
   tool: Tool,

@@ -43,14 +43,8 @@ export function durableTools(
   };
   for (const [name, tool] of Object.entries<Tool>(tools)) {
     if (tool.execute !== undefined) add(name, { tool });
-    else if (calls.waitsForPage && tool.type !== 'provider') {
-      if (tool.needsApproval)
-        throw InvalidInput(
-          `Tool '${name}'`,
-          "the browser would run it before its approval. Give it an execute(), or remove 'needsApproval' and ask in the page",
-        );
+    else if (calls.guardsPageTools && tool.type !== 'provider')
       set.tools[name] = forPage(calls, wrap(steps, calls, set, name, { tool }));
-    }
   }
   for (const capability of capabilities.map(namedBy)) {
     const { name } = capability;
@@ -68,7 +62,7 @@ export function durableTools(
   return set.tools;
 }
 
-/** The tool has `execute` only for calls that wait for the page. At any other call, the SDK ends its loop as usual. */
+/** The tool has `execute` only for calls that wait for the page or are refused. At any other call, the SDK ends its loop as usual. */
 function forPage(calls: ToolCalls, wrapped: Tool): Tool {
   const { execute } = wrapped;
   const offer = offerOf(wrapped)!;

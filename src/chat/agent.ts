@@ -8,6 +8,7 @@ import type { Flow } from '../agent/workflow/flow.js';
 import { type Workflow, type WorkflowOptions, workflow } from '../agent/workflow/workflow.js';
 import { continueWork, type Durable, durable, streamAnswer, withholdResults } from '../ai/durable.js';
 import { turnOf } from '../ai/in-chat.js';
+import { isFlow, stepsOf } from '../ai/steps.js';
 import { errorMessage } from '../base/errors/record.js';
 import { checkOptions } from '../base/validation/options.js';
 import { validate } from '../base/validation/validate.js';
@@ -90,9 +91,9 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
     const { instance } = flow.context.client;
     const turn = await admit(instance, conversation, flow.id);
     const read = (): unknown => recall(flow.context, conversation, turn!, window);
-    const { modelOutputs = [], work, shown, running, ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
+    const { modelOutputs = [], work, made, running, ...recalled } = (await flow.step(HISTORY_STEP, read)) as Recalled;
     const ai = durable(flow);
-    continueWork(flow, { work, shown, running });
+    continueWork(flow, { work, made, running });
     withholdResults(flow, recalled.messages, modelOutputs);
     const seen = recalled as unknown as Pick<ChatTurn<Message>, 'messages' | 'isTruncated'>;
     const text = await streamAnswer(flow, () =>
@@ -113,11 +114,13 @@ export function chat<Message extends UIMessage = UIMessage, Data = unknown>(
 export type ChatUser<Data = unknown> = Pick<ChatTurn<UIMessage, Data>, 'conversation' | 'user' | 'tenant' | 'data'>;
 
 /**
- * For a sub-agent at any depth: whose message the task works on. Resolves to undefined outside a chat. A workflow calls
- * it in a step: `flow.step('user', () => chatUser(flow.context))`.
+ * For a sub-agent at any depth: whose message the task works on. Resolves to undefined outside a chat. `target` is the
+ * `context` of a handler, or the `flow` of a workflow, which may call it once.
  */
-export async function chatUser<Data = unknown>(context: Context): Promise<ChatUser<Data> | undefined> {
-  const turn = await turnOf(context);
+export async function chatUser<Data = unknown>(target: Flow | Context): Promise<ChatUser<Data> | undefined> {
+  // A step of the application would count as an effect, which Regenerate must not repeat.
+  if (isFlow(target)) return stepsOf(target).code('chat user', () => chatUser<Data>(target.context));
+  const turn = await turnOf(target);
   if (turn === undefined) return undefined;
   const { conversation, user, tenant, data } = submissionOf(turn).spec.parameters as TurnInput;
   return { conversation, user, tenant, data: data as Data };

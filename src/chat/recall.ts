@@ -65,13 +65,14 @@ export async function recall({ client, signal }: Context, id: string, given: Tur
   );
   const { isRegenerated } = submissionOf(turn);
   const isSecondAnswer = isRegenerated && replaced.at(-1)?.state === 'completed';
-  const work = isSecondAnswer && !marks.defaults.runsStepsOncePerMessage ? undefined : memoryOf(turn).work;
+  const { made = [], ...work } = memoryOf(turn).work ?? {};
+  const keepsWork = Object.keys(work).length > 0 && (!isSecondAnswer || marks.defaults.runsStepsOncePerMessage);
   const recalled: Recalled = {
     messages: historyOf(sent, turn, cut),
     isTruncated: sent.length < settled.length,
     ...(modelOutputs.length > 0 && { modelOutputs }),
-    ...(work && { work }),
-    ...(isRegenerated && { shown: finishedCalls(answerForModel(keptOf(turn), memoryOf(turn))) }),
+    ...(keepsWork && { work }),
+    ...(isRegenerated && { made: [...finishedCalls(answerForModel(keptOf(turn), memoryOf(turn))), ...made] }),
     ...(running.length > 0 && { running }),
   };
   return recalled;

@@ -399,20 +399,43 @@ describe('deltas', () => {
 
   it.each([
     ['0.2', {}],
-    ['0.3', { joinDeltas: false }],
+    ['0.3', {}],
   ] as const)('arrive one by one at defaults %s with %j', async (level, options) => {
     expect(await deltasAt(level, () => delay(10), options)).toEqual(text.match(/.{7}/g));
   });
 
-  it('are joined at defaults 0.3, except the first eight', async () => {
-    const deltas = await deltasAt('0.3', () => delay(10));
+  it('are joined on request, except the first eight', async () => {
+    const deltas = await deltasAt('0.3', () => delay(10), { joinDeltas: true });
     expect(deltas.join('')).toBe(text);
     expect(deltas.slice(0, 8)).toEqual(text.match(/.{7}/g)!.slice(0, 8));
     expect(deltas.length).toBeLessThan(30);
   });
 
+  it.each([false, true])('reach a transform alike in a replay, with joinDeltas: %s', async (joinDeltas) => {
+    const results: string[] = [];
+    const model = streaming(
+      () => ({ text }),
+      () => delay(10),
+    );
+    const turn = workflow('turn', async (_, flow) => {
+      const ai = durable(flow);
+      const mask = () =>
+        new TransformStream({
+          transform: (part, out) =>
+            out.enqueue(part.type === 'text-delta' ? { ...part, text: part.text.replace('word', '*') } : part),
+        });
+      const make = () => streamText({ ...loop, model: ai.model(model, { joinDeltas }), experimental_transform: mask });
+      results.push(await ai.stream(make));
+      await flow.sleep('suspend', 60_000);
+    });
+    await offerAt('0.3', turn);
+    await world.client.submit('turn', {});
+    await world.advance(90_000);
+    expect(results).toEqual([joinDeltas ? results[1] : text.replaceAll('word', '*'), results[0]]);
+  });
+
   it('are not withheld while the model stalls', async () => {
-    const deltas = await deltasAt('0.3', (part) => part === 22 && never());
+    const deltas = await deltasAt('0.3', (part) => part === 22 && never(), { joinDeltas: true });
     expect(deltas.join('')).toBe(text.slice(0, 20 * 7));
   });
 });

@@ -57,7 +57,7 @@ export function agency(hooks: Hooks) {
     ai.stream(() => streamText({ ...loop, model: ai.model(model), tools, prompt }));
   const options = { input: inputSchema, retry: { max_attempts: 1 }, breaker: false } as const;
   const hotel = workflow(capability('hotel', options), async ({ order }, flow) => {
-    users.add((await flow.step('user', () => chatUser(flow.context)))?.user);
+    users.add((await chatUser(flow))?.user);
     return delegate(durable(flow), `pay ${order}`, durable(flow).tools({ pay }));
   });
   const broker = workflow(capability('broker', options), ({ order }, flow) =>

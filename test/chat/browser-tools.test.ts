@@ -28,7 +28,7 @@ async function closeAll(): Promise<void> {
 }
 afterEach(closeAll);
 
-/** 'seat+pay seat' asks for two tools at once, and then for a third. */
+/** 'seat+pay seat' asks for two tools in one response, and then for a third. */
 function reply({ text, prompt }: ScriptedRequest): ScriptedReply {
   const own = prompt.slice(prompt.findLastIndex(({ role }) => role === 'user'));
   const round = own.filter(({ role }) => role === 'tool').length;
@@ -179,6 +179,31 @@ it('ends its task if the user stays away, and still continues the answer', async
   await answer(page, '1A');
   await world.until(page.chat.sendMessage());
   expect([linesOf((await world.until(stored(handler))).messages), effects]).toEqual([['seat', SEATED], ['charge']]);
+});
+
+describe.each(['0.2', '0.3'] as const)('Stop while the browser runs a tool, with defaults %s', (defaults) => {
+  it.each(['chat', 'transport'] as const)('ends the answer with %s.stop(), although the result follows', async (by) => {
+    const { effects, tab } = await open({ defaults });
+    const page = tab(BY_HAND);
+    await page.say('seat pay');
+    const { toolCallId } = Object(page.chat.messages.at(-1)!.parts.at(-1));
+    await eventually(() => page.network.polls, Boolean);
+    await page[by].stop();
+    await page.shows('seat pay', /stopped$/);
+    await page.chat.addToolOutput({ tool: 'seat', toolCallId, output: '1A' });
+    await page.chat.sendMessage();
+    await page.shows('seat pay', 'tool-seat output-error | data-ending stopped');
+    expect(effects).toEqual(['charge']);
+  });
+});
+
+it('explains the wait for a call that began before a reload', async () => {
+  const { effects, tab } = await open();
+  const first = tab(BY_HAND);
+  await first.say('seat');
+  first.close();
+  await tab().shows('seat', 'tool-seat input-available | data-delay');
+  expect(effects).toEqual(['charge']);
 });
 
 it('runs a call without a result again after a reload, with defaults 0.2', async () => {

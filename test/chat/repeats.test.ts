@@ -4,7 +4,7 @@ import { convertToModelMessages, generateText, stepCountIs, streamText, tool } f
 import fc from 'fast-check';
 import { capability, workflow } from 'muster';
 import { durable } from 'muster/ai';
-import { type ChatTurn, chat } from 'muster/chat';
+import { type ChatTurn, chat, chatUser } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
 import { withChat } from './manual.js';
@@ -162,14 +162,13 @@ it('keeps a call that the provider has made to an MCP server', async () => {
 });
 
 describe('a tool of the browser', () => {
-  const deskWith = (needsApproval: boolean) =>
-    chat('desk', ({ ai, flow }) => {
-      const tools = ai.tools({ sign: tool({ inputSchema, outputSchema: z.string(), needsApproval }) });
-      return streamText({ model: ai.model(caller()), tools, prompt: flow.id, stopWhen });
-    });
+  const desk = chat('desk', ({ ai, flow }) => {
+    const tools = ai.tools({ sign: tool({ inputSchema, outputSchema: z.string() }) });
+    return streamText({ model: ai.model(caller()), tools, prompt: flow.id, stopWhen });
+  });
 
   it('does not run again if the model of a regenerated answer asks for it', async () => {
-    await withChat([deskWith(false)], '0.3', async ({ world, handler }) => {
+    await withChat([desk], '0.3', async ({ world, handler }) => {
       const calls: string[] = [];
       const page = openTab(handler, {
         follows: false,
@@ -183,13 +182,6 @@ describe('a tool of the browser', () => {
       expect(page.lines()[1]).toMatch(/^tool-sign output-available \| tool-sign output-error \| \w+#/);
     });
   });
-
-  it('is refused if it needs approval', async () => {
-    await withChat([deskWith(true)], '0.3', async ({ world, page }) => {
-      await world.until(page.say('hi'));
-      expect((await world.client.tasks())[0]!.error?.message).toContain('before its approval');
-    });
-  });
 });
 
 describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults) => {
@@ -200,6 +192,7 @@ describe.each(['0.2', '0.3'] as const)('after Stop, with defaults %s', (defaults
       return name === undefined ? 'Done' : { toolCalls: [{ name, input: { what: name } }] };
     });
     const hotel = workflow(capability('hotel', { input: inputSchema }), async (_, flow) => {
+      await chatUser(flow);
       const ai = durable(flow);
       const tools = ai.tools({ book, pay: book }, { approve: ['pay'] });
       return (await generateText({ model: ai.model(model), tools, prompt: flow.id, stopWhen })).text;

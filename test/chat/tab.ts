@@ -23,8 +23,9 @@ function wordsOf(part: object): string[] {
 
 export function openTab(handler: Handler, { id = 'c1', user = 'ann', follows = true, ...init }: TabOptions = {}) {
   const cuts = new Set<() => void>();
-  const network = { losesResponses: 0, sends: 0 };
+  const network = { losesResponses: 0, sends: 0, polls: 0 };
   async function fetch(url: string, options: RequestInit): Promise<Response> {
+    if (/revision=[1-9]/.test(url)) network.polls += 1;
     const response = await handler(new Request(new URL(url, 'http://shop.test'), options));
     if (String(options.body).includes('"action":"send"')) network.sends += 1;
     options.signal?.throwIfAborted();

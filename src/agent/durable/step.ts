@@ -132,6 +132,8 @@ export type Step<T = unknown> = CodeStep<T> | UpdateStep<T> | WaitStep<T>;
 export interface Inheritance {
   /** Steps and tasks with these names record the given results instead of running. */
   readonly results: ReadonlyMap<string, EncodedValue>;
+  /** Those with these names and no result fail with the given errors instead. */
+  readonly refusals: ReadonlyMap<string, Error>;
   /** An interrupted task. Its steps may have taken effect without a record, so they keep their idempotency keys. */
   readonly keysOf: string | undefined;
 }

@@ -4,13 +4,16 @@
 // the page's messages with the stored ones. So a stream that cannot continue just ends, and the page converges.
 import type { ChatTransport, UIMessage } from 'ai';
 import type { UiChunk } from '../../features/output/web/parts.js';
-import { type ChatApproval, isForPage, type ToolResult } from '../protocol.js';
+import { type ChatApproval, isForPage, type Snapshot, type ToolResult } from '../protocol.js';
 import { receiveAnswer } from './answer.js';
 import { type FollowedChat, Page } from './page.js';
 import { isTransient, pause, Route, type RouteOptions } from './route.js';
 
 /** A shorter outage is not shown as an error. */
 const MAX_SILENT_FAILURES = 5;
+
+const ELSEWHERE =
+  'The answer waits for a step that began in another tab or before this page was loaded. If it does not continue, write a new message.';
 
 export type ChatTransportOptions = RouteOptions;
 type Approval = Pick<ChatApproval, 'task' | 'key'>;
@@ -43,6 +46,14 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
   readonly #calls = new Set<unknown>();
   /** The calls without a result in the first snapshot. */
   #openAtLoad: Set<unknown> | undefined;
+  /** The calls that this page must not run, because another has received them first. */
+  readonly #taken = new Set<unknown>();
+  /** Whether the page shows ELSEWHERE. */
+  #showsDelay = false;
+  /** Whether the last stream has ended at tool calls, and #listenForStop() has yet to follow. */
+  #endedAtCalls = false;
+  /** Set while #listenForStop() resumes. */
+  #onlyListens = false;
   /** useChat shows it when it next resumes. */
   #error: unknown;
 
@@ -121,6 +132,8 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
   /** Called by useChat to resume. Resolves to the stream of the open turn, if there is one. */
   async reconnectToStream({ abortSignal }: { abortSignal?: AbortSignal }): Promise<Chunks<Message> | null> {
     this.#resumes += 1;
+    if (this.#onlyListens)
+      return new Promise((resolve) => this.#stopOnAbort(abortSignal, undefined, () => resolve(null)));
     const error = this.#error;
     this.#error = undefined;
     if (error !== undefined) throw error;
@@ -140,18 +153,35 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     this.#stream?.abort();
     this.#stream = stream;
     this.#revision = undefined;
+    this.#stopOnAbort(abortSignal, stream, () => stream.abort());
+    return stream;
+  }
+
+  /** Stops the answer, unless another stream than `own` writes to the page by then. Calls `end` after any abort. */
+  #stopOnAbort(abortSignal: AbortSignal | undefined, own: AbortController | undefined, end: () => void): void {
     abortSignal?.addEventListener('abort', () => {
-      const [page, resumes] = [this.#page, this.#resumes];
+      const page = this.#page;
+      const resumes = this.#resumes;
       // useChat also aborts when its component is removed, and when it resumes again. Neither stops the answer.
       queueMicrotask(() => {
-        if (this.#stream === stream && page !== undefined && this.#page === page && this.#resumes === resumes)
+        if ((this.#stream ?? own) === own && page !== undefined && this.#page === page && this.#resumes === resumes)
           this.stop().catch((error) => {
             this.#error = error;
           });
-        stream.abort();
+        end();
       });
     });
-    return stream;
+  }
+
+  /**
+   * useChat's stop() only aborts its requests, and it has none while the page runs a tool. A request to resume that
+   * stays unanswered gives it one, and keeps the status 'ready', without which it would send no result.
+   */
+  #listenForStop({ chat }: Page): void {
+    this.#endedAtCalls = false;
+    this.#onlyListens = true;
+    void chat.resumeStream();
+    this.#onlyListens = false;
   }
 
   #end(stream: AbortController): void {
@@ -172,12 +202,15 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     const receive = async (chunks: ReadableStreamDefaultController<UiChunk>): Promise<boolean> => {
       const response = await responding;
       if (response.status === 204) return false;
+      if (continues && this.#showsDelay) chunks.enqueue(delayPart(''));
+      this.#showsDelay = false;
       const isComplete = await receiveAnswer(this.#route, response, {
         continues,
         signal,
         onChunk: (chunk) => {
           const isCall = chunk.type === 'tool-input-available';
           if (isCall) this.#calls.add(chunk.toolCallId);
+          this.#endedAtCalls = chunk.finishReason === 'tool-calls';
           // useChat stops reading at an error, and the replaced streams must end before that.
           if (chunk.type === 'error') errors.push(chunk);
           // useChat passes every call to `onToolCall`, except a provider's.
@@ -186,6 +219,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         },
         onTaken: ({ calls, runAfterLoad }) => {
           for (const call of calls) if (!(runAfterLoad && this.#openAtLoad?.delete(call))) taken.add(call);
+          for (const call of taken) this.#taken.add(call);
         },
         onMessages: ({ messages, before }) => this.#page?.show(messages, before, true),
       });
@@ -228,9 +262,20 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     return work.finally(() => this.#work.delete(work));
   }
 
-  #pollAgain(signal: AbortSignal): Promise<void> {
-    this.#revision = undefined;
-    return pause(3, signal);
+  /** The page shows this snapshot, and there is nothing to stream. */
+  async #rest(page: Page, snapshot: Snapshot, signal: AbortSignal): Promise<void> {
+    if (openCalls(snapshot).length > 0) this.#listenForStop(page);
+    this.#revision = snapshot.hasRunningTools ? undefined : snapshot.revision;
+    if (snapshot.hasRunningTools) await pause(3, signal);
+  }
+
+  /** The page that has received a call may be gone. The call may have taken effect there, so only the user can decide. */
+  #withDelay(snapshot: Snapshot): Snapshot['messages'] {
+    const { messages, isOpen } = snapshot;
+    this.#showsDelay = !isOpen && openCalls(snapshot).some(({ toolCallId }) => this.#taken.has(toolCallId));
+    if (!this.#showsDelay) return messages;
+    const answer = messages.at(-1)!;
+    return [...messages.slice(0, -1), { ...answer, parts: [...answer.parts, delayPart(ELSEWHERE)] }];
   }
 
   async #follow(page: Page, following: AbortSignal): Promise<void> {
@@ -239,6 +284,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       if (!isFirst) await whenVisible(following);
       while (this.#work.size > 0) await Promise.allSettled(this.#work);
       if (following.aborted) return;
+      if (this.#endedAtCalls) this.#listenForStop(page);
       this.#quiet = new AbortController();
       const signal = AbortSignal.any([following, this.#quiet.signal]);
       try {
@@ -247,7 +293,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         failures = 0;
         if (snapshot === undefined) continue;
         // A new conversation keeps the messages with which the application has started it.
-        page.show(snapshot.messages, snapshot.before, snapshot.revision === 0 && !hasMessages);
+        page.show(this.#withDelay(snapshot), snapshot.before, snapshot.revision === 0 && !hasMessages);
         hasMessages = snapshot.revision > 0;
         // Resuming would clear the error of that message.
         if (snapshot.isOpen && page.unsent !== undefined) {
@@ -257,13 +303,12 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         if (!snapshot.isOpen) resumes = 0;
         else if (resumes++ > 1) await pause(Math.min(resumes, 3), signal);
         if (signal.aborted) continue;
-        const calls = snapshot.messages.at(-1)?.parts.filter(isForPage) ?? [];
+        const calls = openCalls(snapshot);
         this.#openAtLoad ??= new Set(calls.map(({ toolCallId }) => toolCallId));
         const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
         for (const { toolCallId } of calls) this.#calls.add(toolCallId);
         if (snapshot.isOpen || hasNewCall || hasShownError || this.#error !== undefined) await page.chat.resumeStream();
-        else if (snapshot.hasRunningTools) await this.#pollAgain(signal);
-        else this.#revision = snapshot.revision;
+        else await this.#rest(page, snapshot, signal);
         hasShownError = false;
       } catch (error) {
         if (signal.aborted) continue;
@@ -278,6 +323,14 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     }
   }
 }
+
+const openCalls = ({ messages }: Snapshot) => messages.at(-1)?.parts.filter(isForPage) ?? [];
+
+const delayPart = (message: string) => ({
+  type: 'data-delay',
+  id: 'delay',
+  data: { isDelayed: message !== '', message },
+});
 
 function askedBy<Message extends UIMessage>({ trigger, messageId, messages }: Sending<Message>) {
   const last = messages.at(-1);

@@ -12,6 +12,7 @@ import { connect } from '../../client/connect.js';
 import type { Turn } from '../../features/conversations/contract.js';
 import { readTurns, stopTurns } from '../../features/conversations/turns.js';
 import type { Hidden } from '../../features/output/web/parts.js';
+import { withoutOpenCalls } from '../calls.js';
 import { isForPage, TURN_HEADER } from '../protocol.js';
 import { type ChatAccess, type ChatRequest, conversationOf } from './access.js';
 import { decide } from './approvals.js';
@@ -102,15 +103,23 @@ export function chatHandler(
 }
 
 async function serve(visit: Visit, asked: Reading | Command, { signal }: Request): Promise<Response> {
-  const { instance, conversation, access } = visit;
   if (asked.action === 'read') return read(visit, asked, signal);
   if (asked.action === 'send') {
     const [revision, sent] = [await revisionOf(visit), await send(visit, asked)];
     return sent ? events(visit, sent, revision === asked.revision) : empty();
   }
-  if (asked.action === 'stop') await stopTurns(instance, conversation.id, access.user);
+  if (asked.action === 'stop') await stop(visit);
   else await decide(visit, asked);
   return empty();
+}
+
+async function stop({ instance, conversation: { id }, access }: Visit): Promise<void> {
+  await stopTurns(instance, id, access.user);
+  // The page's results would continue an answer whose task has completed at their calls.
+  const last = (await readTurns(instance, id, { limit: 1 })).find(isUnfinished);
+  if (last?.state !== 'completed') return;
+  const answer = withoutOpenCalls(last.answer);
+  await instance.ports.conversations.change(id, last.number, 'completed', { ...last, state: 'stopped', answer });
 }
 
 async function read(visit: Visit, { turn: cursor, revision, before }: Reading, signal: AbortSignal): Promise<Response> {

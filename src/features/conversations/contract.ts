@@ -81,6 +81,12 @@ export interface CalledTool {
   readonly input?: unknown;
 }
 
+/** A call that has had effects for a message. */
+export interface MadeCall extends CalledTool {
+  /** It has no result, and another call would repeat some of its steps. */
+  readonly isPartial?: boolean | undefined;
+}
+
 export interface KeptCall extends KeptStep, CalledTool {
   readonly isTask: boolean;
 }
@@ -90,6 +96,10 @@ export interface KeptWork {
   readonly steps?: readonly KeptStep[] | undefined;
   /** The tool calls that the answer does not show. */
   readonly calls?: readonly KeptCall[] | undefined;
+  /** The calls with effects at any depth, apart from those whose results the answer shows. */
+  readonly made?: readonly MadeCall[] | undefined;
+  /** The steps whose subtasks have had effects, and have no recorded result. */
+  readonly partialSteps?: readonly string[] | undefined;
   /** Of models. The name is the digest of the request. */
   readonly responses?: readonly KeptStep[] | undefined;
   /** The task whose idempotency keys the other steps get. */

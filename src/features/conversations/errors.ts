@@ -40,3 +40,9 @@ export const MessagesRefused = defineError(
   (why: string) =>
     `The model cannot accept this request: ${why}. Later turns omit this message. If the request was too long or refusals continue, they also omit earlier files and turns.`,
 );
+export const WorkNotRepeatable = defineError(
+  'WORK_NOT_REPEATABLE',
+  { status: 409, retryable: false },
+  (step: string) =>
+    `The task of step '${step}' has done part of its work for an earlier answer to this message, and would repeat it. It was not submitted; send a new message.`,
+);

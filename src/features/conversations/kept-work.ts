@@ -6,15 +6,13 @@ import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
 import type { Instance } from '../instance.js';
 import { compact } from '../output/web/builder.js';
 import { isOpenCall } from '../output/web/closing.js';
-import { isInternal, type Numbered, type Progress, type StepEntry } from '../workflows/history.js';
-import { loadedEntry, type RecordedCall, withInner } from '../workflows/tool-calls.js';
-import type { ChatMessage, KeptCall, KeptStep, KeptWork, TurnState } from './contract.js';
+import type { Numbered, Progress, StepEntry } from '../workflows/history.js';
+import { loadedEntry, mayBeEffect, type RecordedCall, withInner, workOfTree } from '../workflows/tool-calls.js';
+import type { ChatMessage, KeptCall, KeptStep, KeptWork, MadeCall, TurnState } from './contract.js';
 
 /** The first and the last step of every turn. */
 export const HISTORY_STEP = 'history';
 export const SAVE_STEP = 'save answer';
-/** The steps of `context` that have effects. */
-const OF_CONTEXT = /^#(task:|tasks:|once )/;
 
 export interface EndedTurn {
   readonly task: string;
@@ -35,7 +33,8 @@ export async function keptWork(
   const { task, state, progress } = turn;
   const all = await finishedEntries(instance, turn);
   const level = (await instance.ports.workflows.find(task))?.defaults ?? BASE_LEVEL;
-  const end = defaultsAt(level).runsStepsOncePerMessage ? Number.POSITIVE_INFINITY : beginOfAnswer(turn, all);
+  const { runsStepsOncePerMessage } = defaultsAt(level);
+  const end = runsStepsOncePerMessage ? Number.POSITIVE_INFINITY : beginOfAnswer(turn, all);
   const entries = all.filter(({ number }) => number < end);
   const withRole = (role: string): Entry[] => entries.filter(({ name }) => progress.roleOf(name) === role);
   const steps = withRole('application');
@@ -45,7 +44,13 @@ export async function keptWork(
   // A turn that does not complete is compensated.
   const lasts = ({ name, undo }: KeptStep): boolean => !undo || state === 'completed' || !progress.knows(name);
   const isInterrupted = state !== 'completed' && end === Number.POSITIVE_INFINITY;
+  const tree = (await workOfTree(instance, task, progress)).filter(
+    (call) => runsStepsOncePerMessage || isShown(turn, call),
+  );
+  const partialSteps = [...(before.partialSteps ?? []), ...partialStepsIn(tree, steps)];
   const kept = compact({
+    made: merged(before.made, madeCalls(turn, tree)),
+    partialSteps: partialSteps.length > 0 ? [...new Set(partialSteps)] : undefined,
     steps: merged(before.steps, steps.map(keptStep))?.filter(lasts),
     calls: merged(before.calls, [
       ...calls.map((entry) =>
@@ -62,15 +67,31 @@ export async function keptWork(
   return Object.keys(kept).length > 0 ? kept : undefined;
 }
 
+const isShown = ({ answer }: EndedTurn, { id }: RecordedCall): boolean =>
+  answer.parts.some(({ toolCallId }) => toolCallId === id);
+
+const madeCalls = (turn: EndedTurn, tree: readonly RecordedCall[]): MadeCall[] =>
+  withInner(tree.flatMap((call) => (call.state === 'returned' && isShown(turn, call) ? call.inner : call)))
+    .filter(({ id, state, isPartial }) => id !== '' && (isPartial || state === 'returned'))
+    .map(({ name, input, isPartial }) => compact({ name, input, isPartial }));
+
+/** A subtask may also complete just before its parent is stopped. */
+const partialStepsIn = (tree: readonly RecordedCall[], kept: readonly Entry[]): string[] =>
+  tree
+    .filter(({ id, subtask, state, isPartial }) => id === '' && subtask && (isPartial || state === 'returned'))
+    .map(({ name }) => name)
+    .filter((name) => mayBeEffect(name) && !kept.some((entry) => entry.name === name));
+
 /** The code and tasks that have succeeded outside other steps, apart from Muster's own and the calls in the answer. */
-async function finishedEntries(instance: Instance, { answer, progress, calls }: EndedTurn): Promise<Entry[]> {
-  const shown = calls.filter(({ id }) => answer.parts.some(({ toolCallId }) => toolCallId === id));
+async function finishedEntries(instance: Instance, turn: EndedTurn): Promise<Entry[]> {
+  const { progress, calls } = turn;
+  const shown = calls.filter((call) => isShown(turn, call));
   const omitted = new Set([HISTORY_STEP, SAVE_STEP, ...shown.map(({ step }) => step)]);
   const entries: Entry[] = [];
   for (const entry of progress.steps.values()) {
     const { name, kind, number, within, error } = entry;
     if ((kind !== 'step' && kind !== 'task') || within !== undefined || error !== undefined) continue;
-    if (omitted.has(name) || (isInternal(name) && !OF_CONTEXT.test(name))) continue;
+    if (omitted.has(name) || !mayBeEffect(name)) continue;
     const loaded = await loadedEntry(instance, entry);
     if (loaded.output_blob === undefined) entries.push({ ...loaded, number });
   }
@@ -108,7 +129,7 @@ function keptCall(entry: StepEntry, call: RecordedCall | undefined): KeptCall {
 }
 
 /** A turn records again what it takes over, as far as it gets. Undefined instead of an empty list. */
-function merged<T extends KeptCall | KeptStep>(before: readonly T[] | undefined, own: readonly T[]): T[] | undefined {
+function merged<T extends MadeCall | KeptStep>(before: readonly T[] | undefined, own: readonly T[]): T[] | undefined {
   const keyOf = (item: T): string => JSON.stringify([item.name, 'input' in item && item.input]);
   const byKey = new Map<string, T>();
   for (const items of [before ?? [], own]) {

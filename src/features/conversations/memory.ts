@@ -117,7 +117,9 @@ function corrected(parts: readonly MessagePart[], calls: readonly RecordedCall[]
 
 /** Undefined if a model can read the call from the answer. */
 function toldCall(call: RecordedCall, shown: MessagePart | undefined, isWhole: boolean): ToldCall | undefined {
-  const { id, name, input, state, output = null, told, error, inner } = call;
+  const { id, name, input, state, output = null, told, error, inner, rejection } = call;
+  if (rejection !== undefined && shown?.state === 'output-error' && shown.errorText !== rejection)
+    return { id, part: { ...shown, errorText: redactText(rejection) } };
   if (state === 'unstarted' || (shown === undefined && isWhole)) return undefined;
   const part = shown ?? { type: `tool-${name}`, toolCallId: id, input };
   if (state === 'returned') {

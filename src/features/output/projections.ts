@@ -38,6 +38,7 @@ const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
     'MESSAGES_REFUSED',
     'The model refused this request. Write again to continue without this message. Earlier files and messages may be left out too.',
   ],
+  ['WORK_NOT_REPEATABLE', 'Part of this request has already been carried out. Write a new message to continue.'],
   ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
   ['CIRCUIT_OPEN', UNAVAILABLE],
   ['STORE_UNAVAILABLE', UNAVAILABLE],

@@ -7,7 +7,7 @@ import type { Instance } from '../instance.js';
 import { isFinal } from '../tasks/contract.js';
 import type { RecordedDecision } from './contract.js';
 import { isInternal, type Progress, type StepEntry, type WaitEntry } from './history.js';
-import { modelResultOf, parseAiStep } from './model-steps.js';
+import { modelResultOf, parseAiStep, type Round } from './model-steps.js';
 import { recordEnd } from './outside.js';
 import { readProgress } from './read-progress.js';
 
@@ -32,12 +32,14 @@ export interface Outcome {
   readonly error?: ErrorRecord | undefined;
   /** The task that performs the call. */
   readonly subtask?: string | undefined;
-  /** The calls of its sub-agent, unless it has returned. */
+  /** The calls of its sub-agent. Only workOfTree() reads them for a call that has returned. */
   readonly inner: readonly RecordedCall[];
+  /** It has no result, but has run steps that no model asked for. Another call would run them again. */
+  readonly isPartial?: boolean;
 }
 
 export interface RecordedCall extends Outcome {
-  /** Its id in the stream. */
+  /** Its id in the stream. Empty for a step or task that no model asked for. */
   readonly id: string;
   readonly name: string;
   /** What the model wrote. */
@@ -45,6 +47,8 @@ export interface RecordedCall extends Outcome {
   /** The step of its code or task. */
   readonly step?: string | undefined;
   readonly decision?: RecordedDecision['outcome'] | undefined;
+  /** What the model was told, if the SDK has rejected the call. */
+  readonly rejection?: string | undefined;
 }
 
 /** Undefined if the task has no history. */
@@ -63,6 +67,13 @@ export async function progressOfCancelled(instance: Instance, id: string): Promi
 export const recordedCalls = (instance: Instance, task: string, progress: Progress): Promise<RecordedCall[]> =>
   new CallReader(instance, task, progress).callsIn(undefined);
 
+/** The calls, steps and subtasks of a task, with all that was done inside them. */
+export const workOfTree = (instance: Instance, task: string, progress: Progress): Promise<RecordedCall[]> =>
+  new CallReader(instance, task, progress, true).work();
+
+/** Whether a step may be an effect of the application. Most steps of `context` only wait or read. */
+export const mayBeEffect = (name: string): boolean => !isInternal(name) || /^#(task:|tasks:|once )/.test(name);
+
 /** What became of the code or the task of one call. */
 export const outcomeOfStep = (instance: Instance, task: string, progress: Progress, step: string): Promise<Outcome> =>
   new CallReader(instance, task, progress).outcomeOf(step);
@@ -75,16 +86,22 @@ export const withInner = (calls: readonly RecordedCall[]): RecordedCall[] =>
 export const loadedEntry = (instance: Instance, entry: StepEntry): Promise<StepEntry> =>
   instance.values.load(entry).catch((error) => (propertyOf(error, 'retryable') ? Promise.reject(error) : entry));
 
+type Inside = Pick<Outcome, 'inner' | 'isPartial'>;
+type OwnOutcome = Omit<Outcome, keyof Inside>;
+
 class CallReader {
   readonly #instance: Instance;
   readonly #task: string;
   readonly #progress: Progress;
+  /** Whether it also reads inside the calls that have returned. */
+  readonly #isDeep: boolean;
   /** The names of the steps that have begun. */
   readonly #names: readonly string[];
   /** The steps of tool calls, by their kind and position. */
   readonly #steps = new Map<string, string>();
 
-  constructor(instance: Instance, task: string, progress: Progress) {
+  constructor(instance: Instance, task: string, progress: Progress, isDeep = false) {
+    this.#isDeep = isDeep;
     this.#instance = instance;
     this.#task = task;
     this.#progress = progress;
@@ -114,6 +131,7 @@ class CallReader {
           input: parsedInput(part),
           step,
           decision: steps.get(stepOf('approve') ?? '')?.decision?.outcome,
+          rejection: step === undefined ? await this.#rejection(round, index + 1) : undefined,
           ...(step === undefined ? { state: 'unstarted', inner: [] } : await this.outcomeOf(step)),
         });
       }
@@ -121,21 +139,33 @@ class CallReader {
     return calls;
   }
 
+  async #rejection({ conversation, round }: Round, place: number): Promise<string | undefined> {
+    const next = this.#progress.steps.get(`model ${conversation}.${round + 1}`);
+    return next && Object((await loadedEntry(this.#instance, next)).output).rejected?.[place]?.value;
+  }
+
   async outcomeOf(step: string): Promise<Outcome> {
+    const outcome = await this.#ownOutcome(step);
+    const { state, subtask } = outcome;
+    if (state === 'returned' && !this.#isDeep) return { ...outcome, inner: [] };
+    const inside = subtask === undefined ? await this.#insideCode(step) : await this.#insideTask(subtask);
+    return { ...outcome, inner: inside.inner, isPartial: state !== 'returned' && inside.isPartial };
+  }
+
+  async #ownOutcome(step: string): Promise<OwnOutcome> {
     const { steps, waits, failedTasks, halted } = this.#progress;
     const [entry, wait] = [steps.get(step), waits.get(step)];
     const subtask = entry?.task ?? (wait?.for === 'task' ? wait.target : failedTasks.get(step));
     if (entry !== undefined && entry.error === undefined) {
       const loaded = await loadedEntry(this.#instance, entry);
-      if (loaded.output_blob !== undefined) return { state: 'returned', inner: [] };
+      if (loaded.output_blob !== undefined) return { state: 'returned', subtask };
       const { output, told } = entry.kind === 'task' ? { output: loaded.output, told: null } : Object(loaded.output);
-      return { state: 'returned', output, told, entry: loaded, inner: [] };
+      return { state: 'returned', output, told, entry: loaded, subtask };
     }
     if (subtask !== undefined) return this.#outcomeOfTask(subtask, entry?.error);
-    const inner = await this.callsIn(step);
-    if (entry !== undefined) return { state: 'failed', error: entry.error, inner };
+    if (entry !== undefined) return { state: 'failed', error: entry.error };
     const isRunning = wait !== undefined && !halted.has(step) && (await this.#mayReport(wait));
-    return { state: isRunning ? 'running' : 'interrupted', inner };
+    return { state: isRunning ? 'running' : 'interrupted' };
   }
 
   /** Whether the process that has started a step is alive. */
@@ -145,7 +175,7 @@ class CallReader {
   }
 
   /** `failure`: what the caller has recorded. */
-  async #outcomeOfTask(subtask: string, failure: ErrorRecord | undefined): Promise<Outcome> {
+  async #outcomeOfTask(subtask: string, failure: ErrorRecord | undefined): Promise<OwnOutcome> {
     const instance = this.#instance;
     const task = await instance.ports.tasks.find(subtask);
     if (task?.status === 'completed' && failure === undefined) {
@@ -155,25 +185,61 @@ class CallReader {
         output: task.result,
         ...(task.result_blob && { output_blob: task.result_blob }),
       });
-      return { state: 'returned', output, told: output_blob === undefined ? null : undefined, inner: [] };
+      return { state: 'returned', output, told: output_blob === undefined ? null : undefined, subtask };
     }
-    const progress = await (task?.status === 'cancelled' ? progressOfCancelled : progressOfTask)(instance, subtask);
-    const inner = progress === undefined ? [] : await new CallReader(instance, subtask, progress).#work();
-    if (failure !== undefined) return { state: 'failed', error: failure, subtask, inner };
-    return { state: task === undefined || isFinal(task.status) ? 'interrupted' : 'running', subtask, inner };
+    if (failure !== undefined) return { state: 'failed', error: failure, subtask };
+    return { state: task === undefined || isFinal(task.status) ? 'interrupted' : 'running', subtask };
   }
 
-  /** The calls of a subtask, and its other effects. Their results are for its own code, so only their names count. */
-  async #work(): Promise<RecordedCall[]> {
+  async #insideCode(step: string): Promise<Inside> {
+    if (this.#progress.roleOf(step) !== 'tool') return { inner: [] };
+    const inner = await this.work(step);
+    return { inner, isPartial: this.#hasOwnEffects(step, inner) };
+  }
+
+  async #insideTask(subtask: string): Promise<Inside> {
+    const instance = this.#instance;
+    const { tasks } = instance.ports;
+    const status = (await tasks.find(subtask))?.status;
+    const progress = await (status === 'cancelled' ? progressOfCancelled : progressOfTask)(instance, subtask);
+    // A plain handler records once() with its task.
+    const hasRunOnce =
+      status !== 'completed' && [...(await tasks.effects(subtask)).keys()].some((key) => !isInternal(key));
+    if (progress === undefined) return { inner: [], isPartial: hasRunOnce };
+    const reader = new CallReader(instance, subtask, progress, this.#isDeep);
+    const inner = await reader.work();
+    // The start of a step's code is not recorded, so a task that waited for nothing was probably running one.
+    const wasInStep = status !== 'dead' && progress.unfinished().length === 0;
+    return { inner, isPartial: hasRunOnce || wasInStep || reader.#hasOwnEffects(undefined, inner) };
+  }
+
+  /** Whether the code of this tool, or else of the task, has lasting effects besides the calls that a model asked for. */
+  #hasOwnEffects(tool: string | undefined, inner: readonly RecordedCall[]): boolean {
+    const isOwnEffect = ({ name, kind, error, undo }: StepEntry): boolean =>
+      (kind === 'step' || kind === 'task') &&
+      error === undefined &&
+      !undo &&
+      mayBeEffect(name) &&
+      ['application', 'tool'].includes(this.#progress.roleOf(name)) &&
+      !inner.some(({ step }) => step === name);
+    return (
+      inner.some(({ id, state, isPartial }) => id === '' && (isPartial || state === 'returned')) ||
+      [...this.#progress.steps.values()].some((entry) => this.#toolAround(entry) === tool && isOwnEffect(entry))
+    );
+  }
+
+  /** The calls and other effects of this tool's code, or else of the task. Of the latter, only the names count. */
+  async work(tool?: string): Promise<RecordedCall[]> {
     const { steps, waits } = this.#progress;
-    const work = await this.callsIn(undefined);
+    const work = await this.callsIn(tool);
     for (const name of this.#names) {
       const [entry, wait] = [steps.get(name), waits.get(name)];
       const kind = entry?.kind ?? wait?.for;
-      if (this.#progress.roleOf(name) !== 'application' || (entry ?? wait)?.undo || entry?.within) continue;
+      if (this.#progress.roleOf(name) !== 'application' || (entry ?? wait)?.undo) continue;
+      if ((entry && this.#toolAround(entry)) !== tool) continue;
       if (kind !== 'task' && (kind !== 'step' || isInternal(name))) continue;
-      const { state, subtask, inner } = await this.outcomeOf(name);
-      work.push({ id: '', name, input: undefined, state, subtask, inner });
+      const { state, subtask, inner, isPartial } = await this.outcomeOf(name);
+      work.push({ id: '', name, input: undefined, state, subtask, inner, isPartial });
     }
     return work;
   }

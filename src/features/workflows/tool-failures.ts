@@ -5,7 +5,7 @@ import { type RecordedCall, withInner } from './tool-calls.js';
 
 const MAX_VALUE_CHARS = 4000;
 const MAX_CALLS = 100;
-const FAILED = 'The tool failed.';
+export const FAILED = 'The tool failed.';
 /** The messages of these errors quote a provider, or the failure of another task. */
 const INTERNAL = /^(STEP_FAILED|TASK_(DEAD|CANCELLED)|REQUEST_FAILED|MODEL_(CALL_FAILED|TIMED_OUT)|STREAM_FAILED)$/;
 

@@ -16,6 +16,8 @@ export function Chat({ id }: { id: string }) {
   const [problem, setProblem] = useState<Error>();
   const { messages, status } = chat;
   const isBusy = status === 'submitted' || status === 'streaming';
+  // The status is 'ready' while the browser runs a tool.
+  const hasOpenCall = messages.at(-1)?.parts.some((part) => 'state' in part && part.state === 'input-available');
   // An answer that has failed shows its own error.
   const hasEnding = messages.at(-1)?.parts.at(-1)?.type === 'data-ending';
   const error = problem ?? (hasEnding ? undefined : chat.error);
@@ -79,7 +81,7 @@ export function Chat({ id }: { id: string }) {
           value={draft}
           onChange={(event) => setDraft(event.target.value)}
         />
-        {isBusy && (
+        {(isBusy || hasOpenCall) && (
           <button type="button" onClick={() => run(chat.stop())}>
             Stop
           </button>
