@@ -50,7 +50,7 @@ function progressOf(
 
 /**
  * For an agent that may not declare queues: resolves once a manager has declared them. Rejects with TOPOLOGY_MISSING
- * after a timeout.
+ * if the manager makes no progress.
  */
 export async function waitForAgentQueues(
   instance: CoreInstance,
@@ -59,10 +59,18 @@ export async function waitForAgentQueues(
 ): Promise<void> {
   if (instance.config.MUSTER_TOPOLOGY !== 'check') return;
   const { clock } = instance.ports;
-  const deadline = clock.monotonic() + TIMEOUT_MS;
+  const report = progressOf(instance, agentId, capabilities.length);
+  let deadline = clock.monotonic() + TIMEOUT_MS;
+  let found = 0;
+  const onProgress = (declared: number): void => {
+    if (declared <= found) return;
+    found = declared;
+    deadline = clock.monotonic() + TIMEOUT_MS;
+    report(declared);
+  };
   for (;;) {
     try {
-      return await declareQueues(queuePortsOf(instance), agentId, capabilities);
+      return await declareQueues(queuePortsOf(instance), agentId, capabilities, undefined, onProgress);
     } catch (error) {
       const isMissing = error instanceof MusterError && error.code === 'TOPOLOGY_MISSING';
       if (!isMissing || clock.monotonic() >= deadline) throw error;
