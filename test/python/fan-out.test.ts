@@ -45,5 +45,5 @@ async function commandsPerItem(name: string, count: number): Promise<number> {
 
 it.each(['in_typescript', 'in_python'])('%s', async (name) => {
   const few = await commandsPerItem(name, 20);
-  expect(await commandsPerItem(name, 120)).toBeLessThan(1.3 * few);
+  expect(await commandsPerItem(name, 150)).toBeLessThan(1.3 * few);
 });

@@ -71,9 +71,16 @@ export class Activity {
     if (doing.length === 0 && this.#last !== undefined) doing.push(this.#last);
     const hasNoWaits = waits.length === 0 && workflow.waits !== undefined && Object.keys(workflow.waits).length === 0;
     return {
-      ...(doing.length > 0 && { doing: Object.fromEntries(doing) }),
-      ...(doing.length > 0 && !hasNoWaits && { waits: Object.fromEntries(waits) }),
+      ...(doing.length > 0 && { doing: byName(doing) }),
+      ...(doing.length > 0 && !hasNoWaits && { waits: byName(waits) }),
       ...(this.#agents.size > workflow.agents.length && { agents: [...this.#agents] }),
     };
   }
+}
+
+/** Object.fromEntries() would make V8 build a hidden class for each name, in every write of a fan-out. */
+function byName<T>(entries: readonly (readonly [string, T])[]): Record<string, T> {
+  const record: Record<string, T> = Object.create(null);
+  for (const [name, value] of entries) record[name] = value;
+  return record;
 }

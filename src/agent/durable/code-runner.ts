@@ -5,7 +5,7 @@ import { propertyOf } from '../../base/errors/record.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { StepRun } from '../../features/output/segments.js';
 import { isFinalState } from '../../features/tasks/rules/states.js';
-import { isInternal, type WaitEntry } from '../../features/workflows/history.js';
+import { isInternal, type Replayed, type WaitEntry } from '../../features/workflows/history.js';
 import { keyOfStep } from '../../features/workflows/rules.js';
 import type { Activity } from './activity.js';
 import type { History } from './history.js';
@@ -24,6 +24,7 @@ export const STEP = 'step ';
 export interface CodeRunnerDeps {
   readonly host: Host;
   readonly history: History;
+  readonly replayed: Replayed;
   readonly activity: Activity;
   /** By the clock of the task store. */
   readonly now: () => number;
@@ -57,7 +58,7 @@ export class CodeRunner {
     this.#deps = deps;
     deps.host.retainChunks((scope) => keepsChunks(deps.history, scope));
     const emitted: string[] = [];
-    for (const [name, end] of deps.history.progress.steps) if (end.emitted) emitted.push(STEP + name);
+    for (const [name, end] of deps.replayed.steps) if (end.emitted) emitted.push(STEP + name);
     deps.host.expectChunks(emitted);
   }
 

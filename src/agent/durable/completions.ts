@@ -41,7 +41,7 @@ export interface Order {
 export const byOrder = (a: Order, b: Order): number =>
   a.at - b.at || a.happenedAt - b.happenedAt || a.position - b.position;
 
-export function orderOf({ entry }: OpenWait, { at, position }: Omit<Completion, 'end'>): Order {
+export function orderOf({ entry }: Pick<OpenWait, 'entry'>, { at, position }: Omit<Completion, 'end'>): Order {
   return { at: Math.max(at, entry.at), happenedAt: at, position: position ?? entry.number };
 }
 

@@ -3,7 +3,7 @@
 // same winner.
 import { afterMicrotasks } from '../../base/async/after-microtasks.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import { byPlace, type Numbered, type Progress, placeOf, type StepEntry } from '../../features/workflows/history.js';
+import { byPlace, type Numbered, placeOf, type Replayed, type StepEntry } from '../../features/workflows/history.js';
 
 /**
  * How long to wait for the code to reach the next step of the history. It may be awaiting something that is not a step.
@@ -47,7 +47,7 @@ export class Deliveries {
   #busyMs = 0;
   #isStopped = false;
 
-  constructor({ steps, waits }: Progress, clock: Clock, listener?: DeliveryListener) {
+  constructor({ steps, waits }: Replayed, clock: Clock, listener?: DeliveryListener) {
     this.#clock = clock;
     this.#listener = listener;
     const reached = [...steps.values()].filter(({ within }) => within === undefined);

@@ -9,6 +9,7 @@ import {
   type NodeEntry,
   type Numbered,
   type Progress,
+  type Replayed,
   type StepEntry,
   type WaitEntry,
 } from '../../features/workflows/history.js';
@@ -16,7 +17,7 @@ import { versionFields } from '../../features/workflows/rules.js';
 import type { Change } from '../../features/workflows/store.js';
 import type { Work } from '../attempt/wait-order.js';
 import { Activity } from './activity.js';
-import { Agenda } from './agenda.js';
+import { Agenda, type DormantWaits } from './agenda.js';
 import { CodeChanges, type CodeChangesDeps } from './code-changes.js';
 import { CodeRunner } from './code-runner.js';
 import { isSameRequest } from './completions.js';
@@ -80,6 +81,7 @@ export interface WorkflowTraits {
 /** Returns a new promise each time, since a shared promise would keep all of its subscribers in memory. */
 const never = (): Promise<never> => new Promise(() => undefined);
 const NO_CLASSES = new ErrorClasses();
+const NO_STEPS: Replayed = { steps: new Map(), waits: new Map() };
 
 export class Execution implements Engine {
   /** Rejects when the attempt ends, or the engine cannot continue. The steps of a workflow then never return. */
@@ -135,22 +137,30 @@ export class Execution implements Engine {
   #aborted: { readonly error: unknown } | undefined;
   #reject: (error: unknown) => void = () => undefined;
 
-  constructor(host: Host, { history, view, beganAt, ownSince }: Opened, workflow?: WorkflowTraits) {
+  constructor(
+    host: Host,
+    { history, view, beganAt, ownSince }: Opened,
+    workflow?: WorkflowTraits,
+    dormant?: DormantWaits,
+  ) {
     const { instance } = host.client;
+    // An HTTP agent replays the history itself, so a turn need not pass over it.
+    const isTurn = host.turn !== undefined;
+    const replayed = isTurn ? NO_STEPS : history.progress;
     this.#host = host;
     this.#history = history;
     this.#view = view;
     this.#ownSince = ownSince;
     this.#workflow = workflow;
     this.#trial = trialOf(host);
-    this.#replay = workflow && new ReplayTracker(history, host.capability);
+    this.#replay = workflow === undefined || isTurn ? undefined : new ReplayTracker(history, host.capability);
     this.#reporter = workflow && new WorkflowReporter(host, history);
     this.interrupted = new Promise((_, reject) => {
       this.#reject = reject;
     });
     this.interrupted.catch(() => undefined);
     this.#overtaking = new Overtaking({ history, now: () => view.now(), at: (time, next) => this.#at(time, next) });
-    this.#deliveries = new Deliveries(history.progress, instance.ports.clock, {
+    this.#deliveries = new Deliveries(replayed, instance.ports.clock, {
       barrier: () => this.#overtaking.barrier,
       onHeld: (steps) => this.#overtaking.onHeld(steps),
       onDelivered: (step) => this.#onDelivered(step),
@@ -158,6 +168,7 @@ export class Execution implements Engine {
     this.probation = new Probation({
       clock: instance.ports.clock,
       progress: history.progress,
+      replayed,
       hold: () => this.hold(),
       fail: (doubt) => void this.abort(doubt).catch(() => undefined),
     });
@@ -179,6 +190,7 @@ export class Execution implements Engine {
     this.#code = new CodeRunner({
       host,
       history,
+      replayed,
       activity: this.#activity,
       now: () => view.now(),
       beforeUndoable: () => workflow!.beforeUndoable(),
@@ -217,13 +229,13 @@ export class Execution implements Engine {
         this.#suspender.update();
       },
     });
-    const followed = FollowedTasks.of(host, history.workflow.owner);
+    const followed = dormant?.followed ?? FollowedTasks.of(host, history.workflow.owner);
     const observer = new Observer(host, history, view);
     this.#sequencer = new Sequencer({
       host,
       view,
       observer,
-      agenda: new Agenda(followed),
+      agenda: new Agenda(followed, dormant),
       quiescent: () => this.#quiescent(),
       isRegistering: () => this.#waits.opening.size > 0,
       isPaused: () => this.#pause.isHolding,
@@ -251,6 +263,7 @@ export class Execution implements Engine {
       now: () => view.now(),
       beganAt,
       waits: this.#sequencer.waits,
+      dormant: dormant?.size ?? 0,
       outside: this.#outside,
       closings: observer.closings,
       isWorking: () => this.#starting.size + this.#code.running.size > 0,
@@ -272,6 +285,8 @@ export class Execution implements Engine {
       instance.outcomes.onNotice(host.id, this.#sequencer.poke),
       onAbort(host.stopping, () => this.#suspender.update()),
     );
+    if (dormant !== undefined)
+      this.#offs.push(instance.outcomes.onAnyEnd((id) => (dormant.awaits(id) ? this.#sequencer.poke() : undefined)));
     onAbort(host.signal, this.#interrupt);
     this.#trial?.attach(this);
   }
@@ -383,13 +398,15 @@ export class Execution implements Engine {
    */
   skipReplay(): void {
     this.#host.files?.reach();
-    if (this.#host.turn === undefined) this.#changes?.fit.stop();
+    this.#changes?.fit.stop();
     this.#deliveries.skipUnasked();
   }
 
   /** For a turn: the code has received the completions up to this one, `agoMs` ago. */
   continueAfter(last: Numbered<StepEntry>, agoMs: number): void {
-    for (const step of this.progress.steps.values()) if (byPlace(step, last) < 0) this.#time.onDelivered(step);
+    // Earlier completions affect the time only of a step that was kept through a compensation.
+    if (last.number < this.progress.undoneAt)
+      for (const step of this.progress.steps.values()) if (byPlace(step, last) < 0) this.#time.onDelivered(step);
     this.#lastDelivered = last;
     this.#time.onDelivered(last, agoMs);
     this.#overtaking.onDelivered(last);

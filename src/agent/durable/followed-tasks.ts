@@ -5,7 +5,6 @@
 // and a periodic read of all unfinished tasks, stand in for it.
 
 import { Cache } from '../../base/cache.js';
-import type { Cancel } from '../../base/time/clock.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { Host } from './host.js';
 
@@ -27,7 +26,7 @@ export class FollowedTasks {
   readonly #ends = new Map<string, number>();
   /** Tasks that the next update reads, whatever the log says. */
   readonly #doubted = new Set<string>();
-  readonly #listeners = new Set<(id: string) => void>();
+  readonly #changes: string[] = [];
   #cursor: string | undefined;
   #rereadAt: number;
   #updating: Promise<unknown> = Promise.resolve();
@@ -50,10 +49,9 @@ export class FollowedTasks {
     return this.#ends.get(id);
   }
 
-  /** Calls `listener` when the result of endOf() has changed. */
-  onChange(listener: (id: string) => void): Cancel {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+  /** A task is appended whenever its result of endOf() changes. */
+  get changes(): readonly string[] {
+    return this.#changes;
   }
 
   /** Makes the next update read a followed task again. */
@@ -101,7 +99,7 @@ export class FollowedTasks {
     const before = this.#ends.get(id);
     if (end === 'unknown') this.#ends.delete(id);
     else this.#ends.set(id, end === 'pending' ? UNFINISHED : end);
-    if (this.#ends.get(id) !== before) for (const listener of this.#listeners) listener(id);
+    if (this.#ends.get(id) !== before) this.#changes.push(id);
   }
 }
 

@@ -3,7 +3,7 @@
 // Invariant: from the assumption until the code reaches the last step of the history, no step starts that the history
 // does not know. If the code ends or stalls before that step, the assumption was wrong, and has had no effect.
 import type { Cancel, Clock } from '../../base/time/clock.js';
-import type { Progress } from '../../features/workflows/history.js';
+import type { Progress, Replayed } from '../../features/workflows/history.js';
 
 /** How long new steps wait for the rest of the code to reach another recorded step. */
 const STALL_MS = 5000;
@@ -11,6 +11,7 @@ const STALL_MS = 5000;
 export interface ProbationDeps {
   readonly clock: Clock;
   readonly progress: Progress;
+  readonly replayed: Replayed;
   /** Keeps the task from being suspended. */
   readonly hold: () => Cancel;
   readonly fail: (doubt: Error) => void;
@@ -31,7 +32,7 @@ export class Probation {
 
   constructor(deps: ProbationDeps) {
     this.#deps = deps;
-    const { steps, waits } = deps.progress;
+    const { steps, waits } = deps.replayed;
     let number = 0;
     for (const [name, entry] of [...steps, ...waits]) {
       if ('within' in entry && entry.within !== undefined) this.#entered.add(entry.within);

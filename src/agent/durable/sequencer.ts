@@ -106,7 +106,6 @@ export class Sequencer {
   /** No further wait ends after this. Code that finishes is still recorded. */
   stop(): void {
     this.#isStopped = true;
-    this.#deps.agenda.stop();
     this.#cancelTimer?.();
     for (const { entry, done } of this.#finished) done!(this.#deps.record([entry]));
     this.#finished.clear();

@@ -36,6 +36,8 @@ export interface SuspenderDeps {
   /** When the attempt began to read its history, by the monotonic clock. */
   readonly beganAt: number;
   readonly waits: ReadonlyMap<string, OpenWait>;
+  /** How many further waits are open. See DormantWaits. */
+  readonly dormant: number;
   readonly outside: ReadonlySet<OutsideWait>;
   /** When votes close, by id. */
   readonly closings: ReadonlyMap<string, number>;
@@ -165,9 +167,9 @@ export class Suspender {
   }
 
   #workflowSoonMs(): number {
-    const { host, waits } = this.#deps;
+    const { host, waits, dormant } = this.#deps;
     // The wait must not use up the attempt's time.
-    const forWaits = host.timeoutMs === undefined ? waits.size * SOON_MS_PER_WAIT : 0;
+    const forWaits = host.timeoutMs === undefined ? (waits.size + dormant) * SOON_MS_PER_WAIT : 0;
     const maxMs = host.turn === undefined ? MAX_SOON_MS : MAX_SOON_IN_TURN_MS;
     return Math.min(maxMs, Math.max(SOON_MS, forWaits, (this.#replayMs ?? 0) * REPLAYS));
   }

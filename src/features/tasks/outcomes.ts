@@ -49,7 +49,7 @@ export class Outcomes {
   readonly #clock: Clock;
   readonly #instance: string;
   readonly #emitter: Emitter;
-  readonly #onEnded: ((id: string) => void)[];
+  readonly #onEnded: Set<(id: string) => void>;
   readonly #values: Values;
   readonly #backup: OutcomesDeps['backup'];
   /**
@@ -71,7 +71,7 @@ export class Outcomes {
     this.#clock = deps.clock;
     this.#instance = deps.instance;
     this.#emitter = deps.emitter;
-    this.#onEnded = [deps.onEnded];
+    this.#onEnded = new Set([deps.onEnded]);
     this.#backup = deps.backup;
     this.#values = deps.values;
     this.#recent = new Cache(deps.clock, RECENT);
@@ -88,8 +88,9 @@ export class Outcomes {
   }
 
   /** Calls `listener` for every ended task that this instance is notified of. */
-  onAnyEnd(listener: (id: string) => void): void {
-    this.#onEnded.push(listener);
+  onAnyEnd(listener: (id: string) => void): Cancel {
+    this.#onEnded.add(listener);
+    return () => this.#onEnded.delete(listener);
   }
 
   /** Calls `listener` when a task that runs in this instance is cancelled. */

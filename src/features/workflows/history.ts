@@ -285,6 +285,9 @@ export const isInternal = (name: string): boolean => name.startsWith('#');
 /** The name of the step that ends the section which a lock step begins. */
 export const unlockStepOf = (lockStep: string): string => `#un${lockStep.slice(1)}`;
 
+/** The steps that the code is expected to reach again. */
+export type Replayed = Pick<Progress, 'steps' | 'waits'>;
+
 /** The current state of a history. */
 export class Progress {
   /** Steps that ended, by name, in the order of the history. */
@@ -352,6 +355,9 @@ export class Progress {
   inheritedCalls: Readonly<Record<string, string>> = {};
   /** How many entries were read. */
   length = 0;
+  /** The position of the last `wait` entry. */
+  lastWaitAt = 0;
+  #completions: Numbered<StepEntry>[] | undefined;
   /** By step: how many times it was dropped. Each new run of the step gets a new task. */
   readonly #dropped = new Map<string, number>();
   /**
@@ -393,7 +399,8 @@ export class Progress {
       case 'wait':
         this.outdated = [];
         this.#changes(entry.step);
-        this.steps.delete(entry.step);
+        this.lastWaitAt = number;
+        if (this.steps.delete(entry.step)) this.#completions = undefined;
         this.halted.delete(entry.step);
         this.waits.set(entry.step, extended(entry, { number }));
         this.owners.add(entry.step, entry.for);
@@ -436,6 +443,7 @@ export class Progress {
         return undefined;
       }
       case 'reinstate':
+        this.#completions = undefined;
         this.#revocable?.revoke();
         this.#revocable = undefined;
         return undefined;
@@ -457,6 +465,7 @@ export class Progress {
           this.places.set(name, { place: Math.max(place, entry.place), beganAt });
         return undefined;
       case 'restore':
+        this.#completions = undefined;
         this.#revocable = undefined;
         this.#restore(entry);
         this.continuedAt = storedAt;
@@ -484,6 +493,15 @@ export class Progress {
         if (entry.role !== undefined) this.#roles.set(entry.name, entry.role);
         return this.#end({ number, ...entry });
     }
+  }
+
+  /**
+   * The ends that a replay of the code reaches, in the order in which it gets them. The array only grows: any other
+   * change, and the drop of a wait, replaces it.
+   */
+  get completions(): readonly Numbered<StepEntry>[] {
+    this.#completions ??= [...this.steps.values()].filter(({ within }) => within === undefined).sort(byPlace);
+    return this.#completions;
   }
 
   /** Whether a compensation has undone a step, and has not finished. */
@@ -614,7 +632,8 @@ export class Progress {
     if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
     this.waits.delete(step.name);
     this.retries.delete(step.name);
-    this.steps.delete(step.name);
+    if (this.steps.delete(step.name) || place !== undefined) this.#completions = undefined;
+    if (step.within === undefined) this.#completions?.push(step);
     this.steps.set(step.name, step);
     const message = this.#posted.get(step.message ?? 0);
     if (message !== undefined) this.#unread.get(message.topic)!.delete(message.number);
@@ -728,6 +747,7 @@ export class Progress {
 
   #drop(name: string, keepsKey = false): void {
     this.#changes(name);
+    this.#completions = undefined;
     this.steps.delete(name);
     this.waits.delete(name);
     this.#timers.delete(name);

@@ -4,7 +4,8 @@ A value, which is the input of a task or the outcome of code, is sent only while
 limited amount of values. If the API refuses a turn, the one step that has caused it fails, and no other is affected.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+import itertools
+from collections.abc import Callable, Iterable, KeysView, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,7 +17,7 @@ Json = dict[str, Any]
 Refuse = Callable[[str, Json, MusterError], Json | None]
 """Returns what to send instead of the refused outcome of a step, if anything."""
 
-MAX_OPEN = 2000
+MAX_OPEN = 20_000
 _MAX_BYTES = 768 * 1024
 """Below the default limit of common proxies. A larger value has a turn to itself."""
 _SMALL = 1024
@@ -28,6 +29,8 @@ class _Entry:
     """The command of the step. A step that changes gets a new one."""
     command: Json
     """The same, or what has replaced it after a refusal."""
+    position: int
+    """Orders the steps by their beginning."""
     is_new: bool = False
     size: int = 0
     changed_in: int = 0
@@ -57,6 +60,9 @@ class Listing:
         self._refuse_outcome = refuse_outcome
         self._is_resumed = is_resumed
         self._entries: dict[str, _Entry] = {}
+        self._recent: dict[str, _Entry] = {}
+        """The entries that are suspects, or have changed after a turn to which the next may refer."""
+        self._positions = itertools.count()
         self._closed: dict[str, int] = {}
         self._listed: list[_Entry] = []
         self._suspects: list[_Entry] = []
@@ -67,21 +73,33 @@ class Listing:
         return len(self._entries)
 
     @property
-    def is_incomplete(self) -> bool:
-        return any(entry.is_suspect for entry in self._entries.values())
+    def names(self) -> KeysView[str]:
+        return self._entries.keys()
 
-    def update(self, steps: Iterable[tuple[Json, bool]], turn: int) -> None:
-        """`steps`: the commands of the open steps, and whether each began after the last completion."""
-        before, self._entries = self._entries, {}
+    @property
+    def is_incomplete(self) -> bool:
+        return any(entry.is_suspect for entry in self._recent.values())
+
+    def update(self, steps: Iterable[tuple[Json, bool]], closed: Iterable[str], turn: int) -> None:
+        """`steps`: the commands that may have changed, and whether each began after the last completion."""
+        for name in closed:
+            self._recent.pop(name, None)
+            if self._entries.pop(name, None) is not None:
+                self._closed[name] = turn
         for command, is_new in steps:
-            entry = before.pop(command["name"], None)
+            entry = self._entries.get(command["name"])
             if entry is None or entry.source is not command:
-                entry = _Entry(command, command)
+                entry = _Entry(command, command, next(self._positions) if entry is None else entry.position)
                 self._measure(entry)
             if entry.is_new != is_new:
                 entry.is_new, entry.changed_in = is_new, turn
-            self._entries[command["name"]] = entry
-        self._closed.update(dict.fromkeys(before, turn))
+            self._entries[command["name"]] = self._recent[command["name"]] = entry
+
+    def replace(self, steps: Sequence[tuple[Json, bool]], turn: int) -> None:
+        """Lists only these steps, in this order."""
+        names = [command["name"] for command, _ in steps]
+        self.update(steps, self.names - names, turn)
+        self._entries = {name: self._entries[name] for name in names}
 
     def whole(self) -> list[Json]:
         """All steps with all values, for an API that accepts nothing else."""
@@ -90,10 +108,11 @@ class Listing:
 
     def changes(self, since: int, turn: int) -> Json:
         """The fields of a turn that state the changes after the turn `since`."""
-        self._suspects = self._next_suspects()
+        entries = sorted(self._recent.values(), key=lambda entry: entry.position) if since else self._entries.values()
+        self._suspects = self._next_suspects(entries)
         sent = {id(entry) for entry in self._suspects}
         self._listed, steps, is_cut = [], [], False
-        for entry in self._entries.values():
+        for entry in entries:
             is_sent = id(entry) in sent
             if not entry.is_accepted:
                 entry.changed_in = turn
@@ -115,6 +134,10 @@ class Listing:
             entry.is_wanted = False
         for name in needs:
             self._entries[name].is_wanted = True
+            self._recent[name] = self._entries[name]
+        self._recent = {
+            name: entry for name, entry in self._recent.items() if entry.is_suspect or entry.changed_in > oldest_turn
+        }
         self._max_suspects = min(MAX_OPEN, 2 * self._max_suspects)
         self._closed = {name: turn for name, turn in self._closed.items() if turn > oldest_turn}
 
@@ -139,9 +162,9 @@ class Listing:
     def _is_searching(self) -> bool:
         return self._max_suspects < MAX_OPEN
 
-    def _next_suspects(self) -> list[_Entry]:
+    def _next_suspects(self, entries: Iterable[_Entry]) -> list[_Entry]:
         """Outcomes come first, since their effects have happened."""
-        suspects = [entry for entry in self._entries.values() if entry.is_suspect]
+        suspects = [entry for entry in entries if entry.is_suspect]
         suspects.sort(key=lambda entry: "outcome" not in entry.command)
         chosen: list[_Entry] = []
         size = 0
@@ -174,6 +197,7 @@ class Listing:
             failure = failure_of(MusterError(f"Step '{command['name']}' was refused: {error}", code=code))
             entry.command = {"kind": "refused", "name": command["name"], "for": command["kind"], "failure": failure}
         entry.is_accepted = False
+        self._recent[command["name"]] = entry
         self._measure(entry)
         return True
 

@@ -91,6 +91,10 @@ class Steps:
         self.timers = EffectTimers(weakref.proxy(self)) if versions is None else Timers(self)
         self.observer = Observer(attempt.loop, self.timers.add)
         self._open: dict[str, Step] = {}
+        self._changed: dict[str, None] = {}
+        """The steps that may have opened, changed or closed since the last turn, in order."""
+        self._started: set[str] = set()
+        """The open steps whose code has started."""
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
         self._is_strict = is_strict
@@ -156,6 +160,7 @@ class Steps:
 
     def _admit(self, step: Step) -> None:
         self._open[step.command["name"]] = step
+        self._changed[step.command["name"]] = None
         self._expected_waits.discard(step.command["name"])
         self._news.set()
         self._start()
@@ -169,6 +174,7 @@ class Steps:
     def abandon(self, name: str) -> None:
         """The code no longer waits for this sleep step."""
         self._open.pop(name, None)
+        self._changed[name] = None
 
     def reopen(self, name: str) -> None:
         """The reverse of abandon()."""
@@ -388,16 +394,20 @@ class Steps:
             news.cancel()
 
     async def _take_turn(self, report: Json, steps: Iterable[Step] | None = None) -> Json:
-        """Reports the open steps, or else these."""
+        """Reports the changes of the open steps. A report with `end` needs `steps` instead."""
         if "end" not in report:
             await self.timers.save()
         self.attempt.output.keep()
-        listed = self._open.values() if steps is None else steps
+        closed = [name for name in self._changed if name not in self._open]
+        if steps is None:
+            steps = [self._open[name] for name in self._changed if name in self._open]
+        listed = [(step.command, step.received_before == self._received) for step in steps]
+        # With the next completion, these are no longer new.
+        self._changed = {command["name"]: None for command, is_new in listed if is_new}
         received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
         caught, changes = list(self._caught), self.changes.report()
         answer = await self._turns.take(
-            [(step.command, step.received_before == self._received) for step in listed],
-            {**report, **changes, **present(received=received, caught=caught)},
+            listed, {**report, **changes, **present(received=received, caught=caught)}, closed
         )
         for line in answer.get("warnings", ()):
             log.warning("Workflow '%s': %s", self.attempt.id, line)
@@ -411,7 +421,7 @@ class Steps:
             self._news.set()
         return answer
 
-    async def _end_turn(self, end: Json, steps: Iterable[Step] | None = None) -> Json:
+    async def _end_turn(self, end: Json, steps: Iterable[Step]) -> Json:
         try:
             return await self._take_turn({"end": end}, steps)
         except _Held as held:
@@ -435,13 +445,15 @@ class Steps:
             step = self._open[run["name"]]
             self._is_outrun = self._is_outrun and bool(self._running())
             step.command = {**{k: v for k, v in step.command.items() if k != "outcome"}, "ticket": run["ticket"]}
+            self._changed[run["name"]] = None
+            self._started.add(run["name"])
             step.running = step.variables.run(self.spawn, self._run_code(step, run["idempotency_key"]))
         self._expected.extend(answer.get("completions", ()))
-        self._expected_waits = set(answer.get("waiting", ())) - self.begun.keys()
+        self._expected_waits = {name for name in answer.get("waiting", ()) if name not in self.begun}
         return bool(answer.get("idle"))
 
     def _running(self) -> list["asyncio.Task[None]"]:
-        return [step.running for step in self._open.values() if step.running]
+        return [task for name in self._started if (task := self.begun[name].running)]
 
     async def _run_code(self, step: Step, key: str) -> None:
         observer.set(None)
@@ -454,6 +466,7 @@ class Steps:
                 return
             step.raised, outcome = error, outcome_of(error, step.code)
         step.command = {**step.command, "outcome": outcome}
+        self._changed[step.command["name"]] = None
         step.running = None
         step.code.last.result.clear()
         self._news.set()
@@ -489,6 +502,8 @@ class Steps:
         if step.command["kind"] != completion["kind"]:
             return False
         if self._open.pop(name, None) is not None:
+            self._changed[name] = None
+            self._started.discard(name)
             self._received += 1
             self._numbered.clear()
             self.observer.advance_to(completion.get("elapsed_seconds", 0))
@@ -543,7 +558,7 @@ class Steps:
             "causes": [*causes, *self.timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
-        final = (await self._end_turn(end))["error"]
+        final = (await self._end_turn(end, self.open_steps))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
             raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
 

@@ -48,12 +48,19 @@ class Turns:
         """Whether the last turn has left something for the next."""
         return self._listing.is_incomplete
 
-    async def take(self, steps: Sequence[tuple[Json, bool]], report: Json) -> Json:
-        """For `steps`, see Listing.update(). A report with `end` takes as many turns as its values need."""
-        self._listing.update(steps, self.number + 1)
+    async def take(self, steps: Sequence[tuple[Json, bool]], report: Json, closed: Iterable[str] = ()) -> Json:
+        """For `steps` and `closed`, see Listing.update().
+
+        A report with `end` has all its steps in `steps`, and takes as many turns as their values need.
+        """
         is_last = "end" in report
-        names = [command["name"] for command, _ in steps] + [each.get("began") for each in report.get("trace", ())]
-        if names:
+        if is_last:
+            self._listing.replace(steps, self.number + 1)
+        else:
+            self._listing.update(steps, closed, self.number + 1)
+        traced = [each.get("began") for each in report.get("trace", ())]
+        if self._listing or traced:
+            names = [*(self.roles.keys() & self._listing.names), *traced]
             report = {**report, "roles": {name: self.roles[name] for name in names if name in self.roles}}
         while True:
             self.number += 1

@@ -52,12 +52,6 @@ export const withPlace = (progress: Progress, completion: Completion): Completio
   place: placeAfter(progress, progress.steps.get(completion.name)!),
 });
 
-/** The completions that a replay of the code reaches, in the order in which it gets them. */
-export function completionsAfter(progress: Progress, last?: Numbered<StepEntry>): Numbered<StepEntry>[] {
-  const isLater = (step: Numbered<StepEntry>): boolean => last === undefined || byPlace(step, last) > 0;
-  return [...progress.steps.values()].filter((step) => step.within === undefined && isLater(step)).sort(byPlace);
-}
-
 /**
  * The completions after `last` that the agent may pass to its code without asking. They end before an approval, which
  * counts only if the code still asks the same question, and before the place of a step that runs again.
@@ -68,7 +62,8 @@ export function replayable(
 ): { completions: Completion[]; isAll: boolean } {
   let barrier = Number.POSITIVE_INFINITY;
   for (const { place } of progress.places.values()) barrier = Math.min(barrier, place);
-  const steps = completionsAfter(progress, last);
+  const all = progress.completions;
+  const steps = last === undefined ? all : all.slice(all.findLastIndex((step) => byPlace(step, last) <= 0) + 1);
   const end = steps.findIndex((step) => step.kind === 'approval' || placeOf(step) > barrier);
   const completions = firstPage(end < 0 ? steps : steps.slice(0, end));
   return { completions, isAll: completions.length === steps.length && progress.places.size === 0 };

@@ -12,8 +12,8 @@ import { risk, singleTaskSpec } from '../../../features/tasks/contract.js';
 import { untrusted } from '../../../features/tasks/untrusted/contract.js';
 import { questionText } from '../../durable/ask-caller.js';
 
-/** The maximum number of steps that are open concurrently. Every turn begins all of them. */
-export const MAX_OPEN_STEPS = 2000;
+/** The maximum number of steps that are open concurrently. */
+export const MAX_OPEN_STEPS = 20_000;
 const MAX_WAIT_SECONDS = 366 * 86_400;
 
 const stepName = z.string().min(1).max(200);

@@ -1,7 +1,7 @@
 // Translates between the names that an HTTP agent gives its steps and those in the history, which differ if an earlier
 // holder of the task has used a name. See features/workflows/step-owners.ts.
 import type { Progress } from '../../../features/workflows/history.js';
-import type { TurnRequest, TurnResponse } from './contract.js';
+import type { Command, TurnRequest, TurnResponse } from './contract.js';
 
 export class StepNames {
   readonly #owners: Progress['owners'];
@@ -23,17 +23,18 @@ export class StepNames {
     return steps.flatMap((step) => this.given([step.name]).map((name) => ({ ...step, name })));
   }
 
+  ofStep(step: Command): Command {
+    // An event is sent to the name of its step.
+    const isEvent = (step.kind === 'refused' ? step.for : step.kind) === 'event';
+    return { ...step, name: isEvent ? step.name : this.stored(step.name), locks: step.locks.map(this.stored) };
+  }
+
   ofRequest(request: TurnRequest): TurnRequest {
     const { stored } = this;
     const { steps, received, caught, trace, roles, end } = request;
     return {
       ...request,
-      // An event is sent to the name of its step.
-      steps: steps.map((step) => ({
-        ...step,
-        name: (step.kind === 'refused' ? step.for : step.kind) === 'event' ? step.name : stored(step.name),
-        locks: step.locks.map(stored),
-      })),
+      steps: steps.map((step) => this.ofStep(step)),
       received: received && { ...received, name: stored(received.name) },
       roles: roles && Object.fromEntries(Object.entries(roles).map(([name, role]) => [stored(name), role])),
       caught: caught.map(stored),

@@ -19,13 +19,14 @@ import { awaitUndoTask, submitUndoTask } from '../../workflow/undo-task.js';
 import { httpAgentsOf } from '../agents.js';
 import { patchFacts, RemoteChanges, recordPatches, TIMER } from './changes.js';
 import { Commands } from './commands.js';
-import { completionOf, completionsAfter, replayable, stepError, thrownBy, withPlace } from './completions.js';
+import { completionOf, replayable, stepError, thrownBy, withPlace } from './completions.js';
 import type { Command, Completion, TurnRequest, TurnResponse } from './contract.js';
+import { DormantSteps } from './dormant-steps.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordInterrupted } from './interrupted.js';
 import { declareLibrarySteps } from './library.js';
 import { StepNames } from './names.js';
-import { openSteps } from './open-steps.js';
+import { OpenSteps } from './open-steps.js';
 import { RemoteCode } from './remote-code.js';
 
 /** Well below the idle timeouts of proxies. */
@@ -38,10 +39,10 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
   // Another API process may have granted the attempt.
   const problem = request.versions && (await from.client.instance.ports.database?.problem());
   if (problem !== undefined) throw problem;
-  const steps = openSteps(from.client.instance, from.attempt, request);
-  if (steps === undefined) return { forgotten: true };
+  const open = OpenSteps.of(from.client.instance, from.attempt, request);
+  if (open === undefined) return { forgotten: true };
   try {
-    const response = await serveTurn(host, { ...request, steps }, from.signal);
+    const response = await serveTurn(host, request, open, from.signal);
     return host.untrusted === undefined ? response : { ...response, untrusted: host.untrusted };
   } catch (error) {
     if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
@@ -58,14 +59,15 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
 function serveTurn(
   host: RemoteHost,
   request: TurnRequest,
+  open: OpenSteps,
   disconnected: AbortSignal | undefined,
 ): Promise<TurnResponse> {
   host.turn = request.turn;
   host.setStopping(request.stopping);
   if (request.reports_interrupted) host.runner = { target: host.holder, attempt: host.token };
   if (request.mode === 'suspend') host.stopLingering();
-  const { versions, steps, received, end, strict, fit, patches } = request;
-  const isFirst = steps.length === 0 && [received, end, fit, patches].every((field) => field === undefined);
+  const { versions, received, end, strict, fit, patches } = request;
+  const isFirst = open.size === 0 && [received, end, fit, patches].every((field) => field === undefined);
   return host.serve(async () => {
     const opened = await openHistory(host, versions !== undefined, isFirst);
     const { history } = opened;
@@ -101,8 +103,14 @@ function serveTurn(
             }),
         });
       await recordPatches(history, host.capability, request);
-      const turn = new Turn(host, opened, names.ofRequest(request), tickets && { tickets, version: version! });
-      return names.ofResponse(await turn.run(disconnected));
+      // A later turn has changed the list meanwhile.
+      if (open.turn !== request.turn) return { stale: true };
+      const dormant = DormantSteps.of(host, history, open, request);
+      const steps = open.list(request, dormant?.startTurn(request, opened.view.now()));
+      const workflow = tickets && { tickets, version: version! };
+      const turn = new Turn(host, opened, names.ofRequest({ ...request, steps }), workflow, dormant);
+      const { waiting, ...response } = names.ofResponse(await turn.run(disconnected));
+      return { ...response, ...(waiting && { waiting: waiting.filter((name) => open.get(name) === undefined) }) };
     } finally {
       tickets?.stop();
       await history.close();
@@ -127,14 +135,14 @@ function replayFrom({ history }: Opened, request: TurnRequest, delivered?: strin
   };
   const first = delivered === undefined ? undefined : progress.steps.get(delivered)!;
   const { completions, isAll } = replayable(progress, first);
-  const open = new Set(request.steps.map(({ name }) => name));
   // The code has reached the earlier waits before, and has abandoned those that are not open.
-  const later = [...progress.waits.values()].filter(({ number }) => first === undefined || number > placeOf(first));
+  const reached = first === undefined ? 0 : placeOf(first);
+  const waits = isAll && progress.lastWaitAt > reached ? [...progress.waits.values()] : [];
   return {
     completions: (first === undefined ? completions : [completionOf(first), ...completions])
       .map(timed)
       .map((each) => (request.strict === undefined ? each : withPlace(progress, each))),
-    waiting: isAll ? later.map(({ step }) => step).filter((name) => !open.has(name)) : [],
+    waiting: waits.filter(({ number }) => number > reached).map(({ step }) => step),
   };
 }
 
@@ -157,7 +165,8 @@ class Turn {
     host: RemoteHost,
     opened: Opened,
     request: TurnRequest,
-    workflow?: { readonly tickets: LockTickets; readonly version: string },
+    workflow: { readonly tickets: LockTickets; readonly version: string } | undefined,
+    dormant: DormantSteps | undefined,
   ) {
     this.#host = host;
     this.#opened = opened;
@@ -179,10 +188,9 @@ class Turn {
         scoped: (step) => step,
         enclosingStep: () => undefined,
       },
+      dormant,
     );
     declareLibrarySteps(request, execution.roles, trialOf(host));
-    // The agent waits for its code to reach the steps of the history.
-    execution.skipReplay();
     if (tickets !== undefined) tickets.hold = () => execution.hold();
     this.#tickets = tickets;
     this.#execution = execution;
@@ -193,6 +201,7 @@ class Turn {
       this.#onChange();
     };
     this.#commands = new Commands({ host, execution, tickets, code: this.#code, onNeeded });
+    if (dormant !== undefined) dormant.onWoken = (step) => this.#prepare(step)();
     host.workGuard = this.#code;
     host.onSuspend = (end) => {
       this.#suspension = end;
@@ -282,7 +291,7 @@ class Turn {
   #limitBefore(delivered: string): string | undefined {
     if (this.#tickets !== undefined || this.#request.turn > 1) return undefined;
     const isLimit = (name: string): boolean => name.startsWith(TIMER.limit);
-    return completionsAfter(this.#execution.progress).find(({ name }) => name === delivered || isLimit(name))?.name;
+    return this.#execution.progress.completions.find(({ name }) => name === delivered || isLimit(name))?.name;
   }
 
   async #returned(): Promise<TurnResponse> {
@@ -323,8 +332,8 @@ class Turn {
   get #needs(): string[] {
     const { steps } = this.#execution.progress;
     const lacks = (step: Command): boolean =>
-      this.#missing.has(step.name) || (step.kind === 'step' && this.#code.hasEnded(step) && !steps.has(step.name));
-    return this.#request.steps.filter(lacks).map(({ name }) => name);
+      step.kind === 'step' && this.#code.hasEnded(step) && !steps.has(step.name);
+    return [...this.#missing, ...this.#request.steps.filter(lacks).map(({ name }) => name)];
   }
 
   /** Whether the agent has more to send before the code can continue or end. */
@@ -348,21 +357,20 @@ class Turn {
 
   /** Begins the steps in one tick, so that no completion is recorded before the engine knows all of them. */
   #begin(steps: readonly Command[]): void {
-    const prepared = steps.map((step) => ({ step, begin: this.#commands.prepare(step) }));
-    const beginAll = (areNew: boolean): void => {
-      for (const { step, begin } of prepared) {
-        if ((step.is_new === true) !== areNew) continue;
-        const deliver = (): void => this.#deliver(step.name);
-        begin().then(deliver, deliver);
-      }
-    };
-    beginAll(false);
+    const prepared = steps.map((step) => ({ step, begin: this.#prepare(step) }));
+    for (const { step, begin } of prepared) if (!step.is_new) begin();
     const { received } = this.#request;
     const last = received && this.#execution.progress.steps.get(received.name);
     if (last !== undefined) this.#execution.continueAfter(last, received!.seconds_ago * 1000);
-    beginAll(true);
+    for (const { step, begin } of prepared) if (step.is_new) begin();
     // A step that is not listed may have ended before any of these.
     if (this.#request.more) this.#execution.end();
+  }
+
+  #prepare(step: Command): () => void {
+    const begin = this.#commands.prepare(step);
+    const deliver = (): void => this.#deliver(step.name);
+    return () => void begin().then(deliver, deliver);
   }
 
   #deliver(name: string): void {

@@ -14,7 +14,7 @@ import { codeFor } from '../../workflow/run.js';
 import { type FindUndoable, type Undoable, undoSteps } from '../../workflow/undo.js';
 import { isStillRunning, MAX_WAIT_MS, recordUndoStart } from '../../workflow/undo-across-losses.js';
 import { patchFacts } from './changes.js';
-import { completionOf, completionsAfter, firstPage, hasReturned, resultOf, thrownBy } from './completions.js';
+import { completionOf, firstPage, hasReturned, resultOf, thrownBy } from './completions.js';
 import type { Failure, UndoRequest, UndoResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordLateUndo } from './late-undo.js';
@@ -69,7 +69,7 @@ function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
     const versions = request.versions.map((version) => ({ version }));
     const { from } = request;
     const { parameters = {} } = from ? {} : await host.client.instance.values.loadThroughOutages(task, host.signal);
-    const rest = names.givenIn(completionsAfter(history.progress)).slice(from);
+    const rest = names.givenIn(history.progress.completions).slice(from);
     const page = from === undefined ? rest.map(completionOf) : firstPage(rest);
     const completions = page.map((each, index) => ({ ...each, place: placeAfter(history.progress, rest[index]!) }));
     throw new NeedsAgent({
