@@ -15,7 +15,7 @@ export class Offer {
   readonly mark: object;
   /** The page of a chat runs the tool. */
   isForPage = false;
-  readonly mayNeedApproval: boolean;
+  readonly alwaysNeedsApproval: boolean;
   readonly #schema: unknown;
   #jsonSchema: unknown;
   /** The finished calls that the SDK is about to parse. */
@@ -25,7 +25,7 @@ export class Offer {
     set: ToolSet,
     tool: { readonly inputSchema?: unknown; readonly providerOptions?: object; readonly needsApproval?: unknown },
   ) {
-    this.mayNeedApproval = Boolean(tool.needsApproval);
+    this.alwaysNeedsApproval = tool.needsApproval === true;
     this.set = set;
     this.providerOptions = tool.providerOptions;
     this.mark = { ...tool.providerOptions };

@@ -41,7 +41,7 @@ export function durableApproval(steps: Steps, calls: ToolCalls, policy: unknown)
 const typeOf = (status: unknown): unknown => propertyOf(status, 'type') ?? status;
 
 /** The SDK has already passed the call on, and the page would run it whatever the policy decides. */
-async function statusForPage(call: Pending, decide: () => Promise<unknown>): Promise<unknown> {
+export async function statusForPage(call: Pending, decide: () => Promise<unknown>): Promise<unknown> {
   const deciding = decide();
   const isWithheld = (status: unknown): boolean => typeOf(status) === 'denied' || typeOf(status) === 'user-approval';
   call.pipe!.keepFromPage(

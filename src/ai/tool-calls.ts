@@ -148,7 +148,7 @@ export class ToolCalls {
     const name = part.toolName;
     if (this.#waitsForPage && (isNested || this.earlier === undefined)) return refusedInSubAgent(name);
     if (!reachesPage) return undefined;
-    if (offer!.mayNeedApproval) return refusedForApproval(name);
+    if (offer!.alwaysNeedsApproval) return refusedForApproval(name);
     return this.earlier!.takeCall({ name, input: parsedInput(part) }, round);
   }
 

@@ -7,6 +7,7 @@ import { capabilityTool } from './capability-tool.js';
 import { withPreliminary } from './preliminary.js';
 import { Offer, offerOf, type ToolSet } from './stand-ins.js';
 import type { Steps } from './steps.js';
+import { statusForPage } from './tool-approval.js';
 import type { ToolCalls } from './tool-calls.js';
 import {
   type CallOptions,
@@ -95,7 +96,13 @@ function wrap(steps: Steps, calls: ToolCalls, set: ToolSet, name: string, defini
     onInputAvailable(options: CallOptions & { readonly input: unknown }) {
       const call = calls.find(name, options.input, options, offer, 'parsed');
       call?.stages.add('parsed');
-      return call && calls.run(name, call).hasEnded ? undefined : tool.onInputAvailable?.(options);
+      const notify = () => (call && calls.run(name, call).hasEnded ? undefined : tool.onInputAvailable?.(options));
+      const { needsApproval } = tool;
+      const goesToPage = offer.isForPage && call?.pipe?.isLive && call.replacement === undefined;
+      if (!goesToPage || typeof needsApproval !== 'function') return notify();
+      // By the time that the SDK asks for the approval, the page may have the call.
+      const decide = async () => ((await needsApproval(options.input, options)) ? 'user-approval' : undefined);
+      return statusForPage(call, decide).then(notify);
     },
     // With true, the SDK would end its loop instead of calling execute().
     needsApproval(input: unknown, options: CallOptions) {

@@ -1,4 +1,5 @@
 // What the customer and the model learn about a tool call that cannot take its usual course.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { convertToModelMessages, generateText, stepCountIs, streamText, type ToolSet, tool } from 'ai';
 import { capability, type DefaultsLevel, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
@@ -25,6 +26,7 @@ async function outcomeOf(text: string, defaults: DefaultsLevel = '0.3', policy?:
   const tools = (ai: Durable): ToolSet => ({
     locate: tool({ inputSchema, outputSchema: z.string() }),
     sign: tool({ inputSchema, outputSchema: z.string(), needsApproval: true }),
+    spend: tool({ inputSchema, outputSchema: z.string(), needsApproval: ({ ask }) => nextTurn(ask === 'much') }),
     count: tool({ inputSchema, execute: () => ({ rows: 2n ** 64n }) }),
     crash: tool({ inputSchema, execute: (): Promise<string> => Promise.reject(new Error('INTERNAL')) }),
     inline: tool({ inputSchema, execute: async ({ ask }) => (await generateText({ ...loop(ai), prompt: ask })).text }),
@@ -84,6 +86,14 @@ describe.each(['0.2', '0.3'] as const)('with defaults %s, the browser', (default
     const { ran, answer, told } = await outcomeOf('sign', defaults);
     expect([ran, answer]).toEqual([[], 'tool-sign output-error | Done']);
     expect(told).toContain('before its approval');
+  });
+
+  it('runs a tool only with the input that needs no approval', async () => {
+    expect((await outcomeOf('spend little', defaults)).ran).toEqual(['spend']);
+    expect(await outcomeOf('spend much', defaults)).toMatchObject({
+      ran: [],
+      answer: expect.stringMatching(/^tool-spend output-error/),
+    });
   });
 
   if (AI_VERSION === 7)
