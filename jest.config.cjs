@@ -4,9 +4,8 @@
 /** Only in `npm run test:full`. */
 const EXTENDED = [
   // Clusters and failover.
-  'faults/(degraded-servers|redis-cluster|sentinel).test.ts',
-  'features/locks/failover.live.test.ts',
-  'features/partitions/partitions.live.test.ts',
+  'faults/(degraded-servers|lock-failover.live|redis-cluster|sentinel).test.ts',
+  'modules/storage/partitions/partitions.live.test.ts',
   // Chaos, and the bugs that are injected to test the random tests.
   'chaos/(chaos|cluster).test.ts',
   '.*/mutants.test.ts',
@@ -24,9 +23,10 @@ const SMOKE = ['smoke.live.test.ts'];
 /** `.ci/run` adds these: tests that need servers, a browser or other programs, and long runs with random input. */
 const INTEGRATION = [
   '.*.live.test.ts',
-  '(coding|dashboard|e2e|faults|local|promises|protocol|python|reference|sim|upgrade)/',
-  'mcp/conformance.test.ts',
-  '(agent|langgraph)/equivalence',
+  '(e2e|faults|promises|protocol|python|sim|upgrade)/',
+  '(integrations/coding|interfaces/(dashboard|local)|samples/reference)/',
+  'interfaces/mcp/conformance.test.ts',
+  '(core/runtime/agent|integrations/langgraph)/equivalence',
 ];
 
 /** Jest does not escape <rootDir> in a regular expression. */
@@ -56,13 +56,13 @@ const common = {
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',
-    '^muster/chat$': '<rootDir>/src/chat/index.ts',
-    '^muster/chat/browser$': '<rootDir>/src/chat/browser/index.ts',
-    '^muster/coding$': '<rootDir>/src/coding/index.ts',
-    '^muster/a2a$': '<rootDir>/src/a2a/index.ts',
-    '^muster/ai$': '<rootDir>/src/ai/index.ts',
-    '^muster/langgraph$': '<rootDir>/src/langgraph/index.ts',
-    '^muster/testing$': '<rootDir>/src/testing/index.ts',
+    '^muster/chat$': '<rootDir>/src/integrations/chat/index.ts',
+    '^muster/chat/browser$': '<rootDir>/src/integrations/chat/browser/index.ts',
+    '^muster/coding$': '<rootDir>/src/integrations/coding/index.ts',
+    '^muster/a2a$': '<rootDir>/src/integrations/a2a/index.ts',
+    '^muster/ai$': '<rootDir>/src/integrations/ai/index.ts',
+    '^muster/langgraph$': '<rootDir>/src/integrations/langgraph/index.ts',
+    '^muster/testing$': '<rootDir>/src/interfaces/testing/index.ts',
     '^@octokit/webhooks-methods$': '<rootDir>/node_modules/@octokit/webhooks-methods/dist-node/index.js',
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
@@ -102,7 +102,12 @@ module.exports = {
     project('smoke', SMOKE, [], withServers),
     project('integration', INTEGRATION, [...EXTENDED, ...SMOKE], withServers),
     project('unit', ['.'], [...EXTENDED, ...INTEGRATION], withoutServers),
-    project('ai-7', ['ai/', 'chat/'], [...EXTENDED, ...INTEGRATION], withAi7),
+    project(
+      'ai-7',
+      ['integrations/ai/(?!models/)', 'integrations/chat/(?!conversations/)'],
+      [...EXTENDED, ...INTEGRATION],
+      withAi7,
+    ),
   ],
   // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
   testTimeout: 120_000,

@@ -6,11 +6,11 @@ const { join } = require('node:path');
 const { setTimeout: delay } = require('node:timers/promises');
 const { parseArgs } = require('node:util');
 const { convertToModelMessages, DefaultChatTransport, streamText } = require('ai');
-const { chatTransport } = require('../dist/chat/browser/index.js');
-const { chat, chatHandler } = require('../dist/chat/index.js');
+const { chatTransport } = require('../dist/integrations/chat/browser/index.js');
+const { chat, chatHandler } = require('../dist/integrations/chat/index.js');
 const { agent, connect, serve } = require('../dist/index.js');
-const { startServices } = require('../dist/local/services.js');
-const { scriptedModel } = require('../dist/testing/index.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
+const { scriptedModel } = require('../dist/interfaces/testing/index.js');
 
 const { values } = parseArgs({ options: { turns: { type: 'string', default: '1000' } } });
 const TURNS = Number(values.turns);

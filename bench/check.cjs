@@ -7,7 +7,7 @@ const { join } = require('node:path');
 const { setTimeout: delay } = require('node:timers/promises');
 const { parseArgs } = require('node:util');
 const { agent, connect, serve } = require('../dist/index.js');
-const { startServices } = require('../dist/local/services.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 
 const { values } = parseArgs({ options: { workflows: { type: 'string', default: '10000' } } });
 const WORKFLOWS = Number(values.workflows);

@@ -7,11 +7,11 @@ const { join } = require('node:path');
 const { parseArgs } = require('node:util');
 const { chromium } = require('playwright-core');
 const { agent, capability, connect, workflow } = require('../dist/index.js');
-const { startApi } = require('../dist/api/api.js');
-const { openAccess } = require('../dist/features/access/open.js');
-const { readExecution } = require('../dist/features/executions/read.js');
-const { storeReader } = require('../dist/features/stores.js');
-const { startServices } = require('../dist/local/services.js');
+const { startApi } = require('../dist/interfaces/api/api.js');
+const { openAccess } = require('../dist/core/queue/access/open.js');
+const { readExecution } = require('../dist/modules/views/executions/read.js');
+const { storeReader } = require('../dist/app/stores.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 
 const { values } = parseArgs({
   options: { tasks: { type: 'string', default: '10000' }, chromium: { type: 'string', default: '/usr/bin/chromium' } },

@@ -10,8 +10,8 @@ const { join } = require('node:path');
 const { parseArgs } = require('node:util');
 const { Redis } = require('ioredis');
 const { agent, capability, connect, workflow } = require('../dist/index.js');
-const { serveApi } = require('../dist/api/serve.js');
-const { startServices } = require('../dist/local/services.js');
+const { serveApi } = require('../dist/interfaces/api/serve.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 const { findPython } = require('../scripts/python-tools.cjs');
 const { cpuOf } = require('./stage.cjs');
 

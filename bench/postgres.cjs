@@ -2,7 +2,7 @@
 const { mkdtempSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
-const { startServices } = require('../dist/local/services.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 
 async function startPostgres() {
   const directory = mkdtempSync(join(tmpdir(), 'muster-bench-postgres-'));

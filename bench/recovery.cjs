@@ -7,7 +7,7 @@ const { setTimeout: delay } = require('node:timers/promises');
 const { Redis } = require('ioredis');
 const { Client } = require('pg');
 const { connect, serve, workflow } = require('../dist/index.js');
-const { startServices } = require('../dist/local/services.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 
 const [archived = 1_000_000, waiting = 1000] = process.argv.slice(2).map(Number);
 const IDLE_MS = 12_000;

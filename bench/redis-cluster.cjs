@@ -3,8 +3,8 @@ const { mkdtempSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
 const { Redis } = require('ioredis');
-const { freePorts } = require('../dist/local/ports.js');
-const { startServices } = require('../dist/local/services.js');
+const { freePorts } = require('../dist/interfaces/local/ports.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 
 const SLOTS = 16_384;
 const AGREED_MS = 30_000;

@@ -4,7 +4,7 @@ const { mkdtempSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
 const { connect } = require('amqplib');
-const { startServices } = require('../dist/local/services.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 const { payload } = require('./measure.cjs');
 const { cpuOf } = require('./stage.cjs');
 

@@ -5,7 +5,7 @@ const { monitorEventLoopDelay } = require('node:perf_hooks');
 const { parseArgs } = require('node:util');
 const { generateText } = require('ai');
 const { agent, connect, workflow } = require('../dist/index.js');
-const { durable } = require('../dist/ai/index.js');
+const { durable } = require('../dist/integrations/ai/index.js');
 
 const TURNS = Number(parseArgs({ options: { turns: { type: 'string', default: '1000' } } }).values.turns);
 

@@ -10,7 +10,7 @@ const { parseArgs } = require('node:util');
 const { build } = require('../scripts/prepare.cjs');
 
 if (build() !== 0) process.exit(1);
-const { startServices } = require('../dist/local/services.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 const { table } = require('./table.cjs');
 const { Stage } = require('./stage.cjs');
 

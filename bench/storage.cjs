@@ -7,9 +7,9 @@ const { setTimeout: delay } = require('node:timers/promises');
 const { parseArgs } = require('node:util');
 const Redis = require('ioredis');
 const { agent, capability, connect, serve } = require('../dist/index.js');
-const { listExecutions } = require('../dist/features/search/executions.js');
-const { labelDigest } = require('../dist/features/tasks/redis/run-indexes.js');
-const { startServices } = require('../dist/local/services.js');
+const { listExecutions } = require('../dist/modules/views/search/executions.js');
+const { labelDigest } = require('../dist/core/queue/tasks/redis/run-indexes.js');
+const { startServices } = require('../dist/interfaces/local/services.js');
 const { requestOffers } = require('./muster/request.cjs');
 
 const { values, positionals } = parseArgs({

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// `muster`: runs dist/cli/main.js. In a checkout that was not built yet it builds first, where the compiler is there.
+// `muster`: runs dist/interfaces/cli/main.js. In a checkout that was not built yet it builds first, where the compiler is there.
 const { spawnSync } = require('node:child_process');
 const { existsSync } = require('node:fs');
 const { enableCompileCache } = require('node:module');
@@ -9,7 +9,7 @@ const { join } = require('node:path');
 enableCompileCache?.();
 
 const root = join(__dirname, '..');
-const main = join(root, 'dist', 'cli', 'main.js');
+const main = join(root, 'dist/interfaces/cli/main.js');
 
 if (!existsSync(main)) {
   if (!existsSync(join(root, 'node_modules', 'typescript')) || !existsSync(join(root, 'src'))) {

@@ -5,7 +5,7 @@ const { basename, join, resolve } = require('node:path');
 const { buildSync } = require('esbuild');
 
 const root = join(__dirname, '..');
-const src = join(root, 'src/dashboard');
+const src = join(root, 'src/interfaces/dashboard');
 
 const OPTIONS = {
   bundle: true,
@@ -40,7 +40,9 @@ function buildDashboard(folder) {
   });
   refuseZod(metafile);
   const outputs = Object.entries(metafile.outputs);
-  const [script, { cssBundle, imports }] = outputs.find(([, output]) => output.entryPoint === 'src/dashboard/main.tsx');
+  const [script, { cssBundle, imports }] = outputs.find(
+    ([, output]) => output.entryPoint === 'src/interfaces/dashboard/main.tsx',
+  );
   // The style sheet of the entry point also contains the styles of all chunks.
   for (const [file] of outputs) if (file.endsWith('.css') && file !== cssBundle) rmSync(resolve(root, file));
   const url = (file) => `/ui/files/${basename(file)}`;
@@ -70,7 +72,7 @@ ${preloads.join('')}<script type="module" src="${url(script)}"></script>
 }
 
 if (require.main === module) {
-  const folder = join(root, 'dist/dashboard');
+  const folder = join(root, 'dist/interfaces/dashboard');
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   buildDashboard(folder);

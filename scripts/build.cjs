@@ -3,7 +3,16 @@
 // The build is written to another folder and then swapped in, so a running program never sees a partial build.
 // Type checking takes three times as long as the rest, so it is left to `npm run typecheck` and `npm test`.
 const { execFileSync } = require('node:child_process');
-const { copyFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs');
+const {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} = require('node:fs');
 const { join, sep } = require('node:path');
 const { buildDashboard } = require('./build-dashboard.cjs');
 
@@ -19,14 +28,23 @@ try {
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
   execFileSync(process.execPath, [tsc, ...options, ...process.argv.slice(2)], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
-  declareForEsModules(join(fresh, 'langgraph'));
-  copyFileSync(join(src, 'local/install-packages.sh'), join(fresh, 'local/install-packages.sh'));
-  buildDashboard(join(fresh, 'dashboard'));
+  declareForEsModules(join(fresh, 'integrations/langgraph'));
+  copyFileSync(join(src, 'interfaces/local/install-packages.sh'), join(fresh, 'interfaces/local/install-packages.sh'));
+  buildDashboard(join(fresh, 'interfaces/dashboard'));
+  forwardPrograms();
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
 } finally {
   rmSync(fresh, { recursive: true, force: true });
   rmSync(stale, { recursive: true, force: true });
+}
+
+/** Deployment files start these programs by their paths in dist/cli/, which therefore never change. */
+function forwardPrograms() {
+  mkdirSync(join(fresh, 'cli'));
+  for (const name of ['api', 'manager', 'reference-agent'])
+    writeFileSync(join(fresh, `cli/${name}.js`), `require('../interfaces/cli/${name}.js');\n`);
+  writeFileSync(join(fresh, 'cli/main.js'), "void require('../interfaces/cli/main.js').main();\n");
 }
 
 /**
@@ -43,7 +61,7 @@ function declareForEsModules(folder) {
 function luaModule() {
   const files = readdirSync(src, { recursive: true }).filter((file) => file.endsWith('.lua'));
   // Each feature's keys.ts defines the fields that scripts use.
-  require(join(fresh, 'features/catalog.js'));
+  require(join(fresh, 'app/catalog.js'));
   const { withFields } = require(join(fresh, 'base/redis/script-text.js'));
   const texts = files.sort().map((file) => {
     const path = file.slice(0, -'.lua'.length).split(sep).join('/');

@@ -174,10 +174,10 @@ function print(value) {
 function main() {
   const root = join(__dirname, '..');
   const files = documents({
-    contracts: require('../dist/features/contracts.js'),
+    contracts: require('../dist/app/contracts.js'),
     topology: require('../dist/base/bus/topology.js'),
-    events: require('../dist/features/catalog.js'),
-    api: require('../dist/api/api.js'),
+    events: require('../dist/app/catalog.js'),
+    api: require('../dist/interfaces/api/api.js'),
     version: require('../package.json').version,
   });
   mkdirSync(join(root, 'schemas'), { recursive: true });

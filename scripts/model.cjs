@@ -58,7 +58,12 @@ async function main() {
   installDependencies();
   if (build() !== 0) fail('The build failed, so nothing was tested.');
   process.env.MUSTER_TEST_MODEL_URL ||= await startServer();
-  const args = ['node_modules/jest/bin/jest.js', 'test/ai/real-model', '--runInBand', ...process.argv.slice(2)];
+  const args = [
+    'node_modules/jest/bin/jest.js',
+    'test/integrations/ai/real-model',
+    '--runInBand',
+    ...process.argv.slice(2),
+  ];
   const [code] = await once(spawn(process.execPath, args, { cwd: root, stdio: 'inherit' }), 'exit');
   process.exit(code ?? 1);
 }

@@ -21,5 +21,9 @@ requireNode();
 installDependencies();
 process.env.MUSTER_TEST_OPENCODE ||= installed();
 process.exit(
-  run(process.execPath, ['node_modules/jest/bin/jest.js', 'test/coding/opencode', ...process.argv.slice(2)]),
+  run(process.execPath, [
+    'node_modules/jest/bin/jest.js',
+    'test/integrations/coding/opencode',
+    ...process.argv.slice(2),
+  ]),
 );

@@ -32,7 +32,7 @@ function main() {
  */
 function findPrograms() {
   require('../test/support/register.cjs');
-  const { findBinary } = require('../src/local/find-servers.ts');
+  const { findBinary } = require('../src/interfaces/local/find-servers.ts');
   const rabbit = findBinary('rabbitmq', process.env, () => {});
   const valkey = onPath('valkey-server');
   const missing = [...(rabbit?.version?.startsWith('4.') ? [] : ['RabbitMQ 4']), ...(valkey ? [] : ['valkey-server'])];

@@ -3,8 +3,8 @@
 import { fileURLToPath } from 'node:url';
 import { agent, connect, workflow } from 'muster';
 import { chromium } from 'playwright-core';
-import { startApi } from '../dist/api/api.js';
-import { openAccess } from '../dist/features/access/open.js';
+import { openAccess } from '../dist/core/queue/access/open.js';
+import { startApi } from '../dist/interfaces/api/api.js';
 
 // With a key, the example would call a real model.
 delete process.env.ANTHROPIC_API_KEY;

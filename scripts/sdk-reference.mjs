@@ -17,7 +17,8 @@ const PAGES = [
   ['sdk-testing', 'SDK reference: muster/testing', ['muster/testing'], 'guides/testing'],
 ];
 /** The declarations of `muster` that belong on the page of the feature APIs. */
-const FEATURE = /\/src\/features\/(?!catalog|events|requests|output|blobs|breakers|outcomes|tasks\/(?!budget))/;
+const FEATURE =
+  /\/src\/(core\/\w+|modules\/\w+|integrations\/chat\/conversations)\/(?!agent|events|requests|output|blobs|breakers|outcomes|patterns\/offer|tasks\/(?!budget|capability-contract))/;
 /** Public only for Muster's own agents, CLI and simulator. */
 const INTERNAL = /^(Client\.(instance|onBehalfOf)|RunningAgent\.start|Self\.process|MemoryWorld\.(?!clock$)\w+)$/;
 /** Types without a section: internals, and helpers that only compute other types. */

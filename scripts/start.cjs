@@ -10,7 +10,7 @@ requireNode();
 installDependencies();
 if (build() !== 0) fail('The build failed, so there is nothing to start. Next: `npm run typecheck`.');
 
-const demo = spawn(process.execPath, [join(root, 'dist/cli/main.js'), 'demo', ...process.argv.slice(2)], {
+const demo = spawn(process.execPath, [join(root, 'dist/interfaces/cli/main.js'), 'demo', ...process.argv.slice(2)], {
   cwd: root,
   // The IPC channel carries no messages. It closes if this process is killed, which notifies the demo.
   stdio: ['inherit', 'inherit', 'inherit', 'ipc'],

@@ -13,19 +13,19 @@ const PARTS = {
     projects: FAST,
   },
   features: {
-    description: 'The features on real servers',
+    description: 'The core and the modules on real servers',
     projects: INTEGRATION,
-    folders: ['features'],
+    folders: ['core', 'modules'],
   },
   faults: {
-    description: 'Faults, simulations, agents and upgrades',
+    description: 'Faults, simulations and upgrades',
     projects: INTEGRATION,
-    folders: ['agent', 'faults', 'sim', 'upgrade'],
+    folders: ['faults', 'sim', 'upgrade'],
   },
   adapters: {
     description: 'Python, the AI SDK, chat, LangGraph, coding agents and a sample of the promise suite',
     projects: INTEGRATION,
-    folders: ['ai', 'chat', 'coding', 'langgraph', 'promises', 'python'],
+    folders: ['integrations', 'promises', 'python'],
   },
   interfaces: {
     description: 'The CLI, API, dashboard, reference agents and the rest of the integration tier',
@@ -34,12 +34,12 @@ const PARTS = {
   clusters: {
     description: 'Redis clusters, failover, degraded servers and backups',
     projects: EXTENDED,
-    folders: ['faults', 'features'],
+    folders: ['faults', 'modules'],
   },
   chaos: {
     description: 'Chaos runs and injected bugs',
     projects: EXTENDED,
-    folders: ['agent', 'chaos', 'sim'],
+    folders: ['chaos', 'core', 'sim'],
   },
   packaging: {
     description: 'The package, templates, AMQP clients, deployment files and permissions',

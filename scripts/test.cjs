@@ -20,7 +20,7 @@ const SLOW_PACKAGES = ['postgresql', 'python3-pika', 'amqp-tools', 'chromium-hea
 const TSC = 'node_modules/typescript/bin/tsc';
 const CHECKS = {
   'Type check': [TSC, '--noEmit'],
-  'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/dashboard'],
+  'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
   Lint: ['scripts/lint.cjs'],
 };
 
@@ -95,7 +95,7 @@ async function installPrograms(projects) {
 }
 
 async function installPackages(names) {
-  const { installPackages: install, mayInstall, missingPackages } = require('../src/local/install.ts');
+  const { installPackages: install, mayInstall, missingPackages } = require('../src/interfaces/local/install.ts');
   if (!mayInstall()) return;
   const missing = missingPackages(names);
   if (missing.length === 0) return;
@@ -108,7 +108,7 @@ async function installPackages(names) {
 async function findServers() {
   const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
   const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
-  const { findServices } = require('../src/local/find-servers.ts');
+  const { findServices } = require('../src/interfaces/local/find-servers.ts');
   try {
     await findServices({ services, log: say });
     return true;

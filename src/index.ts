@@ -1,23 +1,12 @@
 // The public API of `muster`.
 
-export { RunningAgent } from './agent/agent.js';
-export type { AgentOptions } from './agent/agent-options.js';
-export type { Context, Log } from './agent/attempt/context.js';
-export { type Capability, capability, type Handler, type Offer } from './agent/capability.js';
-export { type AgentDefinition, agent } from './agent/define.js';
-export type { AskCallerOptions } from './agent/durable/ask-caller.js';
-export type { Stored } from './agent/durable/values.js';
-export type { Decision, DecisionOptions } from './agent/durable/waits.js';
-export type {
-  CodeStepOptions,
-  FanOutOptions,
-  Flow,
-  Inbox,
-  StepOptions,
-  TaskStepOptions,
-} from './agent/workflow/flow.js';
-export { patterns } from './agent/workflow/patterns.js';
-export { type Workflow, type WorkflowOptions, workflow } from './agent/workflow/workflow.js';
+export { RunningAgent } from './app/agent/agent.js';
+export { type AgentDefinition, agent } from './app/agent/define.js';
+export { type EventName, type EventRecord, errorTable } from './app/catalog.js';
+export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions } from './app/client/client.js';
+export { type ConnectOptions, connect } from './app/client/connect.js';
+export { serve } from './app/client/serve.js';
+export type { Manager } from './app/manager/manager.js';
 export type { RetryPolicy } from './base/async/retry.js';
 export type { DefaultsLevel } from './base/defaults.js';
 export { MusterError } from './base/errors/muster-error.js';
@@ -29,75 +18,69 @@ export {
   type RetryErrorOptions,
 } from './base/errors/retry-errors.js';
 export type { Priority, PriorityInput } from './base/priority.js';
-export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions } from './client/client.js';
-export { type ConnectOptions, connect } from './client/connect.js';
-export { serve } from './client/serve.js';
 export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
 export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
-export type { Artifacts } from './features/artifacts/client.js';
-export type { Artifact, ArtifactOptions } from './features/artifacts/contract.js';
-export type { BlobContent } from './features/blobs/contract.js';
-export type { BreakerOptions } from './features/breakers/dependency-call.js';
+export type { BlobContent } from './core/queue/blobs/contract.js';
+export type { BreakerOptions } from './core/queue/breakers/dependency-call.js';
 export type {
   Amounts,
   Budget,
   OnBudgetSpent,
   RaisedBudget,
   ReserveOptions,
-} from './features/budgets/contract.js';
-export type { Reservation } from './features/budgets/reservations.js';
-export { type EventName, type EventRecord, errorTable } from './features/catalog.js';
+} from './core/queue/budgets/contract.js';
+export type { Reservation } from './core/queue/budgets/reservations.js';
+export type { CostQuery } from './core/queue/costs/client.js';
+export type { CostReport } from './core/queue/costs/contract.js';
+export type { TopicEvent, TopicHandler } from './core/queue/events/topics.js';
+export type { LimitOptions, Limits } from './core/queue/limits/client.js';
+export type { Limit } from './core/queue/limits/contract.js';
+export type { NamedLimit } from './core/queue/limits/uses.js';
+export type { LockOptions, LockQuery, Locks } from './core/queue/locks/client.js';
+export type { Lock, LockMode } from './core/queue/locks/contract.js';
+export type { HeldLock } from './core/queue/locks/keeper.js';
+export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './core/queue/output/contract.js';
+export type { LogLine, LogOptions } from './core/queue/output/logs/contract.js';
+export { applyEntries } from './core/queue/output/rules.js';
+export type { StreamResponseOptions, StreamTokenOptions } from './core/queue/output/web/contract.js';
 export type {
-  ChatConversation,
-  ConversationListOptions,
-  Conversations,
-  TranscriptOptions,
-} from './features/conversations/client.js';
-export type { Transcript } from './features/conversations/contract.js';
-export type { Coordination, Split, SplitOptions, SyncOptions } from './features/coordination/client.js';
-export type { CostQuery } from './features/costs/client.js';
-export type { CostReport } from './features/costs/contract.js';
-export type { TopicEvent, TopicHandler } from './features/events/topics.js';
-export type { LimitOptions, Limits } from './features/limits/client.js';
-export type { Limit } from './features/limits/contract.js';
-export type { NamedLimit } from './features/limits/uses.js';
-export type { LockOptions, LockQuery, Locks } from './features/locks/client.js';
-export type { Lock, LockMode } from './features/locks/contract.js';
-export type { HeldLock } from './features/locks/keeper.js';
-export type { Notifications } from './features/notifications/client.js';
-export type { NotificationRule, NotificationRuleSpec, NotificationTest } from './features/notifications/contract.js';
-export type { OutcomeOptions, RecentOutcome } from './features/outcomes/contract.js';
-export { describeOutcomes } from './features/outcomes/describe.js';
-export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './features/output/contract.js';
-export type { LogLine, LogOptions } from './features/output/logs/contract.js';
-export { applyEntries } from './features/output/rules.js';
-export type { StreamResponseOptions, StreamTokenOptions } from './features/output/web/contract.js';
-export { merge } from './features/patterns/merge.js';
-export type { AgentCard, AgentMatch, AgentQuery, AgentRecord, CapabilityRecord } from './features/registry/contract.js';
-export type { RequestOptions } from './features/requests/requests.js';
-export type { Strategy } from './features/requests/rules.js';
-export type { Schedules } from './features/schedules/client.js';
-export type { Schedule, ScheduleSpec } from './features/schedules/contract.js';
-export type { ReadOptions, Session, SessionOptions, Sessions } from './features/sessions/client.js';
-export type { Action, Finding, NewAction, NewFinding, SessionRecord } from './features/sessions/contract.js';
-export type { Budgets, RaiseOptions } from './features/tasks/budget/client.js';
-export type { Cancelled, CancelledTree } from './features/tasks/cancellation/sweep.js';
-export type { CapabilityOptions } from './features/tasks/capability-contract.js';
-export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './features/tasks/contract.js';
-export type { TaskTree, TreeNode, TreeTotals } from './features/tasks/tree-view/contract.js';
-export type { Untrusted } from './features/tasks/untrusted/contract.js';
-export type { LabelFilter, TaskListOptions } from './features/tasks/views/list.js';
-export type { ReadyForWork } from './features/tasks/views/ready.js';
-export type { Tenants } from './features/tenants/client.js';
+  AgentCard,
+  AgentMatch,
+  AgentQuery,
+  AgentRecord,
+  CapabilityRecord,
+} from './core/queue/registry/contract.js';
+export type { RequestOptions } from './core/queue/requests/requests.js';
+export type { Strategy } from './core/queue/requests/rules.js';
+export type { Schedules } from './core/queue/schedules/client.js';
+export type { Schedule, ScheduleSpec } from './core/queue/schedules/contract.js';
+export type { Budgets, RaiseOptions } from './core/queue/tasks/budget/client.js';
+export type { Cancelled, CancelledTree } from './core/queue/tasks/cancellation/sweep.js';
+export type { CapabilityOptions } from './core/queue/tasks/capability-contract.js';
+export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './core/queue/tasks/contract.js';
+export type { TaskTree, TreeNode, TreeTotals } from './core/queue/tasks/tree-view/contract.js';
+export type { Untrusted } from './core/queue/tasks/untrusted/contract.js';
+export type { LabelFilter, TaskListOptions } from './core/queue/tasks/views/list.js';
+export type { ReadyForWork } from './core/queue/tasks/views/ready.js';
+export type { AgentOptions } from './core/runtime/agent/agent-options.js';
+export type { Context, Log } from './core/runtime/agent/attempt/context.js';
+export { type Capability, capability, type Handler, type Offer } from './core/runtime/agent/capability.js';
+export type { AskCallerOptions } from './core/runtime/agent/durable/ask-caller.js';
+export type { Stored } from './core/runtime/agent/durable/values.js';
+export type { Decision, DecisionOptions } from './core/runtime/agent/durable/waits.js';
 export type {
-  Message,
-  SendOptions,
-  Thread,
-  ThreadFilter,
-  ThreadOptions,
-  Threads,
-} from './features/threads/client.js';
-export type { Votes } from './features/votes/client.js';
+  CodeStepOptions,
+  FanOutOptions,
+  Flow,
+  Inbox,
+  StepOptions,
+  TaskStepOptions,
+} from './core/runtime/agent/workflow/flow.js';
+export { type Workflow, type WorkflowOptions, workflow } from './core/runtime/agent/workflow/workflow.js';
+export type { Artifacts } from './core/runtime/artifacts/client.js';
+export type { Artifact, ArtifactOptions } from './core/runtime/artifacts/contract.js';
+export type { OutcomeOptions, RecentOutcome } from './core/runtime/outcomes/contract.js';
+export { describeOutcomes } from './core/runtime/outcomes/describe.js';
 export type {
   Conversation,
   ForkOptions,
@@ -105,17 +88,50 @@ export type {
   PostOptions,
   StateChange,
   Workflows,
-} from './features/workflows/client.js';
-export type { WorkflowState, WorkflowStep } from './features/workflows/contract.js';
-export type { Manager } from './manager/manager.js';
-export { type PlannerOptions, type PlanResult, planner } from './planner/index.js';
+} from './core/runtime/workflows/client.js';
+export type { WorkflowState, WorkflowStep } from './core/runtime/workflows/contract.js';
+export type {
+  ChatConversation,
+  ConversationListOptions,
+  Conversations,
+  TranscriptOptions,
+} from './integrations/chat/conversations/client.js';
+export type { Transcript } from './integrations/chat/conversations/contract.js';
+export type { Notifications } from './modules/automation/notifications/client.js';
+export type {
+  NotificationRule,
+  NotificationRuleSpec,
+  NotificationTest,
+} from './modules/automation/notifications/contract.js';
+export { merge } from './modules/automation/patterns/merge.js';
+export { patterns } from './modules/automation/patterns/offer.js';
+export type { Coordination, Split, SplitOptions, SyncOptions } from './modules/collaboration/coordination/client.js';
+export type { ReadOptions, Session, SessionOptions, Sessions } from './modules/collaboration/sessions/client.js';
+export type {
+  Action,
+  Finding,
+  NewAction,
+  NewFinding,
+  SessionRecord,
+} from './modules/collaboration/sessions/contract.js';
+export type {
+  Message,
+  SendOptions,
+  Thread,
+  ThreadFilter,
+  ThreadOptions,
+  Threads,
+} from './modules/collaboration/threads/client.js';
+export type { Votes } from './modules/collaboration/votes/client.js';
+export type { Tenants } from './modules/tenancy/tenants/client.js';
+export { type PlannerOptions, type PlanResult, planner } from './samples/planner/index.js';
 
 // These large parts are otherwise loaded on first use. Jest transforms each file of a linked package as it is loaded,
 // which would use up the time limit of the first test.
 declare const jest: unknown;
 if (typeof jest !== 'undefined') {
-  require('./features/memory-stores.js');
-  require('./manager/manager.js');
-  require('./agent/durable/task-steps.js');
-  require('./agent/workflow/run.js');
+  require('./app/memory-stores.js');
+  require('./app/manager/manager.js');
+  require('./core/runtime/agent/durable/task-steps.js');
+  require('./core/runtime/agent/workflow/run.js');
 }

@@ -1,6 +1,6 @@
 // The main paths through real RabbitMQ and Redis, for `npm test`. The integration tier tests each of them in depth.
 import { capability, workflow } from 'muster';
-import { environmentOf, muster } from './cli/terminal.js';
+import { environmentOf, muster } from './interfaces/cli/terminal.js';
 import { eventually } from './support/eventually.js';
 import { serving } from './support/http.js';
 import { type World, world } from './support/world.js';

@@ -3,7 +3,7 @@ const { actor } = require('../actor.cjs');
 const { connect } = require('../../dist/index.js');
 const { Redis } = require('ioredis');
 const { exchangeName } = require('../../dist/base/bus/topology.js');
-const { keysFor } = require('../../dist/features/catalog.js');
+const { keysFor } = require('../../dist/app/catalog.js');
 
 const TURN_MS = 20;
 let client;

@@ -1,7 +1,7 @@
 // The agent request as a workflow. As a process, it is an agent that offers the workflow, or the client that reads it.
 const { actor } = require('../actor.cjs');
 const { check, readers, readTool, scriptedModel, subtasks, toolLoop } = require('../agent-request.cjs');
-const { durable } = require('../../dist/ai/index.js');
+const { durable } = require('../../dist/integrations/ai/index.js');
 const { agent, capability, connect, workflow } = require('../../dist/index.js');
 
 const request = workflow('request', async ({ tokenMs = 0, isLive = false }, flow) => {

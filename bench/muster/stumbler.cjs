@@ -3,9 +3,9 @@
 const { actor } = require('../actor.cjs');
 const { now, percentile } = require('../measure.cjs');
 const { agent, capability } = require('../../dist/index.js');
-const { Client } = require('../../dist/client/client.js');
-const { configOf, openPorts } = require('../../dist/client/connect.js');
-const { Instance } = require('../../dist/features/instance.js');
+const { Client } = require('../../dist/app/client/client.js');
+const { configOf, openPorts } = require('../../dist/app/client/connect.js');
+const { Instance } = require('../../dist/app/instance.js');
 
 const DRAWN = 0.999;
 const AT_ONCE = 500;

@@ -1,7 +1,7 @@
 // The agent request with nothing stored or sent: this process runs the loop, and reads its stream.
 const { actor } = require('../actor.cjs');
 const { check, readers, readTool, scriptedModel, subtasks, toolLoop } = require('../agent-request.cjs');
-const { DeltaJoiner } = require('../../dist/ai/delta-joiner.js');
+const { DeltaJoiner } = require('../../dist/integrations/ai/delta-joiner.js');
 const { systemClock } = require('../../dist/base/time/clock.js');
 
 /** The other sides join deltas too. Otherwise what that saves would be subtracted from their overhead. */

@@ -4,7 +4,7 @@ const { setTimeout: pause } = require('node:timers/promises');
 const { DBOS } = require('@dbos-inc/dbos-sdk');
 const { actor } = require('../actor.cjs');
 const { check, readers, readTool, scriptedModel, subtasks, toolLoop } = require('../agent-request.cjs');
-const { DeltaJoiner } = require('../../dist/ai/delta-joiner.js');
+const { DeltaJoiner } = require('../../dist/integrations/ai/delta-joiner.js');
 const { systemClock } = require('../../dist/base/time/clock.js');
 
 /** The time before each write, as in Muster's writer. One transaction for each token would cost DBOS more. */

@@ -2,143 +2,106 @@
 const { posix } = require('node:path');
 const { differences } = require('./tree.cjs');
 
-/**
- * A file may import from its own folder and from earlier ones. Since the order is total, folders cannot form a cycle.
- */
-const FOLDERS = [
-  'base',
-  'wire',
-  'core',
-  'features',
-  'telemetry',
-  'manager',
-  'client',
-  'agent',
-  'ai',
-  'chat',
-  'changes',
-  'a2a',
-  'planner',
-  'repositories',
-  'coding',
-  'reference',
-  'operations',
-  'api',
-  'dashboard',
-  'mcp',
-  'local',
-  'testing',
-  'cli',
-  'index.ts',
-  // Last, because its packages are optional and nothing may load it.
-  'langgraph',
-];
+const below = (parent, names) => names.split(' ').map((name) => `${parent}/${name}`);
 
-/** The same rule within src/features/. */
-const FEATURES = [
-  'declarations',
-  'pending-work',
-  'ledger',
-  'journal',
-  'blobs',
-  'values',
-  'events',
-  'breakers',
-  'registry',
-  'access',
-  'server-users',
-  'requests',
-  'locks',
-  'costs',
-  'budgets',
-  'models',
+/**
+ * A file may import from its own layer and from earlier ones, so layers cannot form a cycle. A layer is a path or a
+ * list of paths, and a file belongs to the longest path that contains it.
+ */
+const LAYERS = [
+  'base',
+  'base/wire',
+
+  ['core/ports', ...below('core', 'catalog.ts emitter.ts spans.ts')],
+  ...below('core/queue', 'pending-work ledger journal blobs values events breakers registry access requests locks'),
+  ...below('core/queue', 'costs budgets'),
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
-  'tasks admission limits schedules output',
-  'formats',
-  'artifacts',
-  'dead-letters',
-  'audit',
-  'throughput',
-  'threads',
-  'handoffs',
-  'votes',
-  'patterns',
-  'coordination',
-  'sessions',
-  'graphs',
-  'workflows',
-  'mismatches',
-  'conversations',
-  'triggers',
-  'exposure',
-  'autonomy',
-  'overview',
-  'search',
-  'approvals',
-  'outcomes',
-  'notifications',
-  'executions',
-  'details',
-  'partitions',
-  'archive',
-  'configuration',
-  'recovery',
-  'retention',
-  'tenants',
-  'composition',
+  below('core/queue', 'tasks admission limits schedules output'),
+  ...below('core/queue', 'formats dead-letters'),
+  ...below('core/runtime', 'artifacts workflows mismatches outcomes'),
+  below('core', 'stores.ts instance.ts'),
+  'core/runtime/agent',
+
+  // The stores of integrations stand among the modules, because retention, erasure and the views cover their data.
+  'app/catalog.ts',
+  ...below('integrations', 'ai/models ai/history langgraph/graphs'),
+  ...below('modules/views', 'audit throughput'),
+  ...below('modules/collaboration', 'threads handoffs votes'),
+  'modules/automation/patterns',
+  ...below('modules/collaboration', 'coordination sessions'),
+  'integrations/chat/conversations',
+  ...below('modules/tenancy', 'server-users exposure tenants/erased.ts'),
+  ...below('modules/automation', 'triggers autonomy'),
+  ...below('modules/views', 'overview search approvals'),
+  'modules/automation/notifications',
+  ...below('modules/views', 'executions details'),
+  ...below('modules/storage', 'partitions archive configuration recovery retention'),
+  'modules/tenancy/tenants',
+
+  'app',
+  ...below('app', 'telemetry manager client agent'),
+  ...below('integrations', 'ai chat changes a2a repositories coding'),
+  ...below('samples', 'planner reference'),
+  ...below('interfaces', 'http-agents operations api dashboard mcp local testing cli'),
+  'index.ts',
+  // Last, because its packages are optional and nothing may load it.
+  'integrations/langgraph',
 ];
 
-/** Imports against the order of the features, each with its reason. */
-const FEATURE_EXCEPTIONS = {
-  'features/costs/read.ts -> features/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
-  'features/costs/read.ts -> features/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
-  'features/tasks/replay/ancestry.ts -> features/workflows/history-summary.ts':
+/** Imports against that order, each with its reason. */
+const EXCEPTIONS = {
+  'core/queue/costs/read.ts -> core/queue/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
+  'core/queue/costs/read.ts -> core/queue/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
+  'core/queue/tasks/replay/ancestry.ts -> core/runtime/workflows/history-summary.ts':
     'only the workflow history shows whether a dead task is still wanted',
-  'features/dead-letters/plan.ts -> features/workflows/forgotten-steps.ts':
+  'core/queue/dead-letters/plan.ts -> core/runtime/workflows/forgotten-steps.ts':
     'only the workflow history shows which steps a late replay repeats',
-  'features/locks/client.ts -> features/tasks/untrusted/work.ts':
+  'core/queue/locks/client.ts -> core/queue/tasks/untrusted/work.ts':
     'a handler that waits for a lock through a shared client lends its slots',
-  'features/tasks/views/why.ts -> features/dead-letters/superseded.ts':
+  'core/queue/tasks/views/why.ts -> core/queue/dead-letters/superseded.ts':
     'only the dead letters show whether a dead task needs a superseded one',
 };
 
-/** A feature receives the process's services and stores as an argument, so it may import these types. */
-const COMPOSITION_TYPES = ['features/instance.ts', 'features/stores.ts', 'features/recovery/store.ts'];
-const DECLARATION =
-  /^features\/(.+\/(contract|errors|events|metrics|keys)|archive\/refusal|catalog|emitter|spans)\.ts$/;
-const MEMORY_IMPLEMENTATION = /^testing\/|^features\/(tasks|admission)\/memory\/|\/memory-stores?\.ts$/;
+/** All that the core imports from the folders after it. */
+const CORE_EXCEPTIONS = {
+  'core/ports/client.ts -> app/client/client.ts': 'the type of `context.client`, which has every module',
+  'core/queue/breakers/counted.ts -> app/catalog.ts': "a breaker ignores Muster's own error codes, of any module",
+};
 
-/** The core, without the files in its folders that serve modules. */
-const CORE = new RegExp(
-  `^(base|wire|core|agent|features/(${[
-    'tasks|admission|limits|schedules|output|registry|breakers|locks|budgets|costs|ledger|journal|blobs|values|events',
-    'dead-letters|formats|requests|access|pending-work|workflows|mismatches|artifacts|outcomes',
-  ].join('|')}))/`,
-);
-const NOT_CORE =
-  /^agent\/(http\/|agent\.|define)|(patterns|graph-thread|erased|stranded|model-steps|tool-(calls|failures))\.ts$/;
-const isCore = (file) => CORE.test(file) && !NOT_CORE.test(file);
+/** A feature receives the process's services and stores as an argument, so it may import these types. */
+const COMPOSITION_TYPES = /^(core|app)\/(instance|stores)\.ts$/;
+/** The folders of features, each of which has a store or rules of its own. */
+const FEATURE = /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|graphs|conversations)\/)/;
+/** These files of a feature only declare names and schemas, and belong to the layer of their catalog. */
+const DECLARATION = /\/(contract|errors|events|metrics|keys)\.ts$/;
+const MEMORY_TASKS = /^core\/queue\/(tasks|admission)\/memory\//;
+const MEMORY_USER = /^interfaces\/testing\/|\/memory-stores?\.ts$/;
 
 /** Holds the source of a sample repository in strings. */
-const SAMPLE = 'reference/demo-files.ts';
+const SAMPLE = 'samples/reference/demo-files.ts';
 const IMPORT =
   /(?:^(?:import|export) (type )?(?:[^;'=]*? from )?|(typeof )?\b(?:import|require)\(\s*)'(\.[^']+)\.js'/gm;
 
-const folderOf = (file) => file.split('/')[0];
-const isFeature = (file) => folderOf(file) === 'features';
-const folderRank = (file) => FOLDERS.indexOf(folderOf(file));
-const featureRank = (file) => FEATURES.findIndex((layer) => layer.split(' ').includes(featureOf(file)));
+const RANKS = new Map(LAYERS.flatMap((layer, rank) => [layer].flat().map((path) => [path, rank])));
+const isCore = (file) => /^(base|core)\//.test(file);
+const leavesCore = ({ file, target }) => isCore(file) && !isCore(target);
 
-function featureOf(file) {
-  if (DECLARATION.test(file)) return 'declarations';
-  const [, feature, ...rest] = file.split('/');
-  return rest.length === 0 ? 'composition' : feature;
+/** The path of LAYERS that contains a file, or else the file's folder. */
+function layerOf(file) {
+  for (let path = file; path !== '.'; path = posix.dirname(path)) if (RANKS.has(path)) return path;
+  return posix.dirname(file);
 }
 
-function importsLaterFeature({ file, target, isType }) {
-  if (!isFeature(file) || !isFeature(target) || (isType && COMPOSITION_TYPES.includes(target))) return false;
-  return featureRank(target) > featureRank(file);
+function rank(file) {
+  if (FEATURE.test(file) && DECLARATION.test(file))
+    return RANKS.get(isCore(file) ? 'core/catalog.ts' : 'app/catalog.ts');
+  return RANKS.get(layerOf(file));
+}
+
+function breaksOrder({ file, target, isType }) {
+  if (isType && COMPOSITION_TYPES.test(target) && !file.startsWith('base/')) return false;
+  return !leavesCore({ file, target }) && rank(target) > rank(file);
 }
 
 module.exports = function lintImports(tree) {
@@ -156,27 +119,20 @@ module.exports = function lintImports(tree) {
     'Every import must resolve, including the require() calls that the compiler does not check': importsWhere(
       ({ file, target }) => !known.has(target) && file !== SAMPLE,
     ),
-    'Every folder needs a position in FOLDERS': differences(FOLDERS, files.map(folderOf)),
-    'Every feature needs a position in FEATURES': differences(
-      FEATURES.join(' ').split(' '),
-      files.filter(isFeature).map(featureOf),
+    'Every folder needs a position in LAYERS': differences([...RANKS.keys()], files.map(layerOf)),
+    'The core may import only itself and base/. Declare what it needs in core/ports/': differences(
+      Object.keys(CORE_EXCEPTIONS),
+      importsWhere(leavesCore),
     ),
-    'A file may not import from a later folder': importsWhere(
-      ({ file, target }) => folderOf(file) !== 'core' && folderRank(target) > folderRank(file),
+    'A file may not import from a later layer, unless EXCEPTIONS lists the import': differences(
+      Object.keys(EXCEPTIONS),
+      importsWhere(breaksOrder),
     ),
-    'A feature may not import from a later feature, unless FEATURE_EXCEPTIONS lists the import': differences(
-      Object.keys(FEATURE_EXCEPTIONS),
-      importsWhere(importsLaterFeature),
-    ),
-    'The core may import only itself': differences(
-      ['core/ports/client.ts -> client/client.ts', 'features/breakers/counted.ts -> features/catalog.ts'],
-      importsWhere(({ file, target }) => isCore(file) && !isCore(target)),
-    ),
-    'Only memory implementations and src/testing/ may import the memory task store': importsWhere(
-      ({ file, target }) => /^features\/(tasks|admission)\/memory\//.test(target) && !MEMORY_IMPLEMENTATION.test(file),
+    'Only memory implementations and muster/testing may import the memory task store': importsWhere(
+      ({ file, target }) => MEMORY_TASKS.test(target) && !MEMORY_TASKS.test(file) && !MEMORY_USER.test(file),
     ),
     'Only the CLI may import the local servers': importsWhere(
-      ({ file, target }) => folderOf(target) === 'local' && !['local', 'cli'].includes(folderOf(file)),
+      ({ file, target }) => target.startsWith('interfaces/local/') && !/^interfaces\/(local|cli)\//.test(file),
     ),
   };
 };

@@ -33,7 +33,7 @@ module.exports = function lintManual(tree) {
   const docs = tree.files('docs', /\.md$/);
   const pages = [...TOP_PAGES, ...docs];
   const inPages = (find) => pages.flatMap((page) => find(page).map((problem) => `${page}: ${problem}`));
-  const folders = new Set(tree.files('src').map((file) => /^src\/[^/]+\/?/.exec(file)[0]));
+  const folders = new Set(tree.files('src').map((file) => /^src\/(base\/|[^/]+\/?([^/]+\/)?)/.exec(file)[0]));
 
   return {
     'Links must resolve': inPages((page) =>

@@ -2,34 +2,35 @@
 const { posix } = require('node:path');
 
 /** Rules and the store model must be deterministic for the simulator and for replays. */
-const PURE = /^features\/((.+\/)?(rules|model|contract)([/.-]|$)|tasks\/memory\/(?!store|views))/;
+const PURE =
+  /^(core\/(?!runtime\/agent)|modules\/|integrations\/\w+\/(models|history|graphs|conversations)\/)((.+\/)?(rules|model|contract)([/.-]|$)|queue\/tasks\/memory\/(?!store|views))/;
 /** Runs in a browser, without the modules of the other folders. */
-const DASHBOARD = 'dashboard/';
+const DASHBOARD = 'interfaces/dashboard/';
 const CLOCKS = [
   'base/time/clock.ts',
   DASHBOARD,
   // Times shown in a terminal or parsed from user input ('in 10 minutes') use the local clock.
-  ...['demo', 'doctor', 'journal', 'submit'].map((name) => `cli/commands/${name}/${name}.ts`),
+  ...['demo', 'doctor', 'journal', 'submit'].map((name) => `interfaces/cli/commands/${name}/${name}.ts`),
 ];
 const ENVIRONMENT = [
   'base/process/config.ts',
   // Programs started from here inherit it, or a named part of it.
-  'local/',
-  'repositories/command.ts',
-  'coding/environment.ts',
-  'cli/fleet/fleet.ts',
-  'cli/commands/agent/run.ts',
+  'interfaces/local/',
+  'integrations/repositories/command.ts',
+  'integrations/coding/environment.ts',
+  'interfaces/cli/fleet/fleet.ts',
+  'interfaces/cli/commands/agent/run.ts',
   // Passed to loadConfig(), where explicit settings override it.
-  'client/connect.ts',
+  'app/client/connect.ts',
   // NO_COLOR is a terminal convention, not a Muster setting.
-  'cli/output/output.ts',
+  'interfaces/cli/output/output.ts',
 ];
 const BARE_ERRORS = [
   DASHBOARD,
   'base/errors/muster-error.ts',
   // A page does not load the table.
-  'chat/browser/route.ts',
-  'chat/browser/transport.ts',
+  'integrations/chat/browser/route.ts',
+  'integrations/chat/browser/transport.ts',
   // Caught two lines later.
   'base/redis/client.ts',
   // An unknown name in a script, which lua-fields.test.ts catches.
@@ -40,28 +41,28 @@ const BARE_ERRORS = [
   'base/bus/socket.ts',
   'base/redis/cluster.ts',
   'base/redis/stall-tolerant-redis.ts',
-  'telemetry/tracing-sdk.ts',
+  'app/telemetry/tracing-sdk.ts',
   // The AI SDK passes their text to the model as the result of a tool.
-  'ai/stand-ins.ts',
-  'ai/tool-calls.ts',
-  'ai/tools.ts',
+  'integrations/ai/stand-ins.ts',
+  'integrations/ai/tool-calls.ts',
+  'integrations/ai/tools.ts',
   // The reason of an aborted signal.
-  'agent/agent.ts',
-  'agent/durable/late-message.ts',
+  'app/agent/agent.ts',
+  'core/runtime/agent/durable/late-message.ts',
   // Stored in a history, and never shown to code.
-  'agent/durable/lock-sections.ts',
+  'core/runtime/agent/durable/lock-sections.ts',
   // The copy of an error that a step threw.
-  'agent/durable/values.ts',
+  'core/runtime/agent/durable/values.ts',
   // The same two, for the steps of HTTP agents.
-  'agent/http/steps/commands.ts',
-  'agent/http/steps/completions.ts',
+  'interfaces/http-agents/steps/commands.ts',
+  'interfaces/http-agents/steps/completions.ts',
   // A broken invariant of the model: a bug in the model itself.
-  'features/tasks/memory/moves.ts',
+  'core/queue/tasks/memory/moves.ts',
   // Thrown by a handler. Muster's own errors would not count for the capability's breakers.
-  'a2a/errors.ts',
+  'integrations/a2a/errors.ts',
   // Failures of other programs, shown in a terminal or stored in a task's record.
-  'local/',
-  'reference/',
+  'interfaces/local/',
+  'samples/reference/',
 ];
 
 /** `code` is the text without comments, and `words` is the code without the contents of strings. */

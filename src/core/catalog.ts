@@ -1,41 +1,41 @@
-// Collects the events and Redis keys of the core. features/catalog.ts adds those of the modules.
+// Collects the events and Redis keys of the core. app/catalog.ts adds those of the modules.
 
 import type { NamesOf } from '../base/redis/keys.js';
 import type { EventKind } from '../base/telemetry/define-event.js';
 import { generalEvents } from '../base/telemetry/events.js';
-import { accessKeys } from '../features/access/keys.js';
-import { blobEvents } from '../features/blobs/events.js';
-import { blobKeys } from '../features/blobs/keys.js';
-import { breakerEvents } from '../features/breakers/events.js';
-import { breakerKeys } from '../features/breakers/keys.js';
-import { budgetEvents } from '../features/budgets/events.js';
-import { budgetKeys } from '../features/budgets/keys.js';
-import { costEvents } from '../features/costs/events.js';
-import { costKeys } from '../features/costs/keys.js';
-import { letterEvents } from '../features/dead-letters/events.js';
-import { letterKeys } from '../features/dead-letters/keys.js';
-import { replayKeys } from '../features/dead-letters/replays/keys.js';
-import { eventKeys } from '../features/events/keys.js';
-import { formatKeys } from '../features/formats/keys.js';
-import { journalKeys } from '../features/journal/keys.js';
-import { ledgerKeys } from '../features/ledger/keys.js';
-import { limitEvents } from '../features/limits/events.js';
-import { limitKeys } from '../features/limits/keys.js';
-import { lockEvents } from '../features/locks/events.js';
-import { lockKeys } from '../features/locks/keys.js';
-import { mismatchKeys } from '../features/mismatches/keys.js';
-import { outputKeys } from '../features/output/keys.js';
-import { registryEvents } from '../features/registry/events.js';
-import { registryKeys } from '../features/registry/keys.js';
-import { requestEvents } from '../features/requests/events.js';
-import { requestKeys } from '../features/requests/keys.js';
-import { scheduleEvents } from '../features/schedules/events.js';
-import { scheduleKeys } from '../features/schedules/keys.js';
-import { taskEvents } from '../features/tasks/events.js';
-import { taskKeys } from '../features/tasks/keys.js';
-import { workflowEvents } from '../features/workflows/events.js';
-import { workflowKeys } from '../features/workflows/keys.js';
 import { tenantKeys } from './ports/tenants/keys.js';
+import { accessKeys } from './queue/access/keys.js';
+import { blobEvents } from './queue/blobs/events.js';
+import { blobKeys } from './queue/blobs/keys.js';
+import { breakerEvents } from './queue/breakers/events.js';
+import { breakerKeys } from './queue/breakers/keys.js';
+import { budgetEvents } from './queue/budgets/events.js';
+import { budgetKeys } from './queue/budgets/keys.js';
+import { costEvents } from './queue/costs/events.js';
+import { costKeys } from './queue/costs/keys.js';
+import { letterEvents } from './queue/dead-letters/events.js';
+import { letterKeys } from './queue/dead-letters/keys.js';
+import { replayKeys } from './queue/dead-letters/replays/keys.js';
+import { eventKeys } from './queue/events/keys.js';
+import { formatKeys } from './queue/formats/keys.js';
+import { journalKeys } from './queue/journal/keys.js';
+import { ledgerKeys } from './queue/ledger/keys.js';
+import { limitEvents } from './queue/limits/events.js';
+import { limitKeys } from './queue/limits/keys.js';
+import { lockEvents } from './queue/locks/events.js';
+import { lockKeys } from './queue/locks/keys.js';
+import { outputKeys } from './queue/output/keys.js';
+import { registryEvents } from './queue/registry/events.js';
+import { registryKeys } from './queue/registry/keys.js';
+import { requestEvents } from './queue/requests/events.js';
+import { requestKeys } from './queue/requests/keys.js';
+import { scheduleEvents } from './queue/schedules/events.js';
+import { scheduleKeys } from './queue/schedules/keys.js';
+import { taskEvents } from './queue/tasks/events.js';
+import { taskKeys } from './queue/tasks/keys.js';
+import { mismatchKeys } from './runtime/mismatches/keys.js';
+import { workflowEvents } from './runtime/workflows/events.js';
+import { workflowKeys } from './runtime/workflows/keys.js';
 
 export const CORE_KEYS = {
   ...taskKeys,

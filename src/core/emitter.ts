@@ -8,7 +8,7 @@ import type { EmittedEvents, EmittedName, EmittedRecord } from './catalog.js';
 /** The fields of events that hold free text, which may contain secrets. So may `labels`. */
 const TEXT_FIELDS = ['error', 'problem', 'note', 'why', 'reason'] as const;
 
-/** User data that accompanies an event only when it is published; see src/wire/events.ts. */
+/** User data that accompanies an event only when it is published; see src/base/wire/events.ts. */
 export type EventContent = Readonly<Record<string, unknown>>;
 
 export type EventListener = (record: EmittedRecord, content?: EventContent) => void;

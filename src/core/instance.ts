@@ -12,34 +12,34 @@ import type { Postgres } from '../base/postgres/client.js';
 import { breakerRules, type Config } from '../base/process/config.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
 import type { Cancel, Clock, Names, Random } from '../base/time/clock.js';
-import { watchGates } from '../features/admission/gate-watch.js';
-import type { Blobs } from '../features/blobs/blobs.js';
-import { Breakers } from '../features/breakers/breakers.js';
-import { limitsOf } from '../features/breakers/capability.js';
-import { EventFeed } from '../features/events/publish.js';
-import type { FeedStore } from '../features/events/store.js';
-import { newestFormat } from '../features/formats/store.js';
-import { currentActor } from '../features/journal/actor.js';
-import type { LockKeeper } from '../features/locks/keeper.js';
-import type { Wakeups } from '../features/output/wakeups.js';
-import type { OutputWriter } from '../features/output/writer.js';
-import { Registry } from '../features/registry/registry.js';
-import { RequestBreakers } from '../features/requests/breakers.js';
-import { Mailbox } from '../features/requests/mailbox.js';
-import { Requests } from '../features/requests/requests.js';
-import { TaskCommands } from '../features/tasks/commands.js';
-import { ArrivalOrder } from '../features/tasks/dispatch/arrival-order.js';
-import { AssignedSender } from '../features/tasks/dispatch/assigned/sender.js';
-import { Dispatcher } from '../features/tasks/dispatch/dispatcher.js';
-import { Unpacker } from '../features/tasks/dispatch/packs/unpacker.js';
-import type { OfferWatch } from '../features/tasks/dispatch/unoffered-warnings.js';
-import { Outcomes } from '../features/tasks/outcomes.js';
-import { Watermark } from '../features/tasks/watermark.js';
-import { Values } from '../features/values/values.js';
-import type { WorkflowBackup } from '../features/workflows/backup.js';
-import { historyRecorder } from '../features/workflows/outside.js';
 import { createEmitter, type Emitter } from './emitter.js';
 import type { Modules } from './ports/modules.js';
+import { watchGates } from './queue/admission/gate-watch.js';
+import type { Blobs } from './queue/blobs/blobs.js';
+import { Breakers } from './queue/breakers/breakers.js';
+import { limitsOf } from './queue/breakers/capability.js';
+import { EventFeed } from './queue/events/publish.js';
+import type { FeedStore } from './queue/events/store.js';
+import { newestFormat } from './queue/formats/store.js';
+import { currentActor } from './queue/journal/actor.js';
+import type { LockKeeper } from './queue/locks/keeper.js';
+import type { Wakeups } from './queue/output/wakeups.js';
+import type { OutputWriter } from './queue/output/writer.js';
+import { Registry } from './queue/registry/registry.js';
+import { RequestBreakers } from './queue/requests/breakers.js';
+import { Mailbox } from './queue/requests/mailbox.js';
+import { Requests } from './queue/requests/requests.js';
+import { TaskCommands } from './queue/tasks/commands.js';
+import { ArrivalOrder } from './queue/tasks/dispatch/arrival-order.js';
+import { AssignedSender } from './queue/tasks/dispatch/assigned/sender.js';
+import { Dispatcher } from './queue/tasks/dispatch/dispatcher.js';
+import { Unpacker } from './queue/tasks/dispatch/packs/unpacker.js';
+import type { OfferWatch } from './queue/tasks/dispatch/unoffered-warnings.js';
+import { Outcomes } from './queue/tasks/outcomes.js';
+import { Watermark } from './queue/tasks/watermark.js';
+import { Values } from './queue/values/values.js';
+import type { WorkflowBackup } from './runtime/workflows/backup.js';
+import { historyRecorder } from './runtime/workflows/outside.js';
 import type { CoreStores } from './stores.js';
 
 /** The address of Redis, for threads that open their own connection. */
@@ -169,7 +169,7 @@ export abstract class CoreInstance {
     this.taskQueues = new Unpacker({ bus, clock, prefix, emitter });
     if (ports.postgres !== undefined) {
       const { WorkflowBackup } =
-        require('../features/workflows/backup.js') as typeof import('../features/workflows/backup.js');
+        require('./runtime/workflows/backup.js') as typeof import('./runtime/workflows/backup.js');
       this.backup = new WorkflowBackup(this);
       this.#detachRecovery = ports.recovery?.attach(this);
     }
@@ -273,7 +273,7 @@ export abstract class CoreInstance {
   /** The locks of this process. Loaded lazily, because most processes have none. */
   get locks(): LockKeeper {
     if (this.#locks === undefined) {
-      const { LockKeeper } = require('../features/locks/keeper.js') as typeof import('../features/locks/keeper.js');
+      const { LockKeeper } = require('./queue/locks/keeper.js') as typeof import('./queue/locks/keeper.js');
       const { emitter, ports, id, config } = this;
       const { locks: store, clock, names } = ports;
       this.#locks = new LockKeeper({ store, clock, names, emitter, instance: id, leaseMs: config.MUSTER_LEASE_MS });
@@ -284,7 +284,7 @@ export abstract class CoreInstance {
   /** The blob store. Loaded lazily, because most values are small. */
   get blobs(): Blobs {
     if (this.#blobs === undefined) {
-      const { Blobs } = require('../features/blobs/blobs.js') as typeof import('../features/blobs/blobs.js');
+      const { Blobs } = require('./queue/blobs/blobs.js') as typeof import('./queue/blobs/blobs.js');
       this.#blobs = new Blobs(this.ports, this.config);
     }
     return this.#blobs;
@@ -293,7 +293,7 @@ export abstract class CoreInstance {
   /** Writes the chunks and log lines of this process. Loaded lazily. */
   get outputWriter(): OutputWriter {
     if (this.#outputWriter === undefined) {
-      const { OutputWriter } = require('../features/output/writer.js') as typeof import('../features/output/writer.js');
+      const { OutputWriter } = require('./queue/output/writer.js') as typeof import('./queue/output/writer.js');
       const { output: store, clock } = this.ports;
       this.#outputWriter = new OutputWriter({ store, clock, emitter: this.emitter, isClosed: () => this.closed });
     }
@@ -303,7 +303,7 @@ export abstract class CoreInstance {
   /** Wakes the readers of chunks and log lines. Loaded lazily. */
   get outputWakeups(): Wakeups {
     if (this.#outputWakeups === undefined) {
-      const { Wakeups } = require('../features/output/wakeups.js') as typeof import('../features/output/wakeups.js');
+      const { Wakeups } = require('./queue/output/wakeups.js') as typeof import('./queue/output/wakeups.js');
       this.#outputWakeups = new Wakeups(this.ports.output, this.ports.clock, this.emitter);
     }
     return this.#outputWakeups;

@@ -1,31 +1,31 @@
-// The stores that the core uses. features/stores.ts adds those of the modules, and opens them all.
+// The stores that the core uses. app/stores.ts adds those of the modules, and opens them all.
 
 import type { ExpiringStore } from '../base/expiring.js';
 import type { Config } from '../base/process/config.js';
 import type { MemoryUse } from '../base/redis/memory.js';
-import type { KeyStore, StreamTokenStore } from '../features/access/store.js';
-import type { BlobIndex, BlobStore } from '../features/blobs/store.js';
-import type { BreakerStore } from '../features/breakers/store.js';
-import type { BudgetStore } from '../features/budgets/store.js';
-import type { ChargeStore, CostStore } from '../features/costs/store.js';
-import type { ReplayStore } from '../features/dead-letters/replays/store.js';
-import type { DeadLetterStore } from '../features/dead-letters/store.js';
-import type { FormatStore } from '../features/formats/store.js';
-import type { Journal } from '../features/journal/store.js';
-import type { LimitStore } from '../features/limits/store.js';
-import type { LockStore } from '../features/locks/store.js';
-import type { MismatchStore } from '../features/mismatches/store.js';
-import type { OutputStore } from '../features/output/store.js';
-import type { PendingWork } from '../features/pending-work/indexes.js';
-import type { AgentStore } from '../features/registry/store.js';
-import type { ScheduleStore } from '../features/schedules/store.js';
-import type { TaskStore } from '../features/tasks/store.js';
-import type { Values } from '../features/values/values.js';
-import type { WorkflowStore } from '../features/workflows/store.js';
 import type { Turns } from './ports/modules.js';
 import type { Database, Recovery, RecoveryStore } from './ports/recovery/store.js';
 import type { RetentionStore } from './ports/retention/store.js';
 import type { TenantStore } from './ports/tenants/store.js';
+import type { KeyStore, StreamTokenStore } from './queue/access/store.js';
+import type { BlobIndex, BlobStore } from './queue/blobs/store.js';
+import type { BreakerStore } from './queue/breakers/store.js';
+import type { BudgetStore } from './queue/budgets/store.js';
+import type { ChargeStore, CostStore } from './queue/costs/store.js';
+import type { ReplayStore } from './queue/dead-letters/replays/store.js';
+import type { DeadLetterStore } from './queue/dead-letters/store.js';
+import type { FormatStore } from './queue/formats/store.js';
+import type { Journal } from './queue/journal/store.js';
+import type { LimitStore } from './queue/limits/store.js';
+import type { LockStore } from './queue/locks/store.js';
+import type { OutputStore } from './queue/output/store.js';
+import type { PendingWork } from './queue/pending-work/indexes.js';
+import type { AgentStore } from './queue/registry/store.js';
+import type { ScheduleStore } from './queue/schedules/store.js';
+import type { TaskStore } from './queue/tasks/store.js';
+import type { Values } from './queue/values/values.js';
+import type { MismatchStore } from './runtime/mismatches/store.js';
+import type { WorkflowStore } from './runtime/workflows/store.js';
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {

@@ -1,10 +1,10 @@
 // What credentials bound to an agent and its capabilities allow over HTTP, and per-caller idempotency keys.
 
-import type { Client } from '../../src/client/client.js';
-import { ApiKeys } from '../../src/features/access/api-keys.js';
-import { openAccess } from '../../src/features/access/open.js';
-import { RedisKeyStore } from '../../src/features/access/redis-store.js';
-import { keysFor } from '../../src/features/catalog.js';
+import { keysFor } from '../../src/app/catalog.js';
+import type { Client } from '../../src/app/client/client.js';
+import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
+import { openAccess } from '../../src/core/queue/access/open.js';
+import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
 import { type Asking, type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
 

@@ -1,10 +1,10 @@
 // A process with secrets in its settings, environment, tasks and errors, which logs and traces everything. It exits
 // when its stdin closes.
 
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import { connect } from '../../src/client/connect.js';
-import { serve } from '../../src/client/serve.js';
+import { agent } from '../../src/app/agent/define.js';
+import { connect } from '../../src/app/client/connect.js';
+import { serve } from '../../src/app/client/serve.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 
 async function main(): Promise<void> {
   const manager = await serve();

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Redis } from 'ioredis';
-import { CLUSTER_COMMANDS, COMMANDS, MORE_COMMANDS } from '../../src/features/server-users/redis-users.js';
+import { CLUSTER_COMMANDS, COMMANDS, MORE_COMMANDS } from '../../src/modules/tenancy/server-users/redis-users.js';
 
 const src = path.resolve(__dirname, '../../src');
 const known = new Set(new Redis({ lazyConnect: true }).getBuiltinCommands());
@@ -23,7 +23,7 @@ const OTHERS = new Set([
   'memory',
   'expire',
 ]);
-const WITHOUT = /^(access|local|reference|testing|cli\/commands\/access)\//;
+const WITHOUT = /^(samples\/reference|interfaces\/(local|testing|cli\/commands\/access))\//;
 
 function commandsOf(file: string): string[] {
   const text = readFileSync(path.join(src, file), 'utf8');

@@ -5,11 +5,11 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { ChannelModel } from 'amqplib';
-import { brokerSettingsFindings } from '../../src/cli/commands/doctor/broker-findings.js';
-import type { Finding } from '../../src/cli/commands/doctor/findings.js';
-import { findServices } from '../../src/local/find-servers.js';
-import type { Services } from '../../src/local/services.js';
-import { json } from '../cli/terminal.js';
+import { brokerSettingsFindings } from '../../src/interfaces/cli/commands/doctor/broker-findings.js';
+import type { Finding } from '../../src/interfaces/cli/commands/doctor/findings.js';
+import { findServices } from '../../src/interfaces/local/find-servers.js';
+import type { Services } from '../../src/interfaces/local/services.js';
+import { json } from '../interfaces/cli/terminal.js';
 import { strangerAt } from '../support/amqp.js';
 import { eventually } from '../support/eventually.js';
 import { giveServersBack, takeServers } from './locked-world.js';
@@ -41,7 +41,7 @@ beforeAll(async () => {
     // Simulates queues that another program declared.
     MUSTER_TOPOLOGY: 'check',
   };
-  const main = `node -r ${resolve('test/support/register.cjs')} ${resolve('src/cli/main.ts')}`;
+  const main = `node -r ${resolve('test/support/register.cjs')} ${resolve('src/interfaces/cli/main.ts')}`;
   writeFileSync(join(folder, 'muster'), `#!/bin/sh\nexec ${main} "$@"\n`, { mode: 0o755 });
 });
 afterAll(async () => {

@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { openBus } from '../../src/base/bus/bus.js';
 import { openRedis } from '../../src/base/redis/client.js';
-import { brokerSettingsFindings } from '../../src/cli/commands/doctor/broker-findings.js';
-import type { Finding } from '../../src/cli/commands/doctor/findings.js';
-import type { Services } from '../../src/local/services.js';
-import { json } from '../cli/terminal.js';
+import { brokerSettingsFindings } from '../../src/interfaces/cli/commands/doctor/broker-findings.js';
+import type { Finding } from '../../src/interfaces/cli/commands/doctor/findings.js';
+import type { Services } from '../../src/interfaces/local/services.js';
+import { json } from '../interfaces/cli/terminal.js';
 import { strangerAt } from '../support/amqp.js';
 import { eventually } from '../support/eventually.js';
 import { giveServersBack, takeServers } from './locked-world.js';

@@ -1,7 +1,7 @@
 // Generates requests for a route from its schemas, with strings from a given pool.
 import { z } from 'zod';
-import type { Route } from '../../src/api/route.js';
-import type { Chance } from '../../src/testing/index.js';
+import type { Route } from '../../src/interfaces/api/route.js';
+import type { Chance } from '../../src/interfaces/testing/index.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: any JSON Schema.
 type Schema = any;

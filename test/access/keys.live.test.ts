@@ -3,11 +3,11 @@ import type { Redis } from 'ioredis';
 import { openRedis } from '../../src/base/redis/client.js';
 import { systemNames } from '../../src/base/time/clock.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { ApiKeys } from '../../src/features/access/api-keys.js';
-import { Access } from '../../src/features/access/authenticator.js';
-import { RedisKeyStore } from '../../src/features/access/redis-store.js';
-import type { KeyStore } from '../../src/features/access/store.js';
-import { RedisJournal } from '../../src/features/journal/redis-store.js';
+import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
+import { Access } from '../../src/core/queue/access/authenticator.js';
+import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
+import type { KeyStore } from '../../src/core/queue/access/store.js';
+import { RedisJournal } from '../../src/core/queue/journal/redis-store.js';
 import { sharedRedisUrl } from '../support/shared-servers.js';
 import { testKeys } from '../support/test-keys.js';
 

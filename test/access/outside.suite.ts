@@ -1,11 +1,12 @@
 // Webhooks, topic triggers, guests, guards and notifications, with the least-privilege user of each role.
-import { capability } from '../../src/agent/capability.js';
-import type { Client } from '../../src/client/client.js';
-import { Guest } from '../../src/features/exposure/guest.js';
-import { findGuard } from '../../src/features/tasks/untrusted/guard.js';
-import { type Environment, muster } from '../cli/terminal.js';
-import { openReceiver, type Receiver, url_env } from '../features/notifications/support.js';
-import { fromGitHub, GITHUB, post, useSecrets } from '../features/triggers/deliveries.js';
+
+import type { Client } from '../../src/app/client/client.js';
+import { findGuard } from '../../src/core/queue/tasks/untrusted/guard.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { Guest } from '../../src/modules/tenancy/exposure/guest.js';
+import { type Environment, muster } from '../interfaces/cli/terminal.js';
+import { openReceiver, type Receiver, url_env } from '../modules/automation/notifications/support.js';
+import { fromGitHub, GITHUB, post, useSecrets } from '../modules/automation/triggers/deliveries.js';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
 import { LockedWorld } from './locked-world.js';

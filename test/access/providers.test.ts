@@ -1,7 +1,7 @@
 // Tokens in the shapes of common providers, with the settings that the manual gives for each, sent to the API.
 import { randomUUID } from 'node:crypto';
+import { connect } from '../../src/app/client/connect.js';
 import { loadConfig } from '../../src/base/process/config.js';
-import { connect } from '../../src/client/connect.js';
 import { serving } from '../support/http.js';
 import { IssuerServer, rsa, tokenOf } from './issuer-server.js';
 

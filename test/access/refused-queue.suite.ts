@@ -1,9 +1,10 @@
 // An agent offers a capability that its roster entry lacks, so RabbitMQ denies access to that capability's queues.
-import { capability } from '../../src/agent/capability.js';
-import { referenceAgents } from '../../src/reference/agents.js';
-import { startReferenceAgent } from '../../src/reference/start.js';
-import { probesOf } from '../../src/telemetry/health.js';
-import { aRepository } from '../reference/support.js';
+
+import { probesOf } from '../../src/app/telemetry/health.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { referenceAgents } from '../../src/samples/reference/agents.js';
+import { startReferenceAgent } from '../../src/samples/reference/start.js';
+import { aRepository } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';
 import { LockedWorld } from './locked-world.js';

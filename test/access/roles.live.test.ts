@@ -3,20 +3,20 @@
 import { once } from 'node:events';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { WebSocket } from 'ws';
-import type { Route } from '../../src/api/route.js';
-import { ROUTES } from '../../src/api/routes.js';
-import { ApiKeys } from '../../src/features/access/api-keys.js';
-import { ROLES } from '../../src/features/access/contract.js';
-import { openAccess } from '../../src/features/access/open.js';
-import { RedisKeyStore } from '../../src/features/access/redis-store.js';
-import { keysFor } from '../../src/features/catalog.js';
-import { ownersOfParent } from '../../src/features/tasks/parent.js';
+import { keysFor } from '../../src/app/catalog.js';
+import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
+import { ROLES } from '../../src/core/queue/access/contract.js';
+import { openAccess } from '../../src/core/queue/access/open.js';
+import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
+import { ownersOfParent } from '../../src/core/queue/tasks/parent.js';
 import { capability, workflow } from '../../src/index.js';
-import { openMcpAccess } from '../../src/mcp/access.js';
-import { serveMcp } from '../../src/mcp/serve.js';
-import { FEATURES, operationsOf } from '../../src/operations/catalog.js';
-import { environmentOf, muster } from '../cli/terminal.js';
-import { callerOver } from '../mcp/clients.js';
+import type { Route } from '../../src/interfaces/api/route.js';
+import { ROUTES } from '../../src/interfaces/api/routes.js';
+import { openMcpAccess } from '../../src/interfaces/mcp/access.js';
+import { serveMcp } from '../../src/interfaces/mcp/serve.js';
+import { FEATURES, operationsOf } from '../../src/interfaces/operations/catalog.js';
+import { environmentOf, muster } from '../interfaces/cli/terminal.js';
+import { callerOver } from '../interfaces/mcp/clients.js';
 import { type Answered, type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
 
@@ -142,7 +142,7 @@ describe('objects of an agent', () => {
     postWorkflowMessage: [submittedWorkflow, { inbox: 'chat' }],
   };
   const owned = FEATURES.flatMap(operationsOf)
-    // test/features/tasks/parent.live.test.ts covers who may name a parent.
+    // test/core/queue/tasks/parent.live.test.ts covers who may name a parent.
     .filter(({ owners }) => owners !== undefined && owners !== ownersOfParent)
     .map(({ id }) => id);
 

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { dump } from 'js-yaml';
 import { readYaml } from '../../src/base/json/yaml.js';
-import { readRoster } from '../../src/features/server-users/roster.js';
+import { readRoster } from '../../src/modules/tenancy/server-users/roster.js';
 
 const agents = [
   { id: 'ann', capabilities: ['work'] },

@@ -3,13 +3,13 @@ import { Ajv2020 } from 'ajv/dist/2020.js';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
 import { z } from 'zod';
-import { textPart, valueFrom } from '../../src/api/a2a/parts.js';
-import { objectWith } from '../../src/api/mcp/schemas.js';
-import { inputOf } from '../../src/api/mcp/tools.js';
 import { enforceable } from '../../src/base/json/enforceable-schema.js';
 import { publishedSchema } from '../../src/base/json/published-schema.js';
 import { compileSchema } from '../../src/base/json/schema.js';
-import { fieldsOf } from '../../src/dashboard/schema-form.js';
+import { textPart, valueFrom } from '../../src/interfaces/api/a2a/parts.js';
+import { objectWith } from '../../src/interfaces/api/mcp/schemas.js';
+import { inputOf } from '../../src/interfaces/api/mcp/tools.js';
+import { fieldsOf } from '../../src/interfaces/dashboard/schema-form.js';
 
 /** A schema, and values that it probably accepts. */
 type Sample = readonly [schema: z.ZodType, values: readonly unknown[]];

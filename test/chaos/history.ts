@@ -2,8 +2,8 @@
 // tears no line.
 import { appendFileSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { EventRecord } from '../../src/features/catalog.js';
-import type { Task } from '../../src/features/tasks/contract.js';
+import type { EventRecord } from '../../src/app/catalog.js';
+import type { Task } from '../../src/core/queue/tasks/contract.js';
 import type { FaultKind } from './plan.js';
 import type { Use } from './register.js';
 

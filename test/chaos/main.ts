@@ -5,7 +5,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { findServices } from '../../src/local/find-servers.js';
+import { findServices } from '../../src/interfaces/local/find-servers.js';
 import { FAULT_KINDS, type FaultKind } from './plan.js';
 import { keptRecovery, type RecoveryResult, readLines, recoveryOf, reportOf } from './report.js';
 import { type ChaosReport, chaos } from './run.js';

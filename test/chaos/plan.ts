@@ -1,5 +1,5 @@
 // Generates the load and faults of a chaos run in advance. The same seed gives the same plan.
-import { Chance } from '../../src/testing/simulation/seeded-random.js';
+import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 
 export const FAULT_KINDS = [
   'agent-kill',

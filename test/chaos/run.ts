@@ -3,8 +3,8 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { audit } from '../../src/features/audit/run.js';
-import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { DeadLetters } from '../../src/core/queue/dead-letters/dead-letters.js';
+import { audit } from '../../src/modules/views/audit/run.js';
 import { residue } from '../support/at-rest.js';
 import { type World, world } from '../support/world.js';
 import { judge, type Verdict, type Violation } from './checker.js';

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Services, startServices } from '../../src/local/services.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { AmqpProxy } from '../support/amqp-proxy.js';
 import { rabbitmqctlOf } from '../support/rabbitmqctl.js';
 import { RedisProxy } from '../support/redis-proxy.js';

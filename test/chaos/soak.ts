@@ -9,14 +9,14 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import { workflow } from '../../src/agent/workflow/workflow.js';
+import { agent } from '../../src/app/agent/define.js';
+import type { Client } from '../../src/app/client/client.js';
+import { connect } from '../../src/app/client/connect.js';
 import { many } from '../../src/base/telemetry/define-metric.js';
-import type { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
-import { freePorts } from '../../src/local/ports.js';
-import { type Services, startServices } from '../../src/local/services.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { strangerAt } from '../support/amqp.js';
 import { growing, type Sample } from './growth.js';
 
@@ -102,7 +102,7 @@ class Soak {
       MUSTER_FEED_LENGTH: '500',
     };
     try {
-      const main = ['-r', './test/support/register.cjs', 'src/cli/main.ts'];
+      const main = ['-r', './test/support/register.cjs', 'src/interfaces/cli/main.ts'];
       this.#start('manager', [...main, 'manager'], manager);
       this.#start('api', [...main, 'api'], api, { MUSTER_API_PORT: String(http) });
       this.#start('agent', ['-r', './test/support/register.cjs', __filename, '--agent'], worker);

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Command } from 'commander';
-import { createProgram } from '../../src/cli/main.js';
+import { createProgram } from '../../src/interfaces/cli/main.js';
 
 const root = path.resolve(__dirname, '../..');
 const program = createProgram();

@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
+import { EVENT_NAMES, errorTable, KEYS, keysFor } from '../../src/app/catalog.js';
 import { settings } from '../../src/base/process/config.js';
 import { hashes } from '../../src/base/redis/fields.js';
-import { EVENT_NAMES, errorTable, KEYS, keysFor } from '../../src/features/catalog.js';
-import { TASK_REASONS } from '../../src/features/tasks/contract.js';
-import { DEFAULT_WEIGHTS, P0_RUN, starvationBound } from '../../src/features/tasks/rules/class-order.js';
+import { TASK_REASONS } from '../../src/core/queue/tasks/contract.js';
+import { DEFAULT_WEIGHTS, P0_RUN, starvationBound } from '../../src/core/queue/tasks/rules/class-order.js';
 import { generated, isPage, table } from '../support/generated.js';
 
 const root = path.resolve(__dirname, '../..');
@@ -40,7 +40,7 @@ it('docs/reference/settings.md lists every setting with its default', () => {
 });
 
 it('docs mention no unknown setting', () => {
-  // The Python package reads three of these, and src/local/install.ts the last.
+  // The Python package reads three of these, and src/interfaces/local/install.ts the last.
   const others = ['MUSTER_API_URL', 'MUSTER_API_KEY', 'MUSTER_PROGRAM', 'MUSTER_INSTALL'];
   const known = new Set([...Object.keys(settings.shape), ...others]);
   const wrong = pages().flatMap((page) =>

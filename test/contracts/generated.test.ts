@@ -3,10 +3,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
-import * as api from '../../src/api/api.js';
+import * as events from '../../src/app/catalog.js';
+import * as contracts from '../../src/app/contracts.js';
 import * as topology from '../../src/base/bus/topology.js';
-import * as events from '../../src/features/catalog.js';
-import * as contracts from '../../src/features/contracts.js';
+import * as api from '../../src/interfaces/api/api.js';
 
 const root = path.resolve(__dirname, '../..');
 const { documents } = require('../../scripts/generate.cjs') as {

@@ -1,5 +1,5 @@
 // docs/operations/guarantees.md shows what the promise suite enforces, and the invariants and rules of the audit.
-import { INVARIANTS, RULES } from '../../src/features/audit/rules/invariants.js';
+import { INVARIANTS, RULES } from '../../src/modules/views/audit/rules/invariants.js';
 import { promisedTable } from '../promises/report.js';
 import { generated, table } from '../support/generated.js';
 

@@ -1,9 +1,9 @@
 // The CLI and the HTTP API are equivalent: every command has a route or a stated exception, and
 // docs/integrations/http.md maps them.
 import type { Command } from 'commander';
-import { ROUTES } from '../../src/api/routes.js';
-import { createProgram } from '../../src/cli/main.js';
-import { FEATURES, operationsOf } from '../../src/operations/catalog.js';
+import { ROUTES } from '../../src/interfaces/api/routes.js';
+import { createProgram } from '../../src/interfaces/cli/main.js';
+import { FEATURES, operationsOf } from '../../src/interfaces/operations/catalog.js';
 import { generated, table } from '../support/generated.js';
 
 const OPERATIONS = FEATURES.flatMap(operationsOf);

@@ -17,11 +17,12 @@ const IMPORTS = [
 ];
 
 const FILES = {
-  ...Object.fromEntries(IMPORTS.map((text, i) => [`src/base/import-${i}.ts`, text])),
-  'src/unknown/a.ts': "import '../local/a.js';\nimport '../features/tasks/memory/a.js';",
-  'src/features/unknown/a.ts': 'export default new Error(process.env.A + Date.now());',
-  'src/features/locks/rules.ts': "import 'node:fs';\nimport '../votes/a.js';\nawait a;",
-  'src/features/locks/a.lua': "redis.call('SCAN', 0)",
+  ...Object.fromEntries(IMPORTS.map((text, i) => [`src/interfaces/api/import-${i}.ts`, text])),
+  'src/unknown/a.ts': "import '../interfaces/local/a.js';\nimport '../core/queue/tasks/memory/a.js';",
+  'src/modules/unknown/a.ts': 'export default new Error(process.env.A + Date.now());',
+  'src/core/queue/locks/rules.ts':
+    "import 'node:fs';\nimport '../tasks/a.js';\nimport type { A } from '../../../app/instance.js';\nawait a;",
+  'src/core/queue/locks/a.lua': "redis.call('SCAN', 0)",
   'test/a.test.ts': "it('exists', f);",
   'README.md': '[a](gone.md) [b](CHANGELOG.md#gone) `src/gone.ts`\n- `test/a.test.ts` "is gone"',
   'CHANGELOG.md': '',
@@ -48,11 +49,11 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 it.each([
-  ['later folder', IMPORTS.map((_, i) => `base/import-${i}.ts -> cli/a.ts`)],
-  ['import must resolve', ['unknown/a.ts -> local/a.ts']],
-  ['position in FOLDERS', ['unknown is not listed']],
-  ['position in FEATURES', ['unknown is not listed']],
-  ['later feature', ['features/locks/rules.ts -> features/votes/a.ts']],
+  ['later layer', IMPORTS.map((_, i) => `api/import-${i}.ts -> interfaces/cli/a.ts`)],
+  ['import must resolve', ['unknown/a.ts -> interfaces/local/a.ts']],
+  ['position in LAYERS', [' unknown is not listed', 'modules/unknown is not listed']],
+  ['core may import only', ['core/queue/locks/rules.ts -> app/instance.ts']],
+  ['later layer', ['core/queue/locks/rules.ts -> core/queue/tasks/a.ts']],
   ['memory task store', ['unknown/a.ts']],
   ['local servers', ['unknown/a.ts']],
   ['must be pure', ['node:fs', 'await']],

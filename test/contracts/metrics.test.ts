@@ -1,8 +1,8 @@
 // The metrics follow the naming rules of `promtool check metrics`, and docs/reference/metrics.md matches them.
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { loadMetrics } from '../../src/app/catalog.js';
 import type { LabelValues, MetricSpec } from '../../src/base/telemetry/define-metric.js';
-import { loadMetrics } from '../../src/features/catalog.js';
 import { generated, table } from '../support/generated.js';
 
 const { metrics } = loadMetrics();

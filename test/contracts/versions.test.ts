@@ -4,7 +4,7 @@
 import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import fc from 'fast-check';
-import { CONTRACTS, schemaOf } from '../../src/features/contracts.js';
+import { CONTRACTS, schemaOf } from '../../src/app/contracts.js';
 import { type Schema, schemaChanges, withoutSlashes } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
 import { RELEASES, readFixture } from '../upgrade/releases.js';

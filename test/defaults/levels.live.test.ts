@@ -1,6 +1,6 @@
 // Levels of defaults on Redis and PostgreSQL.
 import { capability } from '../../src/index.js';
-import { json, muster } from '../cli/terminal.js';
+import { json, muster } from '../interfaces/cli/terminal.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { emptyCheckpoint } from '@langchain/langgraph-checkpoint';
 import fc from 'fast-check';
-import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { DeadLetters } from '../../src/core/queue/dead-letters/dead-letters.js';
 import {
   agent,
   type Client,
@@ -13,7 +13,7 @@ import {
   NonRetryableError,
   workflow,
 } from '../../src/index.js';
-import { MusterSaver } from '../../src/langgraph/index.js';
+import { MusterSaver } from '../../src/integrations/langgraph/index.js';
 
 export async function observedLevel(client: Client): Promise<DefaultsLevel> {
   const thread = { configurable: { thread_id: randomUUID() } };

@@ -1,7 +1,7 @@
 // Levels of defaults in memory: how an agent selects one, what it changes, and which work keeps it.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import fc from 'fast-check';
-import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
+import { DeadLetters } from '../../src/core/queue/dead-letters/dead-letters.js';
 import {
   agent,
   capability,
@@ -11,8 +11,8 @@ import {
   type Offer,
   workflow,
 } from '../../src/index.js';
-import { MusterSaver } from '../../src/langgraph/index.js';
-import { checkWorkflows, ManualWorld } from '../../src/testing/index.js';
+import { MusterSaver } from '../../src/integrations/langgraph/index.js';
+import { checkWorkflows, ManualWorld } from '../../src/interfaces/testing/index.js';
 import { keepsItsLevel, observedLevel } from './levels.suite.js';
 
 let world: ManualWorld;

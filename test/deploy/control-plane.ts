@@ -7,7 +7,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from '../../src/local/ports.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
 import { eventually } from '../support/eventually.js';
 
 /** Those of the operators. They have no schemas here: custom-resources.ts checks their fields. */

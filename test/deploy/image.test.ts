@@ -126,7 +126,9 @@ it('includes every package that the program loads as a production dependency', (
   const dependencies = { ...found.dependencies, ...found.optionalDependencies };
   const loaded = (readdirSync(join(ROOT, 'src'), { recursive: true }) as string[])
     // The dashboard bundles its packages, and programs with graphs provide their own.
-    .filter((file) => file.endsWith('.ts') && !/^(dashboard|langgraph)\//.test(file))
+    .filter(
+      (file) => file.endsWith('.ts') && !/^(interfaces\/dashboard|integrations\/langgraph(?!\/graphs))\//.test(file),
+    )
     .flatMap((file) => {
       const code = read(join('src', file)).replace(/(^|\s)\/\/.*$/gm, '');
       const words = /(?:^import (?!type)[^;]*?from|^import|\bimport\(|\brequire\()\s*'([^'.][^']*)'/gm;

@@ -2,11 +2,11 @@
 
 import { parse } from 'yaml';
 import { settings } from '../../src/base/process/config.js';
-import { variableOf } from '../../src/cli/commands/access/secrets-file.js';
-import { createProgram } from '../../src/cli/main.js';
-import { poolUser, senderProblem } from '../../src/features/access/identity.js';
-import { readRoster } from '../../src/features/server-users/roster.js';
-import { deployableAgents } from '../../src/reference/agents.js';
+import { poolUser, senderProblem } from '../../src/core/queue/access/identity.js';
+import { variableOf } from '../../src/interfaces/cli/commands/access/secrets-file.js';
+import { createProgram } from '../../src/interfaces/cli/main.js';
+import { readRoster } from '../../src/modules/tenancy/server-users/roster.js';
+import { deployableAgents } from '../../src/samples/reference/agents.js';
 
 /** Variables that the OpenTelemetry SDK reads itself. */
 const OTHERS = [

@@ -1,8 +1,8 @@
 // Builds deploy/k8s as a cluster would receive it, and checks our rules beyond the schemas.
 import { parseAllDocuments } from 'yaml';
+import { loadMetrics } from '../../src/app/catalog.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
-import { loadMetrics } from '../../src/features/catalog.js';
-import { referenceAgents } from '../../src/reference/agents.js';
+import { referenceAgents } from '../../src/samples/reference/agents.js';
 import { isPinned, wrongCommand, wrongLogin, wrongSettings } from './known.js';
 import { rules } from './monitoring.js';
 import { SECRETS_FROM_OUTSIDE, wrongPolicies } from './policies.js';

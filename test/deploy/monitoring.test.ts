@@ -2,10 +2,10 @@
 // the code, and every alert has a runbook. Each check is also run on a mistake that it must detect.
 
 import { parse } from 'yaml';
+import { createMetrics } from '../../src/app/telemetry/metrics.js';
 import { settings } from '../../src/base/process/config.js';
 import { systemClock } from '../../src/base/time/clock.js';
-import { createProgram } from '../../src/cli/main.js';
-import { createMetrics } from '../../src/telemetry/metrics.js';
+import { createProgram } from '../../src/interfaces/cli/main.js';
 import { queries, type Rule, ruleFiles, rules } from './monitoring.js';
 import { filledIn, metricsIn } from './promql.js';
 import { filesBelow, inFolder, itWith, read, run } from './tools.js';

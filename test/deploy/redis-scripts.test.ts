@@ -15,8 +15,8 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
-import { findServices } from '../../src/local/find-servers.js';
-import { freePorts } from '../../src/local/ports.js';
+import { findServices } from '../../src/interfaces/local/find-servers.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
 import { eventually } from '../support/eventually.js';
 import { filesBelow, read } from './tools.js';
 

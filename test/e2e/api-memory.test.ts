@@ -14,7 +14,7 @@ const PROGRAM = `(async () => {
   const row = z.object(Object.fromEntries(Array.from({ length: 40 }, (_, n) => ['column' + n, z.string()])));
   await agent('ann', capability('import', { expose: ['a2a'], input: z.array(row) }).handle(() => null)).start(client);
   const authenticator = { authenticate: async () => ({ kind: 'key', id: 'a', roles: ['operator'] }) };
-  const api = await require('./dist/api/api.js').startApi(client, { host: '127.0.0.1', port: 0, authenticator });
+  const api = await require('./dist/interfaces/api/api.js').startApi(client, { host: '127.0.0.1', port: 0, authenticator });
   process.on('disconnect', () => process.exit());
   process.send(api.url);
 })()`;

@@ -5,8 +5,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { connect } from '../../src/index.js';
-import { git } from '../../src/repositories/repository.js';
-import { aRepository, never } from '../reference/support.js';
+import { git } from '../../src/integrations/repositories/repository.js';
+import { aRepository, never } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { aFolder, printed, root, settingsOf } from '../support/muster-program.js';
 

@@ -43,7 +43,7 @@ it('logs one error in production, and still runs the task', async () => {
 
 it('refuses the fallback in every function that connects', async () => {
   const { code, out, err } = await program(
-    `const { serveApi } = require(${JSON.stringify(path.join(root, 'dist/api/serve.js'))});
+    `const { serveApi } = require(${JSON.stringify(path.join(root, 'dist/interfaces/api/serve.js'))});
      for (const start of [connect, serve, serveApi, () => greeter.start()])
        await start().catch((error) => console.log(error.code, error.message));`,
     REQUIRED,
@@ -62,7 +62,7 @@ it('refuses the fallback in `muster agent run`', async () => {
 
 it('allows memory that the program asks for, without a message', async () => {
   const ended = await program(
-    `const { ManualWorld } = require(${JSON.stringify(path.join(root, 'dist/testing/index.js'))});
+    `const { ManualWorld } = require(${JSON.stringify(path.join(root, 'dist/interfaces/testing/index.js'))});
      await (await connect({ memory: true })).close();
      await (await ManualWorld.open()).close();
      console.log('done');`,

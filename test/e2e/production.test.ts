@@ -2,7 +2,7 @@
 // change is deployed while a workflow of the old code waits. The test's servers and ports replace those of the pages.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../src/local/ports.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
 import { root } from '../support/muster-program.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { createProject, Reader, read, type Terminal } from '../support/reader.js';

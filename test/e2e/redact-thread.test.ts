@@ -4,7 +4,7 @@ import '../support/muster-program.js';
 
 it('redacts a large response while the process serves other requests', async () => {
   const { redactFor } =
-    require('../../dist/api/redact-response.js') as typeof import('../../src/api/redact-response.js');
+    require('../../dist/interfaces/api/redact-response.js') as typeof import('../../src/interfaces/api/redact-response.js');
   const rows = (password: string) => Array.from({ length: 100_000 }, (_, id) => ({ id, name: 'Zoë', password }));
   const route = { tag: 'tasks', responses: {} } as never;
   const redacting = redactFor({ id: 'k', kind: 'key', roles: ['viewer'] }, route, {

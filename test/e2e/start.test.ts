@@ -3,10 +3,10 @@ import { existsSync, readdirSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
 import { settingsPath } from '../../src/base/process/settings-file.js';
-import { referenceAgents } from '../../src/reference/agents.js';
-import { descendants, ended } from '../local/processes.js';
+import { referenceAgents } from '../../src/samples/reference/agents.js';
+import { descendants, ended } from '../interfaces/local/processes.js';
 import { Foreign } from '../protocol/foreign.js';
-import { aRepositoryWithPackages, contentsOf } from '../reference/support.js';
+import { aRepositoryWithPackages, contentsOf } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { aFolder, anAgent, GONE, type Program, printed, root, run, settingsOf } from '../support/muster-program.js';
 

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { settingsPath } from '../../src/base/process/settings-file.js';
-import { isRunning } from '../../src/local/leftover-processes.js';
-import { freePorts } from '../../src/local/ports.js';
-import { descendants, ended } from '../local/processes.js';
-import { aRepository } from '../reference/support.js';
+import { isRunning } from '../../src/interfaces/local/leftover-processes.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
+import { descendants, ended } from '../interfaces/local/processes.js';
+import { aRepository } from '../samples/reference/support.js';
 import { aFolder, anAgent, muster, printed, root, run, settingsOf } from '../support/muster-program.js';
 import { world } from '../support/world.js';
 

@@ -1,7 +1,8 @@
 // Assignment messages are not persisted. Whatever happens to one, its tasks run once.
-import { capability } from '../../src/agent/capability.js';
+
+import { keysFor } from '../../src/app/catalog.js';
 import { instanceQueue } from '../../src/base/bus/topology.js';
-import { keysFor } from '../../src/features/catalog.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 

@@ -7,14 +7,14 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import { workflow } from '../../src/agent/workflow/workflow.js';
-import { connect } from '../../src/client/connect.js';
-import { serve } from '../../src/client/serve.js';
-import { audit } from '../../src/features/audit/run.js';
-import { freePorts } from '../../src/local/ports.js';
-import { startServices } from '../../src/local/services.js';
+import { agent } from '../../src/app/agent/define.js';
+import { connect } from '../../src/app/client/connect.js';
+import { serve } from '../../src/app/client/serve.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
+import { startServices } from '../../src/interfaces/local/services.js';
+import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { countingWork, submitLoad } from '../support/load.js';
 import { describeWithPostgres, startPostgres } from '../support/postgres.js';
@@ -34,7 +34,7 @@ const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 const FUNCTIONS = `
   in_redis() { if [ "$1" = redis-cli ]; then shift; redis-cli -p "$REDIS_PORT" "$@"; else "$@"; fi; }
   in_postgres() { "$@"; }
-  muster() { "$NODE" -r "$ROOT/test/support/register.cjs" "$ROOT/src/cli/main.ts" "$@"; }
+  muster() { "$NODE" -r "$ROOT/test/support/register.cjs" "$ROOT/src/interfaces/cli/main.ts" "$@"; }
   restart_redis() { echo restart_redis >&3; read -r _; }
   start_managers() { echo start_managers >&3; read -r _; }`;
 

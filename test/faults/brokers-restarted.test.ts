@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Services, startServices } from '../../src/local/services.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { eventually } from '../support/eventually.js';
 import { countingWork, expectAllCompletedOnce, figure, submitLoad } from '../support/load.js';
 import { areOnDisk } from '../support/on-disk.js';

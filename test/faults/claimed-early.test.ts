@@ -1,15 +1,15 @@
 // Queued tasks that reach an agent while all its slots are busy. The agent claims most of them in advance. In memory,
 // on a manual clock.
-import { RunningAgent } from '../../src/agent/agent.js';
-import { capability } from '../../src/agent/capability.js';
+import { RunningAgent } from '../../src/app/agent/agent.js';
+import { Client } from '../../src/app/client/client.js';
+import { Instance } from '../../src/app/instance.js';
+import { type Manager, startManager } from '../../src/app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Client } from '../../src/client/client.js';
-import { Instance } from '../../src/features/instance.js';
-import { MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
-import type { TaskStore } from '../../src/features/tasks/store.js';
-import { setPaused } from '../../src/features/tasks/views/queues.js';
-import { type Manager, startManager } from '../../src/manager/manager.js';
+import type { TaskStore } from '../../src/core/queue/tasks/store.js';
+import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'early', MUSTER_ASSIGN: 'off' }, '/');
 

@@ -3,12 +3,12 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { capability } from '../../src/agent/capability.js';
-import { RedisKeyStore } from '../../src/features/access/redis-store.js';
-import { keysFor } from '../../src/features/catalog.js';
-import { durableKeys } from '../../src/features/recovery/configured.js';
-import { startServices } from '../../src/local/services.js';
-import { DRIVERS } from '../features/configuration/kinds.js';
+import { keysFor } from '../../src/app/catalog.js';
+import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { startServices } from '../../src/interfaces/local/services.js';
+import { durableKeys } from '../../src/modules/storage/recovery/configured.js';
+import { DRIVERS } from '../modules/storage/configuration/kinds.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { world } from '../support/world.js';

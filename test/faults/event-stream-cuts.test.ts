@@ -1,6 +1,6 @@
 // An event stream reader is repeatedly disconnected at arbitrary bytes, and its API is killed. It must still receive
 // every stored event exactly once and in order.
-import { Chance } from '../../src/testing/simulation/seeded-random.js';
+import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import { CuttingProxy } from '../support/cutting-proxy.js';
 import { EventReader } from '../support/event-source.js';
 import { eventually } from '../support/eventually.js';

@@ -1,19 +1,19 @@
 // A component that failed to start, or has stopped, leaves nothing behind on shared connections.
 import { type AddressInfo, createServer } from 'node:net';
-import { RunningAgent } from '../../src/agent/agent.js';
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
+import { RunningAgent } from '../../src/app/agent/agent.js';
+import { agent } from '../../src/app/agent/define.js';
+import { Client } from '../../src/app/client/client.js';
+import { connect } from '../../src/app/client/connect.js';
+import { Instance } from '../../src/app/instance.js';
+import { startManager } from '../../src/app/manager/manager.js';
+import { type MemoryPorts, MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
 import { lettersQueue, submitQueue, taskQueue } from '../../src/base/bus/topology.js';
 import { BrokerUnavailable, StoreUnavailable } from '../../src/base/errors/errors.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import type { Cancel } from '../../src/base/time/clock.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
-import { Instance } from '../../src/features/instance.js';
-import { type MemoryPorts, MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
-import { reportsOf } from '../../src/features/tasks/bus-only/reports.js';
-import { startManager } from '../../src/manager/manager.js';
+import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 import { serving } from '../support/http.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'starts' }, '/');

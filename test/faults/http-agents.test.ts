@@ -1,6 +1,6 @@
 // HTTP agents while the API servers are killed: every task completes exactly once.
 import { setTimeout as delay } from 'node:timers/promises';
-import { Chance } from '../../src/testing/simulation/seeded-random.js';
+import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
 import { expectAllDoneOnce } from '../support/at-rest.js';
 import { HttpAgent } from '../support/http-agent.js';
 import { figure } from '../support/load.js';

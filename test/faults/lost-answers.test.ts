@@ -1,16 +1,16 @@
 // Store operations that take effect but whose response is lost, as when the connection breaks after a script has run.
 // In memory, on a manual clock, so each test covers 30 seconds in milliseconds.
-import { RunningAgent } from '../../src/agent/agent.js';
-import { capability } from '../../src/agent/capability.js';
+import { RunningAgent } from '../../src/app/agent/agent.js';
+import { Client } from '../../src/app/client/client.js';
+import { Instance } from '../../src/app/instance.js';
+import { type Manager, startManager } from '../../src/app/manager/manager.js';
+import { type MemoryPorts, MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Client } from '../../src/client/client.js';
-import { Instance } from '../../src/features/instance.js';
-import { type MemoryPorts, MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
-import type { AgentStore } from '../../src/features/registry/store.js';
-import type { TaskStore } from '../../src/features/tasks/store.js';
-import { type Manager, startManager } from '../../src/manager/manager.js';
+import type { AgentStore } from '../../src/core/queue/registry/store.js';
+import type { TaskStore } from '../../src/core/queue/tasks/store.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 
 const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'lost' }, '/');
 

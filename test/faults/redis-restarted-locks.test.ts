@@ -2,7 +2,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Services, startServices } from '../../src/local/services.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { eventually } from '../support/eventually.js';
 import { watchRefusal } from '../support/redis-refusal.js';
 import { type World, world } from '../support/world.js';

@@ -3,8 +3,8 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Services, startServices } from '../../src/local/services.js';
-import { environmentOf, json } from '../cli/terminal.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
+import { environmentOf, json } from '../interfaces/cli/terminal.js';
 import { expectAllDoneOnce } from '../support/at-rest.js';
 import { eventually } from '../support/eventually.js';
 import { countingWork } from '../support/load.js';

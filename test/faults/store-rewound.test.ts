@@ -3,10 +3,10 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { capability } from '../../src/agent/capability.js';
-import { audit } from '../../src/features/audit/run.js';
-import { keysFor } from '../../src/features/catalog.js';
-import { type Services, startServices } from '../../src/local/services.js';
+import { keysFor } from '../../src/app/catalog.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
+import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type World, world } from '../support/world.js';
 

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { capability } from '../../src/agent/capability.js';
-import { workflow } from '../../src/agent/workflow/workflow.js';
-import { audit } from '../../src/features/audit/run.js';
-import { freePorts } from '../../src/local/ports.js';
-import { type Services, startServices } from '../../src/local/services.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
+import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { type World, world } from '../support/world.js';

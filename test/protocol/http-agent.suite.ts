@@ -1,10 +1,10 @@
 // The contract for HTTP agents, tested with plain fetch, both in memory and on real servers.
 
-import { HttpClaims } from '../../src/agent/http/claims.js';
+import type { EventName, EventRecord } from '../../src/app/catalog.js';
+import type { Client } from '../../src/app/client/client.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
-import type { Client } from '../../src/client/client.js';
-import type { EventName, EventRecord } from '../../src/features/catalog.js';
-import type { AgentRecord } from '../../src/features/registry/contract.js';
+import type { AgentRecord } from '../../src/core/queue/registry/contract.js';
+import { HttpClaims } from '../../src/interfaces/http-agents/claims.js';
 import { eventually } from '../support/eventually.js';
 import { type Answered, type Caller, serving } from '../support/http.js';
 import { HttpAgent } from '../support/http-agent.js';

@@ -1,6 +1,6 @@
 // A Python handler asks its A2A caller.
 import { connect } from '../../src/index.js';
-import { a2aClient, send, summary } from '../api/a2a/client.js';
+import { a2aClient, send, summary } from '../interfaces/api/a2a/client.js';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
 import { killPythons, startAgent } from './support.js';

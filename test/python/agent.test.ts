@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { listExposed } from '../../src/features/exposure/exposed.js';
+import { listExposed } from '../../src/modules/tenancy/exposure/exposed.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';

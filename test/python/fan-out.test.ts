@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { capability, workflow } from 'muster';
-import { type Services, startServices } from '../../src/local/services.js';
+import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
 import { killPythons, startAgent } from './support.js';

@@ -1,5 +1,5 @@
 // A plain Python handler that needs PostgreSQL while it is down.
-import { archiveAll, archiveWorld } from '../features/archive/work.js';
+import { archiveAll, archiveWorld } from '../modules/storage/archive/work.js';
 import { eventually } from '../support/eventually.js';
 import { serving } from '../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';

@@ -1,8 +1,8 @@
 // Processes of a Python agent that share an id: their records, leases and slots.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ApiOptions } from '../../src/api/api.js';
-import { authenticator } from '../api/role-keys.js';
+import type { ApiOptions } from '../../src/interfaces/api/api.js';
+import { authenticator } from '../interfaces/api/role-keys.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { figure } from '../support/load.js';

@@ -1,9 +1,10 @@
 // A Python agent marks its work as untrusted, passes the mark on, and guards a capability.
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import { workflow } from '../../src/agent/workflow/workflow.js';
-import type { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
+
+import { agent } from '../../src/app/agent/define.js';
+import type { Client } from '../../src/app/client/client.js';
+import { connect } from '../../src/app/client/connect.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { killPythons, startAgent } from './support.js';

@@ -1,6 +1,6 @@
 // Admission under random combinations of its features, on virtual time. MUSTER_TEST_SCENARIOS=500 runs more of them.
-import type { Command } from '../../src/features/tasks/memory/machine.js';
-import type { Tampering } from '../../src/testing/simulation/simulate.js';
+import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
+import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 import { judge, type Rule } from './admission/judge.js';
 import { type Action, drawScenario, type Job, type Scenario } from './admission/scenario.js';

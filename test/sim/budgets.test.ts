@@ -1,14 +1,15 @@
 // 1,000 concurrent tasks reserve before they spend, while agents are killed and calls to the store are lost. Invariants:
 // spent plus reserved never exceeds the limit, and no reservation is left to block the rest of the budget.
-import { capability } from '../../src/agent/capability.js';
-import type { Client } from '../../src/client/client.js';
-import type { OnBudgetSpent } from '../../src/features/budgets/contract.js';
-import type { StoredBudget } from '../../src/features/budgets/store.js';
-import { tenantBudget } from '../../src/features/budgets/tenant.js';
-import { drawFaults } from '../../src/testing/simulation/faults.js';
-import type { Self } from '../../src/testing/simulation/fleet.js';
-import { Chance } from '../../src/testing/simulation/seeded-random.js';
-import { type Operation, simulate } from '../../src/testing/simulation/simulate.js';
+
+import type { Client } from '../../src/app/client/client.js';
+import type { OnBudgetSpent } from '../../src/core/queue/budgets/contract.js';
+import type { StoredBudget } from '../../src/core/queue/budgets/store.js';
+import { tenantBudget } from '../../src/core/queue/budgets/tenant.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { drawFaults } from '../../src/interfaces/testing/simulation/faults.js';
+import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
+import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
+import { type Operation, simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 
 const SEEDS = Number(process.env.MUSTER_SIM_SEEDS ?? 2);
 const AGENTS = ['agent-1', 'agent-2', 'agent-3', 'agent-4'];

@@ -1,7 +1,7 @@
 // The examples in docs/guides/simulation.md and testing.md are tests that run.
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { FAULT_KINDS } from '../../src/testing/simulation/faults.js';
+import { FAULT_KINDS } from '../../src/interfaces/testing/simulation/faults.js';
 
 const read = (file: string): string => readFileSync(path.resolve(__dirname, '../..', file), 'utf8');
 const page = read('docs/guides/simulation.md');

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { sleep } from '../../src/base/time/clock.js';
 import { agent, capability, workflow } from '../../src/index.js';
-import { ManualWorld } from '../../src/testing/index.js';
+import { ManualWorld } from '../../src/interfaces/testing/index.js';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

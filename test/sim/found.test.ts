@@ -1,12 +1,12 @@
 // Regression tests for bugs that simulations found, on a manual clock and without randomness.
 
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
+import { agent } from '../../src/app/agent/define.js';
+import type { Client } from '../../src/app/client/client.js';
 import type { ManualClock } from '../../src/base/time/manual-clock.js';
-import type { Client } from '../../src/client/client.js';
-import type { Self } from '../../src/testing/simulation/fleet.js';
-import { ManualWorld } from '../../src/testing/simulation/manual-world.js';
-import { simulate } from '../../src/testing/simulation/simulate.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
+import { ManualWorld } from '../../src/interfaces/testing/simulation/manual-world.js';
+import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { planOf } from './plan.js';
 
 const quick = capability('quick').handle(() => 'done');

@@ -1,11 +1,11 @@
 // State that must not accumulate, or get lost at high volume.
 import { getEventListeners } from 'node:events';
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
+import { agent } from '../../src/app/agent/define.js';
 import { COPY_HEADER } from '../../src/base/bus/names.js';
 import { capabilityTopology, inboxQueue, taskQueue } from '../../src/base/bus/topology.js';
-import type { ReadyTask } from '../../src/features/tasks/store-types.js';
-import { ManualWorld } from '../../src/testing/index.js';
+import type { ReadyTask } from '../../src/core/queue/tasks/store-types.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { ManualWorld } from '../../src/interfaces/testing/index.js';
 
 let world: ManualWorld;
 beforeEach(async () => {

@@ -1,10 +1,10 @@
 // The agents of our simulations. Each task lists one behaviour per attempt, and the last one applies to all further
 // attempts.
 
-import type { Context } from '../../src/agent/attempt/context.js';
-import { capability, type Offer } from '../../src/agent/capability.js';
 import { NotSupported } from '../../src/base/errors/errors.js';
-import type { Self, SimulatedAgent } from '../../src/testing/simulation/fleet.js';
+import type { Context } from '../../src/core/runtime/agent/attempt/context.js';
+import { capability, type Offer } from '../../src/core/runtime/agent/capability.js';
+import type { Self, SimulatedAgent } from '../../src/interfaces/testing/simulation/fleet.js';
 
 export const BEHAVIOURS = ['return', 'fail', 'give_up', 'crash', 'hang', 'ignore', 'progress', 'ask', 'wait'] as const;
 export type Behaviour = (typeof BEHAVIOURS)[number];

@@ -1,9 +1,9 @@
 // Simulators that do nothing, or omit one thing, pass the checker. The minimum counts in work.ts must catch them.
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
 import { capability } from '../../src/index.js';
-import { FAULT_KINDS, type FaultKind } from '../../src/testing/simulation/faults.js';
-import { digestOf } from '../../src/testing/simulation/history.js';
-import { type SimulationReport, simulate, type Tampering } from '../../src/testing/simulation/simulate.js';
+import { FAULT_KINDS, type FaultKind } from '../../src/interfaces/testing/simulation/faults.js';
+import { digestOf } from '../../src/interfaces/testing/simulation/history.js';
+import { type SimulationReport, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { CAPABILITIES } from './handlers.js';
 import { OPERATION_KINDS } from './operations.js';
 import { type DrawnPlan, planOf } from './plan.js';

@@ -1,13 +1,13 @@
 // Limits under faults, on virtual time. While agents, managers and the store fail and return, a limit is never exceeded
 // and never leaks a slot.
-import type { Client } from '../../src/client/client.js';
-import type { Command } from '../../src/features/tasks/memory/machine.js';
+import type { Client } from '../../src/app/client/client.js';
+import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
 import { capability } from '../../src/index.js';
-import { violationsOf } from '../../src/testing/simulation/check.js';
-import type { Fault } from '../../src/testing/simulation/faults.js';
-import type { Self } from '../../src/testing/simulation/fleet.js';
-import type { Entry, History } from '../../src/testing/simulation/history.js';
-import { type SimulationPlan, simulate, type Tampering } from '../../src/testing/simulation/simulate.js';
+import { violationsOf } from '../../src/interfaces/testing/simulation/check.js';
+import type { Fault } from '../../src/interfaces/testing/simulation/faults.js';
+import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
+import type { Entry, History } from '../../src/interfaces/testing/simulation/history.js';
+import { type SimulationPlan, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 
 const MOST = 3;

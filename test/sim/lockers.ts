@@ -1,9 +1,9 @@
 // Agents whose tasks all write to one resource under one lock. Some acquire it in their handler, and others declare it
 // at submission.
-import { capability } from '../../src/agent/capability.js';
-import type { Self, SimulatedAgent } from '../../src/testing/simulation/fleet.js';
-import { Chance } from '../../src/testing/simulation/seeded-random.js';
-import type { Operation, SimulationPlan } from '../../src/testing/simulation/simulate.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { Self, SimulatedAgent } from '../../src/interfaces/testing/simulation/fleet.js';
+import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
+import type { Operation, SimulationPlan } from '../../src/interfaces/testing/simulation/simulate.js';
 import { CAPABILITIES } from './handlers.js';
 import { CLIENTS, planOf } from './plan.js';
 

@@ -1,6 +1,6 @@
 // Locks under all simulator faults: two holders never overlap, except for a paused holder, whose token is then
 // rejected.
-import { simulate } from '../../src/testing/simulation/simulate.js';
+import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 import { lockPlan, type Seen } from './lockers.js';
 

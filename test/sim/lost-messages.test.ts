@@ -1,12 +1,13 @@
 // Messages that the broker lost after confirming them, and retries whose message was never published. On a manual
 // clock.
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
+
+import { agent } from '../../src/app/agent/define.js';
 import type { Delivery } from '../../src/base/bus/port.js';
 import { exchangeName, taskQueue } from '../../src/base/bus/topology.js';
-import { agentCard } from '../../src/features/registry/contract.js';
-import { reportsOf } from '../../src/features/tasks/bus-only/reports.js';
-import { ManualWorld } from '../../src/testing/simulation/manual-world.js';
+import { agentCard } from '../../src/core/queue/registry/contract.js';
+import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { ManualWorld } from '../../src/interfaces/testing/simulation/manual-world.js';
 
 let world: ManualWorld;
 let runs: number;

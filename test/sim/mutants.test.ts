@@ -1,5 +1,5 @@
 // Tests of the checker: it must catch every injected bug within a bounded number of seeds.
-import { simulate } from '../../src/testing/simulation/simulate.js';
+import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { MUTANTS } from './mutants.js';
 import { planOf } from './plan.js';
 

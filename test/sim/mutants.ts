@@ -1,18 +1,18 @@
 // Mutants: the product with one injected bug each, through its ports or store commands. The checker must catch all of
 // them, which shows that it can fail. They exist only here; no product flag enables one.
 
+import type { Ports } from '../../src/app/instance.js';
 import type { Bus, Delivery } from '../../src/base/bus/port.js';
 import type { Clock } from '../../src/base/time/clock.js';
-import { hasWaiting } from '../../src/features/admission/memory/capacity.js';
-import type { BreakerStore } from '../../src/features/breakers/store.js';
-import type { Ports } from '../../src/features/instance.js';
-import { ASSIGNED } from '../../src/features/tasks/dispatch/assigned/message.js';
-import type { Command } from '../../src/features/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/features/tasks/memory/model.js';
-import type { TaskStore } from '../../src/features/tasks/store.js';
-import type { SettleAnswer } from '../../src/features/tasks/store-types.js';
-import type { CarryOut } from '../../src/testing/simulation/recorded-store.js';
-import type { Tampering } from '../../src/testing/simulation/simulate.js';
+import { hasWaiting } from '../../src/core/queue/admission/memory/capacity.js';
+import type { BreakerStore } from '../../src/core/queue/breakers/store.js';
+import { ASSIGNED } from '../../src/core/queue/tasks/dispatch/assigned/message.js';
+import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
+import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
+import type { TaskStore } from '../../src/core/queue/tasks/store.js';
+import type { SettleAnswer } from '../../src/core/queue/tasks/store-types.js';
+import type { CarryOut } from '../../src/interfaces/testing/simulation/recorded-store.js';
+import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import type { PlanChoice } from './plan.js';
 
 export interface Mutant {

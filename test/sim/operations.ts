@@ -1,10 +1,10 @@
 // The workload of our simulations: client operations generated from the seed. To add a kind of operation, add an entry
 // to `kinds`.
-import type { Client } from '../../src/client/client.js';
-import type { SubmitOptions } from '../../src/features/tasks/client.js';
-import type { RunSpec } from '../../src/features/tasks/contract.js';
-import type { Chance } from '../../src/testing/simulation/seeded-random.js';
-import type { Operation } from '../../src/testing/simulation/simulate.js';
+import type { Client } from '../../src/app/client/client.js';
+import type { SubmitOptions } from '../../src/core/queue/tasks/client.js';
+import type { RunSpec } from '../../src/core/queue/tasks/contract.js';
+import type { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
+import type { Operation } from '../../src/interfaces/testing/simulation/simulate.js';
 import { type Behaviour, CAPABILITIES, type Script } from './handlers.js';
 
 /** Virtual time begins here. */

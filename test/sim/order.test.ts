@@ -1,11 +1,11 @@
 // Order keys and debounce under faults, on virtual time. While agents, managers, the broker and the store fail and
 // return, no task starts before the earlier tasks of its key have ended.
-import type { Client } from '../../src/client/client.js';
+import type { Client } from '../../src/app/client/client.js';
 import { capability } from '../../src/index.js';
-import type { Fault } from '../../src/testing/simulation/faults.js';
-import type { Self } from '../../src/testing/simulation/fleet.js';
-import type { History } from '../../src/testing/simulation/history.js';
-import { type SimulationPlan, simulate, type Tampering } from '../../src/testing/simulation/simulate.js';
+import type { Fault } from '../../src/interfaces/testing/simulation/faults.js';
+import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
+import type { History } from '../../src/interfaces/testing/simulation/history.js';
+import { type SimulationPlan, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 
 const KEYS = 4;

@@ -1,9 +1,9 @@
 // Generates the fleet, workload and faults of a simulation in advance from a seed.
 
-import { drawFaults, FAULT_KINDS, type Fault, type FaultKind } from '../../src/testing/simulation/faults.js';
-import { Chance } from '../../src/testing/simulation/seeded-random.js';
-import type { SimulationPlan } from '../../src/testing/simulation/simulate.js';
-import { NO_LATENCY } from '../../src/testing/simulation/wire.js';
+import { drawFaults, FAULT_KINDS, type Fault, type FaultKind } from '../../src/interfaces/testing/simulation/faults.js';
+import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
+import type { SimulationPlan } from '../../src/interfaces/testing/simulation/simulate.js';
+import { NO_LATENCY } from '../../src/interfaces/testing/simulation/wire.js';
 import { AGENTS } from './handlers.js';
 import { type DrawnOperation, drawOperations } from './operations.js';
 

@@ -1,10 +1,10 @@
 // `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--packs] [--seed S] [--story]`: runs any
 // number of simulations outside the tests.
 import { parseArgs } from 'node:util';
-import { tell } from '../../src/testing/simulation/failure-text.js';
-import { digestOf } from '../../src/testing/simulation/history.js';
-import { shrink } from '../../src/testing/simulation/shrink.js';
-import { type SimulationPlan, simulate } from '../../src/testing/simulation/simulate.js';
+import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
+import { digestOf } from '../../src/interfaces/testing/simulation/history.js';
+import { shrink } from '../../src/interfaces/testing/simulation/shrink.js';
+import { type SimulationPlan, simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { lockPlan, type Seen } from './lockers.js';
 import { planOf } from './plan.js';
 import { type Travels, tripPlan } from './travellers.js';

@@ -1,6 +1,6 @@
 // Scheduled and delayed tasks, on a manual clock.
 import { agent, capability } from '../../src/index.js';
-import { ManualWorld } from '../../src/testing/index.js';
+import { ManualWorld } from '../../src/interfaces/testing/index.js';
 
 it('a schedule that is re-added at every start still fires, changed or not', async () => {
   const world = await ManualWorld.open();

@@ -1,13 +1,13 @@
 // Agents with short tasks prefetch beyond their slots. Many tasks are submitted together, a few are long, and the usual
 // faults occur.
-import { tell } from '../../src/testing/simulation/failure-text.js';
-import type { History } from '../../src/testing/simulation/history.js';
+import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
+import type { History } from '../../src/interfaces/testing/simulation/history.js';
 import {
   type Operation,
   type SimulationPlan,
   simulate,
   type Tampering,
-} from '../../src/testing/simulation/simulate.js';
+} from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 import { planOf } from './plan.js';
 

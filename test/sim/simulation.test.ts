@@ -1,9 +1,13 @@
 // The whole product on virtual time, under seeded faults: no accepted task is ever lost.
 
-import { tell } from '../../src/testing/simulation/failure-text.js';
-import { digestOf } from '../../src/testing/simulation/history.js';
-import { shrink } from '../../src/testing/simulation/shrink.js';
-import { type SimulationPlan, type SimulationReport, simulate } from '../../src/testing/simulation/simulate.js';
+import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
+import { digestOf } from '../../src/interfaces/testing/simulation/history.js';
+import { shrink } from '../../src/interfaces/testing/simulation/shrink.js';
+import {
+  type SimulationPlan,
+  type SimulationReport,
+  simulate,
+} from '../../src/interfaces/testing/simulation/simulate.js';
 import { testSeeds } from '../support/seeds.js';
 import { type PlanChoice, planOf } from './plan.js';
 import { FLOORS, type Floors, REWIND_FLOORS, REWIND_SEEDS, SEEDS, Work } from './work.js';

@@ -1,10 +1,11 @@
 // Handlers for stores.test.ts. Each uses a feature and reads back what it stored. A failed call may fail the attempt,
 // but the task must end with the same result.
-import { beginReplay } from '../../src/features/dead-letters/replays/begin.js';
-import type { Stores } from '../../src/features/stores.js';
+
+import type { Stores } from '../../src/app/stores.js';
+import { beginReplay } from '../../src/core/queue/dead-letters/replays/begin.js';
 import type { Context } from '../../src/index.js';
-import type { Self } from '../../src/testing/index.js';
-import { addAnswered, named } from '../features/conversations/stored.js';
+import type { Self } from '../../src/interfaces/testing/index.js';
+import { addAnswered, named } from '../integrations/chat/conversations/stored.js';
 
 export interface Scenario {
   readonly title: string;

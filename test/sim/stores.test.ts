@@ -1,10 +1,11 @@
 // Faults in the stores that the random workloads do not write to. Each scenario runs once without faults, and then once
 // for each of its store calls, with the connection cut before or after the store executes that call.
+
+import { MemoryWorld, memoryStores } from '../../src/app/memory-stores.js';
+import type { Stores } from '../../src/app/stores.js';
 import { StoreUnavailable } from '../../src/base/errors/errors.js';
-import { MemoryWorld, memoryStores } from '../../src/features/memory-stores.js';
-import type { Stores } from '../../src/features/stores.js';
 import { type Client, capability } from '../../src/index.js';
-import { type Self, simulate, type Tampering } from '../../src/testing/index.js';
+import { type Self, simulate, type Tampering } from '../../src/interfaces/testing/index.js';
 import { SCENARIOS, type Scenario } from './store-scenarios.js';
 
 type Methods = Record<string, (...args: unknown[]) => Promise<unknown> | AsyncIterable<unknown>>;

@@ -1,10 +1,11 @@
 // What counts as a success of a capability.
-import { SIGNAL_READERS } from '../../src/features/autonomy/rules.js';
-import type { EventRecord } from '../../src/features/catalog.js';
-import { counts } from '../../src/features/tasks/metrics.js';
-import { ThroughputCounter } from '../../src/features/throughput/counter.js';
+
+import type { EventRecord } from '../../src/app/catalog.js';
+import { counts } from '../../src/core/queue/tasks/metrics.js';
 import { agent, capability, workflow } from '../../src/index.js';
-import { ManualWorld } from '../../src/testing/index.js';
+import { ManualWorld } from '../../src/interfaces/testing/index.js';
+import { SIGNAL_READERS } from '../../src/modules/automation/autonomy/rules.js';
+import { ThroughputCounter } from '../../src/modules/views/throughput/counter.js';
 
 const order = workflow(capability('order', { breaker: { volume: 3, percent: 90 } }), async (_, flow) => {
   await flow.step('reserve', () => 1, { undo: () => undefined });

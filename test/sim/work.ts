@@ -1,8 +1,8 @@
 // Counts what simulations did, by kind. An idle simulation violates no guarantee, so without minimum counts a simulator
 // that does nothing would pass.
-import { FAULT_KINDS } from '../../src/testing/simulation/faults.js';
-import type { Entry } from '../../src/testing/simulation/history.js';
-import type { SimulationReport } from '../../src/testing/simulation/simulate.js';
+import { FAULT_KINDS } from '../../src/interfaces/testing/simulation/faults.js';
+import type { Entry } from '../../src/interfaces/testing/simulation/history.js';
+import type { SimulationReport } from '../../src/interfaces/testing/simulation/simulate.js';
 import { OPERATION_KINDS } from './operations.js';
 import type { DrawnPlan } from './plan.js';
 

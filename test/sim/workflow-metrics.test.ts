@@ -1,14 +1,15 @@
 // Workflow metrics count each run and each step once, whichever of two managers observes it and however it ended.
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
+
+import { agent } from '../../src/app/agent/define.js';
+import { Client } from '../../src/app/client/client.js';
+import { Instance } from '../../src/app/instance.js';
+import { startManager } from '../../src/app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
+import { metricsOf } from '../../src/app/telemetry/metrics-endpoint.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Client } from '../../src/client/client.js';
-import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
-import { Instance } from '../../src/features/instance.js';
-import { MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
-import { startManager } from '../../src/manager/manager.js';
-import { metricsOf } from '../../src/telemetry/metrics-endpoint.js';
+import { DeadLetters } from '../../src/core/queue/dead-letters/dead-letters.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 
 const clock = new ManualClock();
 

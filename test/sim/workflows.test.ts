@@ -1,6 +1,6 @@
 // Workflows under all faults of the simulator: each ends, and no finished step runs again.
 // MUSTER_SIM_SEEDS=500 runs more seeds.
-import { simulate } from '../../src/testing/simulation/simulate.js';
+import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';
 import { caseCount, testSeeds } from '../support/seeds.js';
 import { type Travels, tripPlan } from './travellers.js';
 

@@ -3,7 +3,7 @@
 // files that the restart disturbs still fail.
 import { createReadStream, type Stats, unwatchFile, watchFile } from 'node:fs';
 import { text } from 'node:stream/consumers';
-import type { Services } from '../../src/local/services.js';
+import type { Services } from '../../src/interfaces/local/services.js';
 
 const GAVE_UP = /supervisor: \{local,rabbit_fifo_dlx_sup\}\n.*errorContext: shutdown/;
 /** The overlap with the previous read, since a report may be written in two parts. */

@@ -1,4 +1,4 @@
-// Debian's Chromium, for browser tests of the dashboard. They need dist/dashboard: `npm run build`.
+// Debian's Chromium, for browser tests of the dashboard. They need dist/interfaces/dashboard: `npm run build`.
 import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Page } from 'playwright-core';

@@ -1,15 +1,15 @@
 // A named point at which this process kills or pauses itself: just before a call, or just after it returns. The ports
 // are wrapped, so production code is unaware of it.
 import type { Redis } from 'ioredis';
+import type { Ports } from '../../src/app/instance.js';
 import type { Bus, Delivery } from '../../src/base/bus/port.js';
 import { exchangeName } from '../../src/base/bus/topology.js';
 import { StallTolerantRedis } from '../../src/base/redis/stall-tolerant-redis.js';
-import type { Ports } from '../../src/features/instance.js';
 import { taskScript } from './redis-proxy.js';
 
 export interface CrashPoint {
   /**
-   * 'script NAME' (a script of src/features/tasks/), 'publish KIND' or 'send KIND' (an exchange; 'send' is
+   * 'script NAME' (a script of src/core/queue/tasks/), 'publish KIND' or 'send KIND' (an exchange; 'send' is
    * unconfirmed), or 'ack'.
    */
   readonly at: string;

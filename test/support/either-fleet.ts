@@ -1,10 +1,10 @@
 // One test body for a fleet in memory and a fleet on real servers, each with a manager.
-import type { RunningAgent } from '../../src/agent/agent.js';
-import type { Offer } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import type { Client } from '../../src/client/client.js';
-import { connect } from '../../src/client/connect.js';
-import { reportsOf } from '../../src/features/tasks/bus-only/reports.js';
+import type { RunningAgent } from '../../src/app/agent/agent.js';
+import { agent } from '../../src/app/agent/define.js';
+import type { Client } from '../../src/app/client/client.js';
+import { connect } from '../../src/app/client/connect.js';
+import { reportsOf } from '../../src/core/queue/tasks/bus-only/reports.js';
+import type { Offer } from '../../src/core/runtime/agent/capability.js';
 import { eventually } from './eventually.js';
 import { type World, world } from './world.js';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { capability } from '../../src/agent/capability.js';
-import type { Client } from '../../src/client/client.js';
+import type { Client } from '../../src/app/client/client.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 
 /** Keyed by the heading above each block. */
 export function examplesOf(page: string): readonly { readonly under: string; readonly code: string }[] {

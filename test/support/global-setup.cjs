@@ -35,7 +35,7 @@ module.exports = async function globalSetup() {
 async function startMissingServers() {
   const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
   if (amqp && redis) return;
-  const { startServices } = require('../../src/local/services.ts');
+  const { startServices } = require('../../src/interfaces/local/services.ts');
   const { watchBroker } = require('./broker-watch.ts');
   const directory = mkdtempSync(join(tmpdir(), 'muster-test-'));
   const services = await startServices({

@@ -1,6 +1,6 @@
 // Builds dead letters for tests.
-import type { DeadLetter } from '../../src/features/dead-letters/contract.js';
-import { fingerprintOf } from '../../src/features/dead-letters/letter.js';
+import type { DeadLetter } from '../../src/core/queue/dead-letters/contract.js';
+import { fingerprintOf } from '../../src/core/queue/dead-letters/letter.js';
 
 export function aLetter(id: string, over: Partial<DeadLetter> = {}): DeadLetter {
   const error = { code: 'DISK_FULL', message: 'the disk is full' };

@@ -1,9 +1,9 @@
 // Random commands that keep limits crowded, for the comparison of the scripts with the model. The general generator
 // rarely builds the backlogs in which windows, side lines, the order of classes and lent slots matter.
 import type { PriorityClass } from '../../src/base/priority.js';
-import type { Command } from '../../src/features/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/features/tasks/memory/model.js';
-import type { NewTask, Verdict } from '../../src/features/tasks/store-types.js';
+import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
+import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
+import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
 import type { Chance, Step } from './task-commands.js';
 import { aContext, aTask, CANCEL, COMPLETE, retry } from './task-stage.js';
 

@@ -1,15 +1,15 @@
 // Task stores on the shared Redis, each with its own prefix and a manual clock. close() deletes all keys under the
 // prefix.
 import type { Redis } from 'ioredis';
+import type { Keys } from '../../src/app/catalog.js';
 import { agentOf } from '../../src/base/instances.js';
 import { openRedis } from '../../src/base/redis/client.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import type { Keys } from '../../src/features/catalog.js';
-import { RedisLimitStore } from '../../src/features/limits/redis-store.js';
-import { RedisLockStore } from '../../src/features/locks/redis-store.js';
-import { RedisScheduleStore } from '../../src/features/schedules/redis-store.js';
-import { redisTaskStore } from '../../src/features/tasks/redis/store.js';
-import type { TaskStore } from '../../src/features/tasks/store.js';
+import { RedisLimitStore } from '../../src/core/queue/limits/redis-store.js';
+import { RedisLockStore } from '../../src/core/queue/locks/redis-store.js';
+import { RedisScheduleStore } from '../../src/core/queue/schedules/redis-store.js';
+import { redisTaskStore } from '../../src/core/queue/tasks/redis/store.js';
+import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import { deleteKeys } from './delete-keys.js';
 import { sharedRedisUrl } from './shared-servers.js';
 import { testKeys } from './test-keys.js';

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { settingsPath } from '../../src/base/process/settings-file.js';
-import type { ProcessIdentity } from '../../src/local/leftover-processes.js';
+import type { ProcessIdentity } from '../../src/interfaces/local/leftover-processes.js';
 import { eventually } from './eventually.js';
 
 export const root = resolve(__dirname, '../..');

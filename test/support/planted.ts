@@ -1,10 +1,10 @@
 // Injects drift for each audit rule, in both the model and Redis. Each case needs its own task in a specific state.
 import type { Redis } from 'ioredis';
-import type { RuleName } from '../../src/features/audit/rules/invariants.js';
-import type { Keys } from '../../src/features/catalog.js';
-import { addTask } from '../../src/features/limits/rules.js';
-import type { LimitStore } from '../../src/features/limits/store.js';
-import { removeFrom, type TaskModel } from '../../src/features/tasks/memory/model.js';
+import type { Keys } from '../../src/app/catalog.js';
+import { addTask } from '../../src/core/queue/limits/rules.js';
+import type { LimitStore } from '../../src/core/queue/limits/store.js';
+import { removeFrom, type TaskModel } from '../../src/core/queue/tasks/memory/model.js';
+import type { RuleName } from '../../src/modules/views/audit/rules/invariants.js';
 import { retry, type Stage } from './task-stage.js';
 
 export interface Planted {

@@ -6,11 +6,11 @@ import { connect, createServer as createDoor } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { findBinary } from '../../src/local/find-servers.js';
-import { startGuard } from '../../src/local/guard.js';
-import { freePorts, LOOPBACK } from '../../src/local/ports.js';
-import { createPostgres } from '../../src/local/postgres.js';
-import type { PrivateServer } from '../../src/local/server.js';
+import { findBinary } from '../../src/interfaces/local/find-servers.js';
+import { startGuard } from '../../src/interfaces/local/guard.js';
+import { freePorts, LOOPBACK } from '../../src/interfaces/local/ports.js';
+import { createPostgres } from '../../src/interfaces/local/postgres.js';
+import type { PrivateServer } from '../../src/interfaces/local/server.js';
 import { sharedAddress } from './shared-servers.js';
 
 const log = (): void => undefined;

@@ -1,12 +1,12 @@
 // Each test on the shared servers has a prefix of its own, and so its own keys and queues.
 import { randomBytes } from 'node:crypto';
 import type { Redis } from 'ioredis';
+import { keysFor } from '../../src/app/catalog.js';
 import { ingestQueue } from '../../src/base/bus/names.js';
 import { baseTopology, delayQueues, feedQueue } from '../../src/base/bus/topology.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
 import { slotOf } from '../../src/base/redis/slot.js';
-import { keysFor } from '../../src/features/catalog.js';
-import { topologiesOf } from '../../src/features/tasks/dispatch/agent-queues.js';
+import { topologiesOf } from '../../src/core/queue/tasks/dispatch/agent-queues.js';
 import { sharedRedisUrl } from './shared-servers.js';
 
 /** The last slot of the first node of a cluster in tests. */

@@ -5,11 +5,11 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { findServices } from '../../src/local/find-servers.js';
-import { type Guard, searchPath, startGuard } from '../../src/local/guard.js';
-import { freePorts, LOOPBACK, respondsWith } from '../../src/local/ports.js';
-import { amqpUrl } from '../../src/local/rabbitmq.js';
-import { createServer, type PrivateServer, readLog } from '../../src/local/server.js';
+import { findServices } from '../../src/interfaces/local/find-servers.js';
+import { type Guard, searchPath, startGuard } from '../../src/interfaces/local/guard.js';
+import { freePorts, LOOPBACK, respondsWith } from '../../src/interfaces/local/ports.js';
+import { amqpUrl } from '../../src/interfaces/local/rabbitmq.js';
+import { createServer, type PrivateServer, readLog } from '../../src/interfaces/local/server.js';
 import { eventually } from './eventually.js';
 
 const NODES = 3;

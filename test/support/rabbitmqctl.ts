@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
-import type { Services } from '../../src/local/services.js';
+import type { Services } from '../../src/interfaces/local/services.js';
 
 const HOME = process.env.MUSTER_RABBITMQ_HOME;
 const PLACES = [

@@ -1,6 +1,6 @@
 // A private Redis Cluster: three primaries, and a replica of the one that has nearly all slots.
 import { slotOf } from '../../src/base/redis/slot.js';
-import { LOOPBACK } from '../../src/local/ports.js';
+import { LOOPBACK } from '../../src/interfaces/local/ports.js';
 import { eventually } from './eventually.js';
 import { LAST_SLOT } from './prefixes.js';
 import { RedisServers } from './redis-servers.js';

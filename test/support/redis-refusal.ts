@@ -1,5 +1,5 @@
 // For tests that kill Redis while a client holds locks.
-import type { Client } from '../../src/client/client.js';
+import type { Client } from '../../src/app/client/client.js';
 
 /**
  * `refused` resolves once Redis refuses a connection of this client. Restart Redis only then: a client that is not

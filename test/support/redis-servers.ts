@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { findServices } from '../../src/local/find-servers.js';
-import { type Guard, type Running, startGuard } from '../../src/local/guard.js';
-import { freePorts, LOOPBACK } from '../../src/local/ports.js';
+import { findServices } from '../../src/interfaces/local/find-servers.js';
+import { type Guard, type Running, startGuard } from '../../src/interfaces/local/guard.js';
+import { freePorts, LOOPBACK } from '../../src/interfaces/local/ports.js';
 
 export class RedisServers {
   readonly password = randomBytes(12).toString('hex');

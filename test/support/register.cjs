@@ -9,13 +9,13 @@ const root = resolve(__dirname, '../..');
 const CACHE = join(root, 'node_modules/.cache/muster-sources');
 const entries = {
   muster: 'src/index.ts',
-  'muster/chat': 'src/chat/index.ts',
-  'muster/chat/browser': 'src/chat/browser/index.ts',
-  'muster/coding': 'src/coding/index.ts',
-  'muster/a2a': 'src/a2a/index.ts',
-  'muster/ai': 'src/ai/index.ts',
-  'muster/langgraph': 'src/langgraph/index.ts',
-  'muster/testing': 'src/testing/index.ts',
+  'muster/chat': 'src/integrations/chat/index.ts',
+  'muster/chat/browser': 'src/integrations/chat/browser/index.ts',
+  'muster/coding': 'src/integrations/coding/index.ts',
+  'muster/a2a': 'src/integrations/a2a/index.ts',
+  'muster/ai': 'src/integrations/ai/index.ts',
+  'muster/langgraph': 'src/integrations/langgraph/index.ts',
+  'muster/testing': 'src/interfaces/testing/index.ts',
 };
 const resolveFilename = Module._resolveFilename;
 

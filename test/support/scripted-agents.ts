@@ -3,14 +3,14 @@
  * `Script` offers, and follows docs/integrations/http-workflows.md.
  */
 
-import type { Context } from '../../src/agent/attempt/context.js';
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import { httpAgentsOf } from '../../src/agent/http/agents.js';
-import type { Flow } from '../../src/agent/workflow/flow.js';
-import { workflow } from '../../src/agent/workflow/workflow.js';
-import type { Client } from '../../src/client/client.js';
-import type { Amounts } from '../../src/features/budgets/contract.js';
+import { agent } from '../../src/app/agent/define.js';
+import type { Client } from '../../src/app/client/client.js';
+import type { Amounts } from '../../src/core/queue/budgets/contract.js';
+import type { Context } from '../../src/core/runtime/agent/attempt/context.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import type { Flow } from '../../src/core/runtime/agent/workflow/flow.js';
+import { workflow } from '../../src/core/runtime/agent/workflow/workflow.js';
+import { httpAgentsOf } from '../../src/interfaces/http-agents/agents.js';
 import { serving } from './http.js';
 import { HttpAgent } from './http-agent.js';
 

@@ -1,5 +1,5 @@
 // A private Redis with replicas, and three Sentinels that watch it.
-import { LOOPBACK } from '../../src/local/ports.js';
+import { LOOPBACK } from '../../src/interfaces/local/ports.js';
 import { eventually } from './eventually.js';
 import { RedisServers } from './redis-servers.js';
 

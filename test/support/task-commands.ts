@@ -2,14 +2,14 @@
 // Used to test the model's invariants, and to compare the scripts with the model.
 
 import type { PriorityClass } from '../../src/base/priority.js';
-import { writeUses } from '../../src/features/limits/uses.js';
-import type { FailureRule } from '../../src/features/tasks/contract.js';
-import type { Command } from '../../src/features/tasks/memory/machine.js';
-import type { TaskModel } from '../../src/features/tasks/memory/model.js';
-import type { RunPart } from '../../src/features/tasks/memory/submit-run.js';
-import { MAX_CHECKS } from '../../src/features/tasks/rules/outbox.js';
-import type { StoredState } from '../../src/features/tasks/rules/states.js';
-import type { NewRun, NewTask, Settlement, SubmitContext, TaskDeath } from '../../src/features/tasks/store-types.js';
+import { writeUses } from '../../src/core/queue/limits/uses.js';
+import type { FailureRule } from '../../src/core/queue/tasks/contract.js';
+import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
+import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
+import type { RunPart } from '../../src/core/queue/tasks/memory/submit-run.js';
+import { MAX_CHECKS } from '../../src/core/queue/tasks/rules/outbox.js';
+import type { StoredState } from '../../src/core/queue/tasks/rules/states.js';
+import type { NewRun, NewTask, Settlement, SubmitContext, TaskDeath } from '../../src/core/queue/tasks/store-types.js';
 
 /** A seeded pseudorandom number generator (mulberry32). */
 export class Chance {
@@ -281,7 +281,7 @@ function randomSubmit(chance: Chance, model: TaskModel): Command {
 }
 
 function randomDependencies(chance: Chance, keys: readonly string[]): NewTask['dependencies'] {
-  // Input validation rejects a dependency that is listed twice with different rules (features/tasks/prepare.ts).
+  // Input validation rejects a dependency that is listed twice with different rules (core/queue/tasks/prepare.ts).
   return chance.some([...new Set(keys)], 3).map((key) => ({ key, rule: chance.one(RULES) }));
 }
 

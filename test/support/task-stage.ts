@@ -1,7 +1,7 @@
 // Helpers for task store tests: shorthand for tasks and runs, agents that claim and settle, and recorded notices. A
 // stage is one fresh store per test, in memory or on Redis.
-import type { FailureRule } from '../../src/features/tasks/contract.js';
-import type { TaskStore } from '../../src/features/tasks/store.js';
+import type { FailureRule } from '../../src/core/queue/tasks/contract.js';
+import type { TaskStore } from '../../src/core/queue/tasks/store.js';
 import type {
   Grant,
   NewTask,
@@ -11,7 +11,7 @@ import type {
   SubmitContext,
   SubmitRunAnswer,
   Verdict,
-} from '../../src/features/tasks/store-types.js';
+} from '../../src/core/queue/tasks/store-types.js';
 import { eventually } from './eventually.js';
 
 export interface TaskStoreWorld {

@@ -4,9 +4,12 @@
  */
 
 import { createHash } from 'node:crypto';
-import { capability } from '../../src/agent/capability.js';
-import { agent } from '../../src/agent/define.js';
-import { httpAgentsOf } from '../../src/agent/http/agents.js';
+import { agent } from '../../src/app/agent/define.js';
+import type { EventName, EventRecord } from '../../src/app/catalog.js';
+import { Client } from '../../src/app/client/client.js';
+import { Instance } from '../../src/app/instance.js';
+import { startManager } from '../../src/app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../src/app/memory-stores.js';
 import { CLASSES } from '../../src/base/bus/names.js';
 import type { Delivery, OutgoingMessage } from '../../src/base/bus/port.js';
 import { exchangeName, taskQueue } from '../../src/base/bus/topology.js';
@@ -15,13 +18,10 @@ import { MusterError } from '../../src/base/errors/muster-error.js';
 import { reportedAdvice } from '../../src/base/errors/reported-advice.js';
 import { loadConfig } from '../../src/base/process/config.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { Client } from '../../src/client/client.js';
-import type { EventName, EventRecord } from '../../src/features/catalog.js';
-import { Instance } from '../../src/features/instance.js';
-import { MemoryWorld, portsOf } from '../../src/features/memory-stores.js';
-import type { ReportResponse } from '../../src/features/tasks/bus-only/contract.js';
-import type { TaskStore } from '../../src/features/tasks/store.js';
-import { startManager } from '../../src/manager/manager.js';
+import type { ReportResponse } from '../../src/core/queue/tasks/bus-only/contract.js';
+import type { TaskStore } from '../../src/core/queue/tasks/store.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { httpAgentsOf } from '../../src/interfaces/http-agents/agents.js';
 import { forwarded } from './amqp-agent.js';
 
 export const CAPABILITY = 'work';

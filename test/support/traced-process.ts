@@ -1,11 +1,11 @@
 // One process of a traced fleet, for the export tests. It creates the spans of a client or an agent, exports them and
 // exits. It prints one JSON line with its traceparents and the number of lost spans.
 import { setImmediate as tick } from 'node:timers/promises';
+import { startTracing, type TracingOptions } from '../../src/app/telemetry/tracing-sdk.js';
 import { Throttled } from '../../src/base/errors/errors.js';
 import { addSpanEvent, currentTraceparent, withSpan } from '../../src/base/telemetry/tracing.js';
 import { type Clock, systemRandom } from '../../src/base/time/clock.js';
 import { dispatchSpan, processSpan, requestSpan, serveSpan, submitSpan } from '../../src/core/spans.js';
-import { startTracing, type TracingOptions } from '../../src/telemetry/tracing-sdk.js';
 
 export interface TracedProcess {
   readonly role: 'client' | 'agent' | 'hurried';

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { loadSnapshot, takeSnapshot } from '../features/recovery/snapshots.js';
+import { loadSnapshot, takeSnapshot } from '../modules/storage/recovery/snapshots.js';
 import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { world } from '../support/world.js';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createOpenAI } from '@ai-sdk/openai';
 import { capability, NonRetryableError, planner } from '../../src/index.js';
-import { checkWorkflows } from '../../src/testing/index.js';
+import { checkWorkflows } from '../../src/interfaces/testing/index.js';
 import { eventually } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';
 import { world } from '../support/world.js';

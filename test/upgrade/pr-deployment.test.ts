@@ -2,11 +2,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { referenceAgents } from '../../src/reference/agents.js';
-import { stopDeployments } from '../../src/reference/sites.js';
-import { environmentOf } from '../cli/terminal.js';
-import { scripted } from '../reference/projects.js';
-import { aDirectory, aRepository } from '../reference/support.js';
+import { referenceAgents } from '../../src/samples/reference/agents.js';
+import { stopDeployments } from '../../src/samples/reference/sites.js';
+import { environmentOf } from '../interfaces/cli/terminal.js';
+import { scripted } from '../samples/reference/projects.js';
+import { aDirectory, aRepository } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { world } from '../support/world.js';
 import { checkOut } from './check-out.cjs';

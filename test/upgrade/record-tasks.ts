@@ -2,17 +2,18 @@
 // letters, schedules, limits, breakers, API keys, the journal and the event feed. record.cjs runs this file in a
 // checkout of the release; it prints a TaskRecording. The keys `reviving` and `releasing` are missing: they exist only
 // briefly, for a task with more than 250 dependents.
-import { capability } from '../../src/agent/capability.js';
+
+import { keysFor } from '../../src/app/catalog.js';
 import type { Topology } from '../../src/base/bus/port.js';
 import { systemClock, systemNames } from '../../src/base/time/clock.js';
-import { ApiKeys } from '../../src/features/access/api-keys.js';
-import { RedisKeyStore } from '../../src/features/access/redis-store.js';
-import { openBreaker } from '../../src/features/breakers/manage.js';
-import { keysFor } from '../../src/features/catalog.js';
-import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
-import { setDraining } from '../../src/features/registry/manage.js';
-import { prepareTask } from '../../src/features/tasks/prepare.js';
-import { setPaused } from '../../src/features/tasks/views/queues.js';
+import { ApiKeys } from '../../src/core/queue/access/api-keys.js';
+import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
+import { openBreaker } from '../../src/core/queue/breakers/manage.js';
+import { DeadLetters } from '../../src/core/queue/dead-letters/dead-letters.js';
+import { setDraining } from '../../src/core/queue/registry/manage.js';
+import { prepareTask } from '../../src/core/queue/tasks/prepare.js';
+import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
 import { eventually } from '../support/eventually.js';
 import { HttpAgent } from '../support/http-agent.js';
 import { type Spawned, step, type World } from '../support/world.js';

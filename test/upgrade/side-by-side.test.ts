@@ -1,8 +1,9 @@
 // Two versions run on the same servers in separate processes. A fleet is upgraded and downgraded process by process
 // under load, and every task runs once. It needs the earlier version's commit, and is skipped with a notice in a
 // shallow clone.
-import { audit } from '../../src/features/audit/run.js';
-import type { RunSpec } from '../../src/features/tasks/contract.js';
+
+import type { RunSpec } from '../../src/core/queue/tasks/contract.js';
+import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type Spawned, step, type World, world } from '../support/world.js';
 import { checkOut } from './check-out.cjs';

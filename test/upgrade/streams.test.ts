@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { mergeSome, outputMerger } from '../../src/features/output/merger.js';
+import { mergeSome, outputMerger } from '../../src/core/queue/output/merger.js';
 import { workflow } from '../../src/index.js';
 import { world } from '../support/world.js';
 import { checkOut } from './check-out.cjs';

@@ -1,16 +1,17 @@
 // This version takes over what a killed fleet of each release left in Redis and RabbitMQ (record-tasks.ts), on real
 // servers: every task ends, and all other stored data is intact. The tests of a release build on each other.
-import { capability } from '../../src/agent/capability.js';
+
+import { keysFor } from '../../src/app/catalog.js';
 import { systemClock } from '../../src/base/time/clock.js';
-import { Access } from '../../src/features/access/authenticator.js';
-import { RedisKeyStore } from '../../src/features/access/redis-store.js';
-import { audit } from '../../src/features/audit/run.js';
-import { closeBreaker } from '../../src/features/breakers/manage.js';
-import { keysFor } from '../../src/features/catalog.js';
-import { DeadLetters } from '../../src/features/dead-letters/dead-letters.js';
-import type { TopicEvent } from '../../src/features/events/topics.js';
-import { RedisJournal } from '../../src/features/journal/redis-store.js';
-import { setPaused } from '../../src/features/tasks/views/queues.js';
+import { Access } from '../../src/core/queue/access/authenticator.js';
+import { RedisKeyStore } from '../../src/core/queue/access/redis-store.js';
+import { closeBreaker } from '../../src/core/queue/breakers/manage.js';
+import { DeadLetters } from '../../src/core/queue/dead-letters/dead-letters.js';
+import type { TopicEvent } from '../../src/core/queue/events/topics.js';
+import { RedisJournal } from '../../src/core/queue/journal/redis-store.js';
+import { setPaused } from '../../src/core/queue/tasks/views/queues.js';
+import { capability } from '../../src/core/runtime/agent/capability.js';
+import { audit } from '../../src/modules/views/audit/run.js';
 import { EventReader } from '../support/event-source.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';

@@ -1,5 +1,5 @@
 // Errors that belong to no feature. An error has a code, traits, and a message that gives the cause, effect and next
-// step. Callers branch on the code, never on the message. features/catalog.ts lists all errors.
+// step. Callers branch on the code, never on the message. app/catalog.ts lists all errors.
 
 import { isBrokerFault } from '../net/unreachable.js';
 import { defineError } from './muster-error.js';

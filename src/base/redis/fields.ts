@@ -24,7 +24,7 @@ export const time = number;
 
 type Fields = Readonly<Record<string, Field<unknown>>>;
 
-/** By the name that scripts use. Complete once features/catalog.ts is loaded. */
+/** By the name that scripts use. Complete once app/catalog.ts is loaded. */
 export const hashes = new Map<string, Fields>();
 
 export function defineHash<F extends Fields>(name: string, fields: F): F {

@@ -1,4 +1,4 @@
-// Declares Redis keys and channels. Each feature has a keys.ts, and features/catalog.ts combines them. Names follow the
+// Declares Redis keys and channels. Each feature has a keys.ts, and app/catalog.ts combines them. Names follow the
 // name grammar, so user input cannot forge a key.
 
 /** A name under MUSTER_PREFIX. A function if there is one key per run, agent, limit and so on. */

@@ -1,4 +1,4 @@
-// Declares events, which are named in the past tense. Each feature has an events.ts, and features/catalog.ts combines
+// Declares events, which are named in the past tense. Each feature has an events.ts, and app/catalog.ts combines
 // them. Logs, metrics, the live feed and AsyncAPI are all derived from these declarations.
 import type { Meter } from './define-metric.js';
 

@@ -1,4 +1,4 @@
-// Declares metrics. Each feature has a metrics.ts, features/catalog.ts combines them, and telemetry/metrics.ts records
+// Declares metrics. Each feature has a metrics.ts, app/catalog.ts combines them, and telemetry/metrics.ts records
 // them. Label values come from a closed set or are capped, with the excess reported as 'other'. Never use a task id as
 // a label.
 

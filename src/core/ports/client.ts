@@ -1,6 +1,6 @@
 // The SDK client, as the runtime sees it. A handler receives the whole client, so its type is the one thing that the
 // runtime imports from outside the core.
-import type { Client } from '../../client/client.js';
+import type { Client } from '../../app/client/client.js';
 import type { CoreInstance } from '../instance.js';
 
 export type { Client };

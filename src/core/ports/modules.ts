@@ -1,6 +1,6 @@
 // What the core asks of the modules and integrations, which it may not import.
 import type { Cancel } from '../../base/time/clock.js';
-import type { TaskMessage } from '../../features/tasks/contract.js';
+import type { TaskMessage } from '../queue/tasks/contract.js';
 import type { Vote } from './votes/contract.js';
 
 export interface Modules {

@@ -3,7 +3,7 @@
 import { loadConfig } from '../../../src/base/process/config.js';
 import { parseRedisUrl, redactUrl } from '../../../src/base/redis/address.js';
 import { openRedis } from '../../../src/base/redis/client.js';
-import { checkStore } from '../../../src/cli/runtime/connections.js';
+import { checkStore } from '../../../src/interfaces/cli/runtime/connections.js';
 
 const AMQP_URL = 'amqp://127.0.0.1:1';
 

@@ -1,11 +1,12 @@
 // An installation in memory, whose clock can skip hours.
+
+import { Client } from '../../../src/app/client/client.js';
+import { Instance } from '../../../src/app/instance.js';
+import { startManager } from '../../../src/app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../src/base/process/config.js';
-import { Client } from '../../../src/client/client.js';
-import { Instance } from '../../../src/features/instance.js';
-import { MemoryWorld, portsOf } from '../../../src/features/memory-stores.js';
-import { startManager } from '../../../src/manager/manager.js';
-import { SkippingClock } from '../../../src/testing/server/skipping-clock.js';
-import { TimeSkipper } from '../../../src/testing/server/time-skipper.js';
+import { SkippingClock } from '../../../src/interfaces/testing/server/skipping-clock.js';
+import { TimeSkipper } from '../../../src/interfaces/testing/server/time-skipper.js';
 import { WAYS } from '../ways/index.js';
 import type { StartAgent } from '../ways/way.js';
 import { type Installation, serveApi, settingsFor } from './installation.js';

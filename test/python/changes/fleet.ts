@@ -1,13 +1,13 @@
 // An installation in memory whose Python agent can be deployed again with changed workflows.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CheckedWorkflow } from '../../../src/changes/contract.js';
-import { checkPythonFile } from '../../../src/cli/commands/workflow/python-check.js';
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
-import { removeFromRegistry } from '../../../src/features/tasks/recovery/remove-agent.js';
-import { readProgress } from '../../../src/features/workflows/read-progress.js';
-import { storedRecords } from '../../../src/features/workflows/stored-records.js';
+import type { Client } from '../../../src/app/client/client.js';
+import { connect } from '../../../src/app/client/connect.js';
+import { removeFromRegistry } from '../../../src/core/queue/tasks/recovery/remove-agent.js';
+import { readProgress } from '../../../src/core/runtime/workflows/read-progress.js';
+import { storedRecords } from '../../../src/core/runtime/workflows/stored-records.js';
+import type { CheckedWorkflow } from '../../../src/integrations/changes/contract.js';
+import { checkPythonFile } from '../../../src/interfaces/cli/commands/workflow/python-check.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { aFolder } from '../../support/muster-program.js';

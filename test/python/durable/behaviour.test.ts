@@ -1,10 +1,10 @@
 // Durable steps behave alike in TypeScript and Python. The Python agent's calls alternate between two APIs, and some of
 // their responses are lost.
 import { setTimeout as delay } from 'node:timers/promises';
+import type { SubmitOptions } from '../../../src/app/client/client.js';
 import { traceIdOf } from '../../../src/base/telemetry/tracing.js';
-import type { SubmitOptions } from '../../../src/client/client.js';
 import { capability } from '../../../src/index.js';
-import { chunksOf, entriesOf } from '../../features/output/reading.js';
+import { chunksOf, entriesOf } from '../../core/queue/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import {
   all,

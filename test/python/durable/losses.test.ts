@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { copyHistories, heldBy, loadSnapshot, takeSnapshot } from '../../features/recovery/snapshots.js';
+import { copyHistories, heldBy, loadSnapshot, takeSnapshot } from '../../modules/storage/recovery/snapshots.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';

@@ -1,8 +1,8 @@
 // What workflows and waiting handlers do with the features of Python: types, exceptions, threads and cancellation.
 import { join } from 'node:path';
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
-import { chunksOf, entriesOf, outline } from '../../features/output/reading.js';
+import type { Client } from '../../../src/app/client/client.js';
+import { connect } from '../../../src/app/client/connect.js';
+import { chunksOf, entriesOf, outline } from '../../core/queue/output/reading.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';

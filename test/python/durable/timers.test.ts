@@ -1,6 +1,6 @@
 // The timers of asyncio and of libraries outlast a suspension, and have the same outcome in a replay, on every loop.
-import type { Client } from '../../../src/client/client.js';
-import { connect } from '../../../src/client/connect.js';
+import type { Client } from '../../../src/app/client/client.js';
+import { connect } from '../../../src/app/client/connect.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
 import { killPythons, type PythonProcess, startAgent } from '../support.js';

@@ -1,7 +1,7 @@
 // muster.pydantic_ai with the real library and its OpenAI model, against a model server on loopback.
 import { join } from 'node:path';
-import { aiStepText } from '../../../src/features/workflows/model-steps.js';
 import { applyEntries, type StreamEntry } from '../../../src/index.js';
+import { aiStepText } from '../../../src/integrations/ai/history/model-steps.js';
 import { eventually } from '../../support/eventually.js';
 import { ROOT, runPython } from '../support.js';
 import { followPlan, plan, type Stage, stage } from './stage.js';

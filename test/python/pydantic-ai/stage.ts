@@ -1,7 +1,7 @@
 // The API, a model server and the agent of agents/assistant.py.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../../src/client/connect.js';
+import { connect } from '../../../src/app/client/connect.js';
 import { eventually } from '../../support/eventually.js';
 import { serving } from '../../support/http.js';
 import { type ModelCall, modelServer, type Reply } from '../../support/model-server.js';

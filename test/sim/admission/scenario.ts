@@ -1,5 +1,5 @@
 // Draws a scenario for the admission property: limits, agents, batches of tasks, and what operators do meanwhile.
-import { Chance } from '../../../src/testing/simulation/seeded-random.js';
+import { Chance } from '../../../src/interfaces/testing/simulation/seeded-random.js';
 
 export const CAPABILITIES = ['read', 'write'] as const;
 /** The capability of children, unless they have that of their parent. */

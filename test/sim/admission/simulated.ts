@@ -1,6 +1,6 @@
 // Plays a scenario in the simulator.
 import type { Clock } from '../../../src/base/time/clock.js';
-import { simulate, type Tampering } from '../../../src/testing/simulation/simulate.js';
+import { simulate, type Tampering } from '../../../src/interfaces/testing/simulation/simulate.js';
 import { Play, type Timing } from './play.js';
 import type { Scenario } from './scenario.js';
 import type { Trace } from './trace.js';

@@ -3,7 +3,7 @@ import { convertToModelMessages, stepCountIs, streamText, tool } from 'ai';
 import type { Offer } from 'muster';
 import { chat, chatHandler } from 'muster/chat';
 import { z } from 'zod';
-import { linesOf, openTab, stored, type Tab } from '../../chat/tab.js';
+import { linesOf, openTab, stored, type Tab } from '../../integrations/chat/tab.js';
 import { eventually } from '../../support/eventually.js';
 import type { Scenario, Script } from './scenario.js';
 import { type Prompt, prices, type Reply, scripted } from './scripted-model.js';

@@ -21,7 +21,7 @@ const ACTIONS = [
 
 export const codingOffer = (directory: string): Offer =>
   codingAgent('coder', {
-    command: [process.execPath, join(__dirname, '../../coding/scripted-agent.cjs'), directory],
+    command: [process.execPath, join(__dirname, '../../integrations/coding/scripted-agent.cjs'), directory],
     holdMs: 0,
   });
 

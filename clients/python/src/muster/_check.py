@@ -1,4 +1,4 @@
-"""Offers the workflows of agents to the sandboxes of a check; see src/testing/server/served-check.ts.
+"""Offers the workflows of agents to the sandboxes of a check; see src/interfaces/testing/server/served-check.ts.
 
 Invariant: during a check, no function of a step or of an `undo` runs, and every client connects to the sandbox.
 """

@@ -1,6 +1,6 @@
 """Tells a check when the code reads a field that the recorded result of a step lacks, or copies the result.
 
-src/changes/watched-result.ts does the same for TypeScript.
+src/integrations/changes/watched-result.ts does the same for TypeScript.
 """
 
 import sys

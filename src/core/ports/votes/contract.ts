@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { identity, MAX_PARTICIPANTS, runId } from '../../../base/names.js';
-import { untrusted } from '../../../features/tasks/untrusted/contract.js';
+import { untrusted } from '../../queue/tasks/untrusted/contract.js';
 
 export const MAX_QUESTION = 4000;
 export const QUORUMS = ['majority', 'unanimous', 'threshold'] as const;
@@ -112,7 +112,7 @@ const OPEN = {
   closes_at: '2026-01-02T03:09:05.678Z',
 };
 
-/** The entry for features/contracts.ts. */
+/** The entry for app/contracts.ts. */
 export const voteContract = {
   title: 'Vote',
   description: 'A question with its voters and decision. Ballots are hidden until the vote has ended.',

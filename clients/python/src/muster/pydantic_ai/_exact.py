@@ -1,4 +1,4 @@
-"""Finds the record of a run without guessing. src/ai/exact-matcher.ts has the same rule.
+"""Finds the record of a run without guessing. src/integrations/ai/exact-matcher.ts has the same rule.
 
 Invariant: a conversation is a step. Its identity is its key, or else its exact first request and its `deps`. A
 conversation without a record is held while a recorded one has not been reached, since it could be an edit of it. An

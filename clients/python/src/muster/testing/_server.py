@@ -104,7 +104,7 @@ class Server:
             self._commands.close()
 
     def _call(self, do: str, **fields: object) -> Any:
-        """Sends a command of src/testing/server/control.ts, and returns its result."""
+        """Sends a command of src/interfaces/testing/server/control.ts, and returns its result."""
         return result_of(self._exchange({"do": do, **fields}))
 
     def _exchange(self, message: Mapping[str, object]) -> dict[str, Any]:

@@ -1,0 +1,397 @@
+// A running agent: joins the registry, takes tasks and requests for its capabilities, and shuts down gracefully.
+
+import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
+import { reportFailure } from '../../base/async/service.js';
+import { waitForAll } from '../../base/async/wait-for-all.js';
+import { InvalidInput } from '../../base/errors/errors.js';
+import { hasReplaced } from '../../base/instances.js';
+import { agentName } from '../../base/names.js';
+import { wholeEnvironment } from '../../base/process/config.js';
+import { createHandlerLog } from '../../base/telemetry/handler-log.js';
+import { redactorFor } from '../../base/telemetry/own-secrets.js';
+import { type Cancel, sleep } from '../../base/time/clock.js';
+import { validate } from '../../base/validation/validate.js';
+import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
+import type { RegistryChange } from '../../core/queue/registry/store.js';
+import { TaskCancelled } from '../../core/queue/tasks/errors.js';
+import { rescueAll } from '../../core/queue/tasks/recovery/rescuer.js';
+import { type AgentOptions, cardOf } from '../../core/runtime/agent/agent-options.js';
+import type { Offer } from '../../core/runtime/agent/capability.js';
+import { Draining } from '../../core/runtime/agent/draining.js';
+import {
+  bindReturns,
+  declareAgentQueues,
+  leaveAgentQueues,
+  waitForAgentQueues,
+} from '../../core/runtime/agent/intake/agent-queues.js';
+import { Intake } from '../../core/runtime/agent/intake/intake.js';
+import { Lease } from '../../core/runtime/agent/lease/lease.js';
+import { NOT_RENEWED } from '../../core/runtime/agent/lease/renewal.js';
+import { Responder } from '../../core/runtime/agent/responder.js';
+import { Client } from '../client/client.js';
+import { endOnSignal } from '../client/signals.js';
+import type { Instance } from '../instance.js';
+
+const MAX_WAITING = 10_000;
+/** Two reaper rounds, after which the reaper has rescued the tasks of this instance and removed it. */
+const REAPED_MS = 2500;
+
+/** An agent that has joined the fleet. See docs/guides/agents.md. */
+export class RunningAgent {
+  /** The id passed to agent(). */
+  readonly id: string;
+  /** A client that shares the agent's connections. Closing it stops the agent. */
+  readonly client: Client;
+  readonly #instance: Instance;
+  readonly #offers: ReadonlyMap<string, Offer>;
+  readonly #options: AgentOptions;
+  readonly #intake: Intake;
+  readonly #lease: Lease;
+  readonly #responder: Responder;
+  readonly #draining: Draining;
+  readonly #closePorts: () => Promise<void>;
+  #offs: Cancel[] = [];
+  #offSignals: Cancel = () => undefined;
+  #stopping: Promise<void> | undefined;
+  /** `since`: by the monotonic clock. */
+  #grace: { readonly since: number; readonly ms: number } | undefined;
+  readonly #stopRequested = new AbortController();
+  #onBusy: ((busy: number) => void) | undefined;
+  #rejoining = false;
+  #joinedAt = 0;
+  /** Counts the pause and drain notifications received. */
+  #changes = 0;
+  #ending: 'stopped' | 'replaced' = 'stopped';
+  #end: (how: 'stopped' | 'replaced') => void = () => undefined;
+  /** Resolves once the agent has left permanently. 'replaced': another process joined under the same id. */
+  readonly ended = new Promise<'stopped' | 'replaced'>((resolve) => {
+    this.#end = resolve;
+  });
+
+  private constructor(
+    id: string,
+    offers: readonly Offer[],
+    options: AgentOptions,
+    instance: Instance,
+    closePorts: () => Promise<void>,
+  ) {
+    this.id = id;
+    this.#instance = instance;
+    instance.agentId = id;
+    this.#offers = new Map(offers.map((offer) => [offer.name, offer]));
+    const { defaults = instance.config.MUSTER_DEFAULTS } = options;
+    this.#options = { ...options, defaults };
+    this.#closePorts = closePorts;
+    this.client = new Client(instance, () => this.stop());
+    const { ports, config, emitter } = instance;
+    const prefix = config.MUSTER_PREFIX;
+    const hide = redactorFor(wholeEnvironment(), config);
+    const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink, hide);
+    this.#intake = new Intake({
+      instance,
+      agentId: id,
+      agentName: options.name ?? id,
+      offers: this.#offers,
+      capacity: this.#capacity,
+      reserveP0: Math.min(options.reserveP0 ?? 0, this.#capacity - 1),
+      drain: options.fetchMode ?? options.drain ?? 'auto',
+      ackAfterMs: options.ackAfterMs,
+      attempt: {
+        agentId: id,
+        instance: instance.id,
+        tasks: ports.tasks,
+        outcomes: instance.outcomes,
+        limitStore: ports.limits,
+        taskCommands: instance.taskCommands,
+        clock: ports.clock,
+        random: ports.random,
+        emitter,
+        workspaceRoot: config.WORKSPACE_DIR,
+        defaults,
+        values: instance.values,
+        backup: instance.backup,
+        log,
+        maxWaiting: options.waiting ?? MAX_WAITING,
+        stopping: this.#stopRequested.signal,
+        stop: () => this.#grace && { elapsedMs: ports.clock.monotonic() - this.#grace.since, graceMs: this.#grace.ms },
+        assigns: () => instance.dispatcher.assigns,
+        clientFor: (...about) => this.client.onBehalfOf(...about),
+      },
+      onBusy: (busy) => this.#onBusy?.(busy),
+    });
+    this.#draining = new Draining(id, { instance, intake: this.#intake });
+    this.#lease = new Lease({
+      agents: ports.agents,
+      clock: ports.clock,
+      emitter,
+      instance: instance.id,
+      agentId: id,
+      leaseMs: config.MUSTER_LEASE_MS,
+      redis: ports.redis,
+      onLost: (why) => void this.#rejoin(why),
+    });
+    this.#responder = new Responder({
+      ...ports,
+      agentId: id,
+      prefix,
+      emitter,
+      offers: this.#offers,
+      maxConcurrent: options.requests ?? Math.max(16, this.#capacity),
+      workspaceRoot: config.WORKSPACE_DIR,
+      defaults,
+      log,
+      client: this.client,
+      isDraining: () => this.#draining.on,
+    });
+  }
+
+  /** Joins the registry and starts taking tasks. */
+  static async start(
+    id: string,
+    offers: readonly Offer[],
+    options: AgentOptions,
+    instance: Instance,
+    closePorts: () => Promise<void>,
+  ): Promise<RunningAgent> {
+    validate(agentName, id, 'The agent id');
+    if (new Set(offers.map((offer) => offer.name)).size !== offers.length)
+      throw InvalidInput(`Agent '${id}'`, 'it offers a capability twice');
+    const agent = new RunningAgent(id, offers, options, instance, closePorts);
+    try {
+      await agent.#begin();
+    } catch (error) {
+      // Roll back the partial start. An agent that stays registered would still be chosen for work.
+      agent.#stopping ??= agent.#leave(0);
+      await agent.#stopping;
+      throw error;
+    }
+    return agent;
+  }
+
+  get #capacity(): number {
+    return this.#options.concurrency ?? this.#instance.config.WORKER_CONCURRENCY;
+  }
+
+  async #begin(): Promise<void> {
+    const { ports, outcomes, mailbox, config } = this.#instance;
+    const names = [...this.#offers.keys()];
+    this.#lease.prepare();
+    await declareAgentQueues(this.#instance, this.id, names);
+    this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
+    mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
+    await waitForAll([this.#intake.gates.start(), this.#join()]);
+    // Subscribe after joining, not concurrently. The round trip gives the join notification time to reach the clients
+    // in this process, so that a request sent right after start() finds the agent.
+    this.#offs.push(
+      await ports.agents.onChange(
+        (change) => this.#onChange(change),
+        () => this.#catchUpSoon(),
+      ),
+    );
+    // Pick up changes made between the read above and the subscription.
+    this.#catchUpSoon();
+    const { version } = this.#options;
+    this.#offs.push(
+      recordSuccesses(this.#instance, (name) => ({
+        version,
+        schema: this.#offers.get(name)?.record.parameters,
+      })),
+    );
+    this.#lease.start();
+    await waitForAgentQueues(this.#instance, this.id, names);
+    this.#offSignals = endOnSignal({ kind: 'agent', config, stop: () => this.stop(), busy: () => this.busy });
+    await this.#intake.start();
+    // A signal may have stopped the agent already.
+    if (this.#stopping === undefined) this.#intake.open();
+    bindReturns(this.#instance, this.id, names);
+  }
+
+  async #join(): Promise<void> {
+    const { ports, config, emitter } = this.#instance;
+    const capabilities = [...this.#offers.values()].map((offer) => offer.record);
+    const card = cardOf(this.id, this.#options, capabilities, this.#capacity);
+    const { updated_at } = await ports.agents.join(card, this.#instance.id, 'full', config.MUSTER_LEASE_MS);
+    this.#joinedAt = Date.parse(updated_at);
+    this.#intake.joined();
+    emitter.emit('agent.joined', {
+      agent: this.id,
+      instance: this.#instance.id,
+      capabilities: capabilities.map((c) => c.name),
+    });
+  }
+
+  /**
+   * Handles a lost lease, after which other agents may hold the tasks that run here. Aborts these tasks, waits until
+   * the reaper has removed this instance, and joins again.
+   */
+  async #rejoin(why: string): Promise<void> {
+    if (this.#rejoining) return;
+    this.#rejoining = true;
+    if (why === NOT_RENEWED && (await this.#rejoinIfForgotten())) {
+      this.#rejoining = false;
+      return this.#draining.repeat();
+    }
+    const { emitter, ports, taskCommands, id } = this.#instance;
+    emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: 'lease_expired' });
+    const resume = this.#intake.runner.leaseLost();
+    for (let waitMs = REAPED_MS; this.#stopping === undefined; waitMs = RETRY_DELAY_MS) {
+      await sleep(ports.clock, waitMs);
+      if (this.#stopping !== undefined) break;
+      try {
+        // The reaper may be slow, or may spare this instance after an outage. Release the old tasks before taking new
+        // ones.
+        await rescueAll({ tasks: ports.tasks, taskCommands, emitter }, id, 'lease_expired', { own: true });
+        // Do not replace the process that replaced this one. The two would replace each other indefinitely, aborting
+        // their running attempts each time.
+        const found = await ports.agents.find(this.id);
+        if (found !== undefined && hasReplaced(found, id, this.#joinedAt)) {
+          this.#ending = 'replaced';
+          emitter.emit('agent.replaced', { agent: this.id, instance: id, by: found.instance });
+          void this.stop();
+        } else if (this.#stopping === undefined) await this.#join();
+        break;
+      } catch (error) {
+        reportFailure(emitter, `rejoin after: ${why}`, error);
+      }
+    }
+    this.#rejoining = false;
+    resume();
+    if (this.#stopping === undefined) await this.#draining.repeat();
+  }
+
+  /**
+   * An agent that was declared lost has a record. Without one, Redis has lost its data, and the tasks that were claimed
+   * since then are still this agent's.
+   */
+  async #rejoinIfForgotten(): Promise<boolean> {
+    const { ports, emitter } = this.#instance;
+    try {
+      if ((await ports.agents.find(this.id)) !== undefined || this.#stopping !== undefined) return false;
+      await this.#join();
+      await this.#intake.runner.abandonUnheld();
+      return true;
+    } catch (error) {
+      reportFailure(emitter, 'rejoin', error);
+      return false;
+    }
+  }
+
+  #catchUpSoon(): void {
+    const { emitter, ports } = this.#instance;
+    this.#catchUp().catch((error) => {
+      if (this.#stopping !== undefined) return;
+      reportFailure(emitter, 'catch up', error);
+      ports.clock.after(RETRY_DELAY_MS, () => this.#catchUpSoon());
+    });
+  }
+
+  /** Reads the pause and drain state from the registry, in case a notification was missed. */
+  async #catchUp(): Promise<void> {
+    const { agents } = this.#instance.ports;
+    const seen = this.#changes;
+    const [paused, record] = await Promise.all([agents.paused(), agents.find(this.id)]);
+    // A notification that arrived during the read may be newer than the result.
+    if (seen !== this.#changes) return this.#catchUp();
+    if (this.#stopping !== undefined) return;
+    this.#intake.gates.follow(paused);
+    // The registry drops the drain flag when the lease expires. #rejoin() stores it again.
+    if (record?.instance === this.#instance.id && record.status !== 'offline') this.#draining.catchUp(record.draining);
+  }
+
+  #onChange(change: RegistryChange): void {
+    if (change.kind === 'draining' || change.kind === 'paused' || change.kind === 'resumed') this.#changes += 1;
+    if (change.kind === 'draining' && change.agent_id === this.id && this.#stopping === undefined)
+      this.#draining.follow(change.draining);
+    if (
+      change.kind === 'left' &&
+      change.agent_id === this.id &&
+      change.instance === this.#instance.id &&
+      change.reason !== 'stopped'
+    ) {
+      void this.#rejoin('the registry dropped it');
+    }
+    this.#intake.gates.onChange(change);
+  }
+
+  /** Calls the listener with the number of running tasks whenever it changes. Used to measure utilisation. */
+  onBusy(listener: (busy: number) => void): void {
+    this.#onBusy = listener;
+  }
+
+  /** The number of running tasks. */
+  get busy(): number {
+    return this.#intake.running;
+  }
+
+  /** How many tasks may run concurrently. */
+  get capacity(): number {
+    return this.#capacity;
+  }
+
+  /** The services of this process, for code that is built on the SDK. */
+  get instance(): Instance {
+    return this.#instance;
+  }
+
+  /** Stops taking tasks and requests. Resolves when all running tasks have finished. */
+  async drain(): Promise<void> {
+    await this.#draining.begin();
+    await this.#settled(Number.POSITIVE_INFINITY);
+  }
+
+  /** Resumes taking tasks after drain(). */
+  resume(): void {
+    if (this.#stopping === undefined) this.#draining.end();
+  }
+
+  #settled(ms: number): Promise<void> {
+    const { clock } = this.#instance.ports;
+    const deadline = clock.monotonic() + ms;
+    return new Promise((resolve) => {
+      const poll = (): void => {
+        if (this.#intake.running === 0 || clock.monotonic() >= deadline) resolve();
+        else clock.after(20, poll);
+      };
+      poll();
+    });
+  }
+
+  /**
+   * Drains for up to MUSTER_DRAIN_MS, hands back the tasks that are still running (without using up an attempt), leaves
+   * the registry and disconnects. A task that runs steps is handed back as soon as its running steps have finished.
+   */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#leave(this.#instance.config.MUSTER_DRAIN_MS);
+    return this.#stopping;
+  }
+
+  async #leave(drainMs: number): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    // If a step fails, for example because the broker is down, the remaining steps must run or the process would never
+    // exit.
+    const step = (loop: string, action: () => Promise<unknown>): Promise<unknown> =>
+      action().catch((error) => reportFailure(emitter, loop, error));
+    this.#responder.stop();
+    const closed = step('stop intake', () => this.#intake.close());
+    this.#grace = { since: ports.clock.monotonic(), ms: drainMs };
+    this.#stopRequested.abort();
+    await closed;
+    await this.#settled(drainMs);
+    this.#intake.runner.handBackAll(new Error(`Agent '${this.id}' is stopping.`));
+    await this.#settled(6000);
+    await step('give back', () => this.#intake.release(this.#joinedAt !== 0));
+    for (const off of this.#offs) off();
+    await step('stop lease', () => this.#lease.stop());
+    // If Redis is unavailable, the lease simply expires.
+    await step('leave', async () => {
+      if (this.#joinedAt === 0) return;
+      await ports.agents.leave(this.id, this.#instance.id, 'stopped');
+      emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: this.#ending });
+    });
+    leaveAgentQueues(this.#instance, this.id, [...this.#offers.keys()]);
+    await step('close', () => this.#instance.close());
+    await step('close connections', () => this.#closePorts());
+    this.#offSignals();
+    this.#end(this.#ending);
+  }
+}

@@ -1,0 +1,102 @@
+// agent(): defines an agent and starts it.
+
+import { defaultsLevel } from '../../base/defaults.js';
+import { errorMessage } from '../../base/errors/record.js';
+import { agentName } from '../../base/names.js';
+import type { Config } from '../../base/process/config.js';
+import { checkOptions } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
+import { brokerUserOf, isPoolUser, poolUser } from '../../core/queue/access/identity.js';
+import { outsideWork } from '../../core/queue/tasks/untrusted/work.js';
+import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
+import type { Offer } from '../../core/runtime/agent/capability.js';
+import type { Client } from '../client/client.js';
+import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
+import { Instance } from '../instance.js';
+import { RunningAgent } from './agent.js';
+
+export interface AgentDefinition {
+  /** The agent's id in the fleet. If two processes use the same id, the newer one replaces the older one. */
+  readonly id: string;
+  /** The capabilities that the agent offers. */
+  readonly offers: readonly Offer[];
+  /**
+   * Joins the fleet and takes tasks until stopped. Shares the connections of the given client, or opens new ones like
+   * connect().
+   */
+  start(over?: Client | ConnectOptions): Promise<RunningAgent>;
+}
+
+/** Defines an agent by its id and its capabilities. */
+export function agent(
+  id: string,
+  offers: Offer | readonly (Offer | readonly Offer[])[],
+  options: AgentOptions = {},
+): AgentDefinition {
+  checkOptions('agent', options, AGENT_OPTIONS);
+  validate(defaultsLevel.optional(), options.defaults, `The option 'defaults' of agent '${id}'`);
+  const list: readonly Offer[] = [offers].flat(2);
+  const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
+    try {
+      return await RunningAgent.start(id, list, options, instance, closePorts);
+    } catch (error) {
+      // Otherwise the instance's mailbox and timers would outlive the failed start.
+      await instance.close();
+      throw error;
+    }
+  };
+  const start = async (over: Client | ConnectOptions): Promise<RunningAgent> => {
+    // The id becomes part of queue, key and connection names.
+    validate(agentName, id, 'The agent id');
+    if ('instance' in over) {
+      const { ports, config } = over.instance;
+      const instance = await Instance.open(ports, config, id);
+      return startOn(instance, async () => undefined);
+    }
+    checkOptions('start', over, CONNECT_OPTIONS);
+    const config = configOf(over);
+    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id);
+    try {
+      const instance = await Instance.open(ports, config, id);
+      watchOffers(instance);
+      let closeMetrics = async (): Promise<void> => {};
+      const running = await startOn(instance, async () => {
+        // Closed last, so that health probes get a response while the agent drains.
+        await closeMetrics();
+        await ports.close();
+      });
+      closeMetrics = await serveMetrics(running, config.MUSTER_METRICS_PORT);
+      return running;
+    } catch (error) {
+      await ports.close();
+      throw error;
+    }
+  };
+  return { id, offers: list, start: (over = {}) => outsideWork(() => start(over)) };
+}
+
+/** The pool whose RabbitMQ login the process uses, if any. */
+function poolOf({ AMQP_URL, MUSTER_PREFIX }: Config): string | undefined {
+  const user = brokerUserOf(AMQP_URL) ?? '';
+  return isPoolUser(MUSTER_PREFIX, user) ? user.slice(poolUser(MUSTER_PREFIX, '').length) : undefined;
+}
+
+/**
+ * Serves /metrics and the health probes of an agent that has its own process. Returns a function that closes the
+ * server.
+ */
+async function serveMetrics(running: RunningAgent, port: number): Promise<() => Promise<void>> {
+  const nothing = async (): Promise<void> => {};
+  if (port === 0) return nothing;
+  const { startMetrics } = await import('../telemetry/metrics-endpoint.js');
+  try {
+    return (await startMetrics(running.instance, port, [running])).close;
+  } catch (error) {
+    // Another process is using the port. The agent continues without metrics.
+    running.instance.emitter.emit('loop.failed', {
+      loop: `metrics on port ${port}`,
+      error: errorMessage(error),
+    });
+    return nothing;
+  }
+}

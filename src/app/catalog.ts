@@ -1,0 +1,253 @@
+// Collects the errors, events, metrics and Redis keys that the features declare. Register a new feature here, its store
+// in stores.ts, and its operations in operations/catalog.ts.
+
+import * as generalErrors from '../base/errors/errors.js';
+import * as httpErrors from '../base/errors/http-errors.js';
+import type { ErrorTraits } from '../base/errors/muster-error.js';
+import { type NamesOf, namesBelow } from '../base/redis/keys.js';
+import type { Counts } from '../base/telemetry/define-event.js';
+import type { MetricSpec } from '../base/telemetry/define-metric.js';
+import type * as generalMetrics from '../base/telemetry/metrics.js';
+import { CORE_EVENTS, CORE_KEYS, type EventData } from '../core/catalog.js';
+import * as archiveErrors from '../core/ports/archive/errors.js';
+import * as recoveryErrors from '../core/ports/recovery/errors.js';
+import * as accessErrors from '../core/queue/access/errors.js';
+import * as blobErrors from '../core/queue/blobs/errors.js';
+import * as breakerErrors from '../core/queue/breakers/errors.js';
+import type * as breakerMetrics from '../core/queue/breakers/metrics.js';
+import * as budgetErrors from '../core/queue/budgets/errors.js';
+import * as letterErrors from '../core/queue/dead-letters/errors.js';
+import type * as letterMetrics from '../core/queue/dead-letters/metrics.js';
+import * as subscriptionErrors from '../core/queue/events/errors.js';
+import type * as eventMetrics from '../core/queue/events/metrics.js';
+import * as limitErrors from '../core/queue/limits/errors.js';
+import type * as limitMetrics from '../core/queue/limits/metrics.js';
+import * as lockErrors from '../core/queue/locks/errors.js';
+import type * as lockMetrics from '../core/queue/locks/metrics.js';
+import * as outputErrors from '../core/queue/output/errors.js';
+import * as registryErrors from '../core/queue/registry/errors.js';
+import type * as registryMetrics from '../core/queue/registry/metrics.js';
+import * as requestErrors from '../core/queue/requests/errors.js';
+import * as scheduleErrors from '../core/queue/schedules/errors.js';
+import * as taskErrors from '../core/queue/tasks/errors.js';
+import type * as taskMetrics from '../core/queue/tasks/metrics.js';
+import { InputUnavailable } from '../core/queue/values/errors.js';
+import * as artifactErrors from '../core/runtime/artifacts/errors.js';
+import * as workflowErrors from '../core/runtime/workflows/errors.js';
+import * as modelErrors from '../integrations/ai/models/errors.js';
+import { modelEvents } from '../integrations/ai/models/events.js';
+import { modelKeys } from '../integrations/ai/models/keys.js';
+import * as conversationErrors from '../integrations/chat/conversations/errors.js';
+import { conversationKeys } from '../integrations/chat/conversations/keys.js';
+import * as graphErrors from '../integrations/langgraph/graphs/errors.js';
+import { graphEvents } from '../integrations/langgraph/graphs/events.js';
+import { graphKeys } from '../integrations/langgraph/graphs/keys.js';
+import { autonomyEvents } from '../modules/automation/autonomy/events.js';
+import { autonomyKeys } from '../modules/automation/autonomy/keys.js';
+import type * as autonomyMetrics from '../modules/automation/autonomy/metrics.js';
+import * as riskErrors from '../modules/automation/autonomy/risk/errors.js';
+import { riskEvents } from '../modules/automation/autonomy/risk/events.js';
+import { riskKeys } from '../modules/automation/autonomy/risk/keys.js';
+import { routingEvents } from '../modules/automation/autonomy/routing/events.js';
+import { routingKeys } from '../modules/automation/autonomy/routing/keys.js';
+import * as notificationErrors from '../modules/automation/notifications/errors.js';
+import { notificationEvents } from '../modules/automation/notifications/events.js';
+import { notificationKeys } from '../modules/automation/notifications/keys.js';
+import * as patternErrors from '../modules/automation/patterns/errors.js';
+import * as triggerErrors from '../modules/automation/triggers/errors.js';
+import { triggerEvents } from '../modules/automation/triggers/events.js';
+import { triggerKeys } from '../modules/automation/triggers/keys.js';
+import type * as triggerMetrics from '../modules/automation/triggers/metrics.js';
+import { coordinationEvents } from '../modules/collaboration/coordination/events.js';
+import { syncKeys } from '../modules/collaboration/coordination/keys.js';
+import * as handoffErrors from '../modules/collaboration/handoffs/errors.js';
+import { handoffEvents } from '../modules/collaboration/handoffs/events.js';
+import * as sessionErrors from '../modules/collaboration/sessions/errors.js';
+import { sessionEvents } from '../modules/collaboration/sessions/events.js';
+import { sessionKeys } from '../modules/collaboration/sessions/keys.js';
+import * as threadErrors from '../modules/collaboration/threads/errors.js';
+import { threadEvents } from '../modules/collaboration/threads/events.js';
+import { threadKeys } from '../modules/collaboration/threads/keys.js';
+import * as voteErrors from '../modules/collaboration/votes/errors.js';
+import { voteEvents } from '../modules/collaboration/votes/events.js';
+import { voteKeys } from '../modules/collaboration/votes/keys.js';
+import { archiveEvents } from '../modules/storage/archive/events.js';
+import { archiveKeys } from '../modules/storage/archive/keys.js';
+import { configurationKeys } from '../modules/storage/configuration/keys.js';
+import { recoveryEvents } from '../modules/storage/recovery/events.js';
+import { recoveryKeys } from '../modules/storage/recovery/keys.js';
+import * as exposureErrors from '../modules/tenancy/exposure/errors.js';
+import { exposureKeys } from '../modules/tenancy/exposure/keys.js';
+import { erasureKeys } from '../modules/tenancy/tenants/data/keys.js';
+import * as tenantErrors from '../modules/tenancy/tenants/errors.js';
+import { auditEvents } from '../modules/views/audit/events.js';
+import { overviewEvents } from '../modules/views/overview/events.js';
+import { throughputKeys } from '../modules/views/throughput/keys.js';
+
+const errors = [
+  generalErrors,
+  httpErrors,
+  taskErrors,
+  limitErrors,
+  scheduleErrors,
+  registryErrors,
+  requestErrors,
+  subscriptionErrors,
+  breakerErrors,
+  lockErrors,
+  letterErrors,
+  sessionErrors,
+  accessErrors,
+  voteErrors,
+  budgetErrors,
+  tenantErrors,
+  modelErrors,
+  blobErrors,
+  artifactErrors,
+  // Its other errors are variants of PAYLOAD_TOO_LARGE.
+  { InputUnavailable },
+  handoffErrors,
+  exposureErrors,
+  graphErrors,
+  threadErrors,
+  conversationErrors,
+  riskErrors,
+  workflowErrors,
+  patternErrors,
+  triggerErrors,
+  notificationErrors,
+  outputErrors,
+  archiveErrors,
+  recoveryErrors,
+];
+
+/** The HTTP status and retryability of every error code. docs/errors.md is generated from it. */
+export const errorTable: ReadonlyMap<string, ErrorTraits> = new Map(
+  errors.flatMap((some) => Object.values(some)).map(({ code, traits }) => [code, traits]),
+);
+
+/** Every kind of Redis key and channel: the source of docs/reference/redis-keys.md. */
+export const KEYS = {
+  ...CORE_KEYS,
+  ...configurationKeys,
+  ...sessionKeys,
+  ...voteKeys,
+  ...syncKeys,
+  ...modelKeys,
+  ...exposureKeys,
+  ...graphKeys,
+  ...threadKeys,
+  ...conversationKeys,
+  ...throughputKeys,
+  ...autonomyKeys,
+  ...riskKeys,
+  ...routingKeys,
+  ...triggerKeys,
+  ...notificationKeys,
+  ...archiveKeys,
+  ...recoveryKeys,
+  ...erasureKeys,
+};
+
+/** The key names under `prefix`, which is MUSTER_PREFIX. */
+export interface Keys extends NamesOf<typeof KEYS> {
+  readonly prefix: string;
+}
+
+export function keysFor(prefix: string): Keys {
+  return { prefix, ...namesBelow(prefix, KEYS) };
+}
+
+/** Every event: its data and its log line. */
+export const EVENTS = {
+  ...CORE_EVENTS,
+  ...sessionEvents,
+  ...auditEvents,
+  ...voteEvents,
+  ...threadEvents,
+  ...handoffEvents,
+  ...autonomyEvents,
+  ...riskEvents,
+  ...routingEvents,
+  ...graphEvents,
+  ...coordinationEvents,
+  ...triggerEvents,
+  ...notificationEvents,
+  ...modelEvents,
+  ...archiveEvents,
+  ...recoveryEvents,
+  ...overviewEvents,
+};
+
+/** The name of one of Muster's own events. docs/reference/events.md lists them. */
+export type EventName = keyof typeof EVENTS;
+export const EVENT_NAMES = Object.keys(EVENTS) as readonly EventName[];
+
+/** The data of each event. */
+export type MusterEvents = EventData<typeof EVENTS>;
+
+declare module '../core/catalog.js' {
+  interface EmittedEvents extends MusterEvents {}
+}
+
+/**
+ * An event as published on `muster.event` with the routing key `event.<name>`, and as `muster events --json` prints it.
+ */
+export type EventRecord<N extends EventName = EventName> = {
+  [K in N]: { readonly event: K; readonly at: string; readonly source: string } & MusterEvents[K];
+}[N];
+
+/** What a metrics.ts exports: metrics by any name, and `counts`. */
+type MetricFile = Readonly<Record<string, MetricSpec>> & { readonly counts?: Counts<typeof EVENTS> };
+
+/**
+ * Every metric, and the events that update them: the source of docs/reference/metrics.md. Loaded only by processes that
+ * serve metrics.
+ */
+export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readonly counts: Counts<typeof EVENTS> } {
+  const files: readonly MetricFile[] = [
+    require('../core/queue/tasks/metrics.js'),
+    require('../core/queue/limits/metrics.js'),
+    require('../core/queue/schedules/metrics.js'),
+    require('../core/queue/registry/metrics.js'),
+    require('../core/queue/requests/metrics.js'),
+    require('../core/queue/breakers/metrics.js'),
+    require('../core/queue/locks/metrics.js'),
+    require('../core/queue/dead-letters/metrics.js'),
+    require('../modules/collaboration/sessions/metrics.js'),
+    require('../core/queue/events/metrics.js'),
+    require('../modules/collaboration/votes/metrics.js'),
+    require('../core/queue/blobs/metrics.js'),
+    require('../modules/storage/archive/metrics.js'),
+    require('../modules/collaboration/threads/metrics.js'),
+    require('../modules/collaboration/handoffs/metrics.js'),
+    require('../modules/automation/autonomy/metrics.js'),
+    require('../core/runtime/workflows/metrics.js'),
+    require('../integrations/langgraph/graphs/metrics.js'),
+    require('../modules/automation/triggers/metrics.js'),
+    require('../core/queue/costs/metrics.js'),
+    require('../core/queue/budgets/metrics.js'),
+    require('../integrations/ai/models/metrics.js'),
+    require('../base/telemetry/metrics.js'),
+  ];
+  return {
+    metrics: files.flatMap(({ counts: _, ...metrics }) => Object.values(metrics)),
+    counts: Object.assign({}, ...files.map(({ counts }) => counts)),
+  };
+}
+
+/**
+ * Functions that return the current values of gauges, called at each scrape. A gauge without a function is not
+ * exported.
+ */
+export interface GaugeSources
+  extends taskMetrics.TaskSources,
+    limitMetrics.LimitSources,
+    registryMetrics.RegistrySources,
+    breakerMetrics.BreakerSources,
+    lockMetrics.LockSources,
+    letterMetrics.LetterSources,
+    eventMetrics.EventSources,
+    autonomyMetrics.AutonomySources,
+    triggerMetrics.TriggerSources,
+    generalMetrics.GeneralSources {}

@@ -1,0 +1,874 @@
+// The SDK client, created by connect(). It submits tasks, waits for results, sends requests, and publishes and
+// subscribes to events. Handlers get one as `context.client`, which propagates the trace and root of their task.
+
+import { exchangeName } from '../../base/bus/topology.js';
+import { type Calls, directCalls } from '../../base/calls.js';
+import { Closed, InvalidInput } from '../../base/errors/errors.js';
+import { checkJson } from '../../base/json/encode.js';
+import { splitTaskId } from '../../base/names.js';
+import { listLimit, listTenant } from '../../base/paging.js';
+import type { Participant } from '../../base/participant.js';
+import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
+import { currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
+import { checkOptions } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
+import type { Await, WaitOptions } from '../../base/waiting.js';
+import { type BreakerOptions, underBreaker } from '../../core/queue/breakers/dependency-call.js';
+import type { Amounts } from '../../core/queue/budgets/contract.js';
+import type { CostQuery } from '../../core/queue/costs/client.js';
+import type { CostReport } from '../../core/queue/costs/contract.js';
+import {
+  publishTopic,
+  type Subscribed,
+  subscribe,
+  type TopicHandler,
+  tenantPassedOn,
+} from '../../core/queue/events/topics.js';
+import { Limits } from '../../core/queue/limits/client.js';
+import type { Locks } from '../../core/queue/locks/client.js';
+import type { LockHolder } from '../../core/queue/locks/keeper.js';
+import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
+import type { LogLine, LogOptions } from '../../core/queue/output/logs/contract.js';
+import type { StreamResponseOptions, StreamTokenOptions } from '../../core/queue/output/web/contract.js';
+import { type AgentMatch, type AgentQuery, type AgentRecord, agentQuery } from '../../core/queue/registry/contract.js';
+import { candidatesFor } from '../../core/queue/requests/candidates.js';
+import type { ResponseEvent } from '../../core/queue/requests/contract.js';
+import { candidateOf } from '../../core/queue/requests/delivery.js';
+import { RequestFailed } from '../../core/queue/requests/errors.js';
+import { REQUEST_OPTIONS, type RequestOptions, type SentOptions } from '../../core/queue/requests/requests.js';
+import type { Schedules } from '../../core/queue/schedules/client.js';
+import type { Budgets } from '../../core/queue/tasks/budget/client.js';
+import type { Cancelled, CancelledTree } from '../../core/queue/tasks/cancellation/sweep.js';
+import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
+import {
+  type ApproveOptions,
+  type RefuseOptions,
+  type RunHandle,
+  type SubmitOptions,
+  submitTask,
+  TaskHandle,
+  toSpec,
+} from '../../core/queue/tasks/client.js';
+import type { Run, RunSpec, Task, TaskOutcome } from '../../core/queue/tasks/contract.js';
+import { UntrustedRefused } from '../../core/queue/tasks/errors.js';
+import { findOrSurvivor, orSurvivor } from '../../core/queue/tasks/merged.js';
+import { carriedBy, type Origin } from '../../core/queue/tasks/origin.js';
+import { originOfParent } from '../../core/queue/tasks/parent.js';
+import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
+import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
+import type { TaskTree } from '../../core/queue/tasks/tree-view/contract.js';
+import { checkInput, failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/typed.js';
+import { CallerMark } from '../../core/queue/tasks/untrusted/caller.js';
+import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
+import { findGuard } from '../../core/queue/tasks/untrusted/guard.js';
+import { forOperators, requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
+import { chainText } from '../../core/queue/tasks/untrusted/rules.js';
+import { duringCurrentWork } from '../../core/queue/tasks/untrusted/work.js';
+import { listApprovals } from '../../core/queue/tasks/views/approvals.js';
+import type { WaitingApproval } from '../../core/queue/tasks/views/contract.js';
+import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../../core/queue/tasks/views/list.js';
+import { type ReadyForWork, readyForWork } from '../../core/queue/tasks/views/ready.js';
+import type { Artifacts } from '../../core/runtime/artifacts/client.js';
+import type { Workflows } from '../../core/runtime/workflows/client.js';
+import { approveSpan, requestSpan, submitSpan, submittedRun } from '../../core/spans.js';
+import type { Conversations } from '../../integrations/chat/conversations/client.js';
+import type { Autonomy } from '../../modules/automation/autonomy/client.js';
+import type { Notifications } from '../../modules/automation/notifications/client.js';
+import type { Triggers } from '../../modules/automation/triggers/client.js';
+import type { Coordination } from '../../modules/collaboration/coordination/client.js';
+import type { Handoffs } from '../../modules/collaboration/handoffs/client.js';
+import type { Sessions } from '../../modules/collaboration/sessions/client.js';
+import type { Threads } from '../../modules/collaboration/threads/client.js';
+import type { Votes } from '../../modules/collaboration/votes/client.js';
+import type { Tenants } from '../../modules/tenancy/tenants/client.js';
+import type { Instance } from '../instance.js';
+import { waitWith } from './wait-options.js';
+
+export { type ApproveOptions, type RefuseOptions, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions };
+
+const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
+  String((run as Partial<RunHandle> | undefined)?.id ?? run);
+
+/** Loaded lazily, since most processes serve no browsers. */
+const webStreams = () =>
+  require('../../core/queue/output/web/serve.js') as typeof import('../../core/queue/output/web/serve.js');
+
+/** Submits and manages work. Get one from connect(), or use `context.client` in a handler. See docs/guides/tasks.md. */
+export class Client {
+  readonly #instance: Instance;
+  readonly #origin: Origin | undefined;
+  readonly #close: () => Promise<void>;
+  readonly #await: Await;
+  readonly #calls: Calls;
+  #marks: CallerMark | undefined;
+  #schedules: Schedules | undefined;
+  #limits: Limits | undefined;
+  #budgets: Budgets | undefined;
+  #tenants: Tenants | undefined;
+  #handoffs: Handoffs | undefined;
+  #autonomy: Autonomy | undefined;
+  #triggers: Triggers | undefined;
+  #notifications: Notifications | undefined;
+  #artifacts: Artifacts | undefined;
+  #locks: Locks | undefined;
+  #sessions: Sessions | undefined;
+  readonly #holder: LockHolder | undefined;
+  #votes: Votes | undefined;
+  #threads: Threads | undefined;
+  #conversations: Conversations | undefined;
+  #workflows: Workflows | undefined;
+  #coordination: Coordination | undefined;
+
+  /**
+   * Use connect() instead. `origin` is the task on whose behalf the client acts, and `holder` owns the locks it takes.
+   */
+  constructor(
+    instance: Instance,
+    close: () => Promise<void>,
+    origin?: Origin,
+    during: Await = duringCurrentWork,
+    holder?: LockHolder,
+    calls: Calls = directCalls,
+  ) {
+    this.#calls = calls;
+    this.#holder = holder;
+    this.#await = during;
+    this.#instance = instance;
+    this.#close = close;
+    this.#origin = origin;
+  }
+
+  /** @internal The untrusted mark and the tenant of this client's caller. */
+  get marks(): CallerMark {
+    this.#marks ??= new CallerMark(this.#instance.ports.tasks, this.#origin, this.#instance.config.MUSTER_DEFAULTS);
+    return this.#marks;
+  }
+
+  /** Recurring tasks. */
+  get schedules(): Schedules {
+    if (this.#schedules === undefined) {
+      // Loaded lazily, along with the cron library, since most processes use no schedules.
+      const { Schedules } =
+        require('../../core/queue/schedules/client.js') as typeof import('../../core/queue/schedules/client.js');
+      const schedules = new Schedules(this.#instance, this.#origin, this.marks);
+      this.#schedules = forOperators('schedules', schedules, this.marks, ['get', 'list', 'moments']);
+    }
+    return this.#schedules;
+  }
+
+  /** Concurrency and rate limits, by key. */
+  get limits(): Limits {
+    this.#limits ??= forOperators('limits', new Limits(this.#instance), this.marks, ['get', 'list']);
+    return this.#limits;
+  }
+
+  /** Named locks, shared by the whole fleet. */
+  get locks(): Locks {
+    if (this.#locks === undefined) {
+      // Loaded lazily, since most processes use no locks.
+      const { Locks } =
+        require('../../core/queue/locks/client.js') as typeof import('../../core/queue/locks/client.js');
+      const locks = new Locks(this.#instance, this.#holder);
+      this.#locks = forOperators('locks', locks, this.marks, ['acquire', 'get', 'list']);
+    }
+    return this.#locks;
+  }
+
+  /** Conversations between agents and people. */
+  get threads(): Threads {
+    if (this.#threads === undefined) {
+      const { Threads } =
+        require('../../modules/collaboration/threads/client.js') as typeof import('../../modules/collaboration/threads/client.js');
+      this.#threads = new Threads(this.#instance, {
+        identity: this.identity,
+        caller: this.#origin?.caller,
+        calls: this.#calls,
+        marks: this.marks,
+      });
+    }
+    return this.#threads;
+  }
+
+  /** The conversations of chats with their end users. */
+  get conversations(): Conversations {
+    if (this.#conversations === undefined) {
+      const { Conversations } =
+        require('../../integrations/chat/conversations/client.js') as typeof import('../../integrations/chat/conversations/client.js');
+      const conversations = new Conversations(this.#instance, this.identity, this.marks);
+      this.#conversations = forOperators('conversations', conversations, this.marks, ['get', 'list']);
+    }
+    return this.#conversations;
+  }
+
+  /** The files that tasks have stored with `context.artifact()`. */
+  get artifacts(): Artifacts {
+    if (this.#artifacts === undefined) {
+      const { Artifacts } =
+        require('../../core/runtime/artifacts/client.js') as typeof import('../../core/runtime/artifacts/client.js');
+      this.#artifacts = new Artifacts(this.#instance.ports.tasks, this.#instance.blobs, this.marks.readTasks);
+    }
+    return this.#artifacts;
+  }
+
+  /** Triggers, which start work when something fails, a webhook arrives or an event is published. */
+  get triggers(): Triggers {
+    if (this.#triggers === undefined) {
+      const { Triggers } =
+        require('../../modules/automation/triggers/client.js') as typeof import('../../modules/automation/triggers/client.js');
+      const triggers = new Triggers(this.#instance, this.identity, this.marks);
+      this.#triggers = forOperators('triggers', triggers, this.marks, ['get', 'list']);
+    }
+    return this.#triggers;
+  }
+
+  /** Rules that report approvals and failures to Slack or a webhook. */
+  get notifications(): Notifications {
+    if (this.#notifications === undefined) {
+      const { Notifications } =
+        require('../../modules/automation/notifications/client.js') as typeof import('../../modules/automation/notifications/client.js');
+      const notifications = new Notifications(this.#instance, this.identity);
+      this.#notifications = forOperators('notifications', notifications, this.marks, ['list']);
+    }
+    return this.#notifications;
+  }
+
+  /** Autonomy settings: what the fleet may do without human approval. */
+  get autonomy(): Autonomy {
+    if (this.#autonomy === undefined) {
+      const { Autonomy } =
+        require('../../modules/automation/autonomy/client.js') as typeof import('../../modules/automation/autonomy/client.js');
+      const autonomy = new Autonomy(this.#instance, this.identity);
+      this.#autonomy = forOperators('autonomy', autonomy, this.marks, ['shares', 'rules', 'routing']);
+    }
+    return this.#autonomy;
+  }
+
+  /** Workflow state and timelines. */
+  get workflows(): Workflows {
+    if (this.#workflows === undefined) {
+      const { Workflows } =
+        require('../../core/runtime/workflows/client.js') as typeof import('../../core/runtime/workflows/client.js');
+      this.#workflows = new Workflows(this.#instance, {
+        ...this.#participant,
+        submit: (capability, input, options) => this.submit(capability, input, options),
+        marks: this.marks,
+        origin: this.#origin,
+      });
+    }
+    return this.#workflows;
+  }
+
+  /** Barriers between agents, and splitting, joining and merging work. */
+  get coordination(): Coordination {
+    if (this.#coordination === undefined) {
+      const { Coordination } =
+        require('../../modules/collaboration/coordination/client.js') as typeof import('../../modules/collaboration/coordination/client.js');
+      this.#coordination = new Coordination(this.#instance, {
+        ...this.#participant,
+        votes: this.votes,
+        marks: this.marks,
+        wait: this.#await,
+        calls: this.#calls,
+        run: (spec) => this.run(spec),
+      });
+    }
+    return this.#coordination;
+  }
+
+  /** Customers or teams, with their budgets, limits and keys. */
+  get tenants(): Tenants {
+    if (this.#tenants === undefined) {
+      const { Tenants } =
+        require('../../modules/tenancy/tenants/client.js') as typeof import('../../modules/tenancy/tenants/client.js');
+      this.#tenants = forOperators('tenants', new Tenants(this.#instance, this.identity), this.marks, ['get', 'list']);
+    }
+    return this.#tenants;
+  }
+
+  /** The budgets of task trees. */
+  get budgets(): Budgets {
+    if (this.#budgets === undefined) {
+      const { Budgets } =
+        require('../../core/queue/tasks/budget/client.js') as typeof import('../../core/queue/tasks/budget/client.js');
+      this.#budgets = forOperators('budgets', new Budgets(this.#instance, this.identity), this.marks, ['get']);
+    }
+    return this.#budgets;
+  }
+
+  /** Handoffs of tasks from one agent to another. */
+  get handoffs(): Handoffs {
+    if (this.#handoffs === undefined) {
+      const { Handoffs } =
+        require('../../modules/collaboration/handoffs/client.js') as typeof import('../../modules/collaboration/handoffs/client.js');
+      this.#handoffs = new Handoffs(this.#instance, this.identity, this.#calls, this.marks);
+    }
+    return this.#handoffs;
+  }
+
+  /** Decisions by several agents or people. */
+  get votes(): Votes {
+    if (this.#votes === undefined) {
+      const { Votes } =
+        require('../../modules/collaboration/votes/client.js') as typeof import('../../modules/collaboration/votes/client.js');
+      this.#votes = new Votes(this.#instance, {
+        ...this.#participant,
+        caller: this.#origin?.caller,
+        calls: this.#calls,
+        marks: this.marks,
+        wait: (id, options, wait, stateOf) =>
+          waitWith(this.#instance, id, options, (signal) => this.#await(id, wait, signal), stateOf),
+      });
+    }
+    return this.#votes;
+  }
+
+  /**
+   * The identity of this client in sessions, votes and threads. Inside a handler it is the agent; otherwise
+   * MUSTER_ACTOR or user@host.
+   */
+  get identity(): string {
+    return this.#origin?.author ?? this.#instance.identity;
+  }
+
+  get #participant(): Participant {
+    const isAgent = this.#origin?.isAgent ?? this.#instance.agentId !== undefined;
+    return { identity: this.identity, isAgent, task: this.#origin?.parent };
+  }
+
+  /** Sessions, in which agents investigate something together. */
+  get sessions(): Sessions {
+    if (this.#sessions === undefined) {
+      // Loaded lazily, since most processes use no sessions.
+      const { Sessions } =
+        require('../../modules/collaboration/sessions/client.js') as typeof import('../../modules/collaboration/sessions/client.js');
+      const { task, began } = this.#holder ?? {};
+      this.#sessions = new Sessions(
+        this.#instance,
+        this.#participant,
+        this.marks,
+        task && `${task}/${began}/`,
+        this.#calls,
+      );
+    }
+    return this.#sessions;
+  }
+
+  /**
+   * The internal services and stores of this process.
+   *
+   * @deprecated Use the client's own members, such as `task()`, `tasks()`, `agents()`, `subscribe()` and `identity`. The
+   * HTTP API has the operations that the client lacks.
+   */
+  get instance(): Instance {
+    return this.#instance;
+  }
+
+  /** A client that acts on behalf of a task. `during` wraps its waits for other tasks, and `holder` owns its locks. */
+  onBehalfOf(
+    origin: Origin,
+    during: Await = this.#await,
+    holder: LockHolder | undefined = this.#holder,
+    calls: Calls = this.#calls,
+  ): Client {
+    return new Client(this.#instance, async () => undefined, origin, during, holder, calls);
+  }
+
+  /**
+   * Submits a task. Once this resolves, the task is stored and will not be lost. Rejects with INVALID_INPUT,
+   * PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT, THROTTLED, BROKER_UNAVAILABLE or STORE_UNAVAILABLE. Only after
+   * STORE_UNAVAILABLE is it unknown whether the task was stored.
+   */
+  async submit<In, Out, H, R, Chunk = unknown>(
+    capability: CapabilityContract<In, Out, H, R, Chunk>,
+    input: In,
+    options?: SubmitOptions,
+  ): Promise<TaskHandle<Out, Chunk>>;
+  async submit(capability: string, input?: unknown, options?: SubmitOptions): Promise<TaskHandle>;
+  async submit(
+    capability: string | { name: string },
+    input?: unknown,
+    options: SubmitOptions = {},
+  ): Promise<TaskHandle> {
+    this.#checkOpen();
+    const named = typeof capability === 'string' ? { name: capability } : capability;
+    checkInput(named, input);
+    this.#instance.backup?.types.markDefinition(named);
+    const { idempotencyKey, after, parent } = options;
+    const spec = toSpec(named.name, input, options);
+    const { step } = this.#calls;
+    spec.step ??= step;
+    const storing = this.#calls.storeOutput?.();
+    if (storing !== undefined) await storing;
+    const submit = async (): Promise<TaskHandle> => {
+      const carried = this.marks.carriedTo({
+        parent,
+        tenant: spec.tenant,
+        hasBudget: (spec.budget ?? after?.[0]) !== undefined,
+      });
+      const how = { idempotencyKey, after: after?.map(String), parent, ...carried };
+      const task = await submitTask(this.#instance, spec, this.#origin, how);
+      if (!task.deduplicated) this.marks.recordStarted([task.id]);
+      return task;
+    };
+    if (idempotencyKey === undefined || spec.unique?.debounce_ms === undefined || step !== undefined)
+      return withOutputTypes(await submit(), named);
+    // A handler may run again after the surviving task and its aliases were deleted, and would then submit its old
+    // input after newer ones. A step records its own result.
+    const call = { name: 'submit', content: [idempotencyKey, spec], by: this.identity };
+    const { id, deduplicated } = await this.#calls.once(call, async () => {
+      const task = await submit();
+      return { id: task.id, deduplicated: task.deduplicated };
+    });
+    return withOutputTypes(new TaskHandle(id, deduplicated), named);
+  }
+
+  /** Submits a run atomically. `spec` is described by schemas/run.json. */
+  async run(spec: RunSpec): Promise<RunHandle> {
+    this.#checkOpen();
+    checkJson(spec, 'The run');
+    const checked = validateRunSpec(spec);
+    const storing = this.#calls.storeOutput?.();
+    if (storing !== undefined) await storing;
+    const { taskCommands, ports, config } = this.#instance;
+    const origin =
+      checked.parent === undefined ? this.#origin : await originOfParent(ports.tasks, checked.parent, this.#origin);
+    const carried = this.marks.carriedTo({
+      parent: checked.parent,
+      tenant: checked.tasks.every(({ tenant }) => tenant !== undefined) ? checked.tasks[0]?.tenant : undefined,
+      hasBudget: checked.budget !== undefined,
+    });
+    const parent = checked.traceparent ?? origin?.traceparent;
+    const about = {
+      run: checked.id,
+      tasks: checked.tasks.length,
+      exchange: exchangeName(config.MUSTER_PREFIX, 'task'),
+      parent,
+      joinsParent: checked.parent !== undefined,
+      workflowType: checked.labels?.workflow_type,
+    };
+    return submitSpan(about, ports.random, async (traceparent) => {
+      const from = { ...origin, traceparent, ...carriedBy(origin, carried) };
+      const { run, tasks } = await taskCommands.submissions.submitRun(checked, from);
+      this.marks.recordStarted(tasks);
+      submittedRun(run);
+      for (const [i, task] of tasks.entries()) this.#instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);
+      return { id: run, tasks };
+    });
+  }
+
+  /**
+   * Waits for a task, from any process, and resolves to its handler's return value. Rejects with TASK_DEAD,
+   * TASK_CANCELLED, or the errors of outcome().
+   */
+  async result<Out = unknown>(task: TaskHandle<Out> | string, options?: WaitOptions | AbortSignal): Promise<Out> {
+    const outcome = await this.outcome(task, options);
+    if (outcome.status === 'completed') return outcome.output as Out;
+    throw failureOfOutcome(outcome);
+  }
+
+  /**
+   * Waits for a task and resolves to its outcome, even if it failed. Rejects with WAIT_TIMEOUT after `timeoutMs`, or
+   * with the signal's reason if the signal aborts. Neither stops the task.
+   */
+  async outcome(task: TaskHandle | string, options?: WaitOptions | AbortSignal): Promise<TaskOutcome> {
+    this.#checkOpen();
+    const id = String(task);
+    const outcome = await waitWith(this.#instance, id, options, (signal) =>
+      this.#await(id, (until) => this.#instance.outcomes.wait(id, until), signal),
+    );
+    if (outcome.untrusted !== undefined) await this.marks.read(markOfResult(outcome));
+    return outcomeOf(task, outcome);
+  }
+
+  /** Throws UNTRUSTED_REFUSED if any agent guards the action, whichever agent would get the request. */
+  async #checkGuard(action: string, mark: Untrusted): Promise<void> {
+    if ((await findGuard(this.#instance, action)) !== undefined) throw UntrustedRefused(action, chainText(mark), true);
+  }
+
+  /**
+   * Reads the chunks that a task emits, from the start or after a cursor, until the task has ended. An entry 'reset'
+   * names the chunks to drop, such as those of a failed attempt; applyEntries() does that. The iterator rejects with
+   * TASK_NOT_FOUND, INVALID_INPUT, OUTPUT_GONE, or the reason of `signal`.
+   */
+  stream<Chunk = unknown>(
+    task: TaskHandle<unknown, Chunk> | string,
+    options?: StreamOptions & { readonly tree?: false },
+  ): AsyncGenerator<StreamEntry<Chunk>, void>;
+  stream(task: TaskHandle | RunHandle | string, options?: StreamOptions): AsyncGenerator<StreamEntry, void>;
+  stream(task: TaskHandle | RunHandle | string, options: StreamOptions = {}): AsyncGenerator<StreamEntry, void> {
+    this.#checkOpen();
+    checkOptions('stream', options, { after: true, tree: true, signal: true });
+    const { readStream } =
+      require('../../core/queue/output/stream.js') as typeof import('../../core/queue/output/stream.js');
+    return readStream(this.#instance, runIdOf(task), { ...options, during: this.#await, onRead: this.marks.readTasks });
+  }
+
+  /**
+   * Reads the lines that a task has logged, oldest first. With `follow`, it continues until the task has ended. The
+   * iterator rejects with TASK_NOT_FOUND, INVALID_INPUT, or the reason of `signal`.
+   */
+  logs(task: TaskHandle | RunHandle | string, options: LogOptions = {}): AsyncGenerator<LogLine, void> {
+    this.#checkOpen();
+    checkOptions('logs', options, { after: true, tree: true, follow: true, level: true, signal: true });
+    const { readLogs } =
+      require('../../core/queue/output/logs/read.js') as typeof import('../../core/queue/output/logs/read.js');
+    return readLogs(this.#instance, runIdOf(task), { ...options, onRead: this.marks.readTasks });
+  }
+
+  /**
+   * Resolves to a token with which a browser can read the stream of this task from the HTTP API, and do nothing else.
+   * Rejects with TASK_NOT_FOUND.
+   */
+  async streamToken(task: TaskHandle | RunHandle | string, options: StreamTokenOptions = {}): Promise<string> {
+    this.#checkOpen();
+    return (await webStreams().streamToken(this.#instance, runIdOf(task), options)).token;
+  }
+
+  /**
+   * The stream of a task as server-sent events, for a route of your own web server. It omits the message and stack of
+   * the task's error. Rejects with TASK_NOT_FOUND, INVALID_INPUT or OUTPUT_GONE.
+   */
+  async streamResponse(task: TaskHandle | RunHandle | string, options: StreamResponseOptions = {}): Promise<Response> {
+    this.#checkOpen();
+    return webStreams().streamResponse(this.#instance, runIdOf(task), options);
+  }
+
+  /** Waits for all tasks of a run. Rejects like outcome(). */
+  async runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
+    this.#checkOpen();
+    const id = runIdOf(run);
+    return waitWith(this.#instance, id, options, (signal) =>
+      this.#await(id, (until) => this.#instance.outcomes.waitForRun(id, until), signal),
+    );
+  }
+
+  /**
+   * Cancels an unfinished task, and aborts its handler's signal in whichever process runs it. Dependent tasks follow
+   * their failure rules. With `tree`, also cancels its descendants, even if the task itself has finished.
+   */
+  cancel(task: TaskHandle | string, options?: { readonly tree?: false }): Promise<Cancelled>;
+  cancel(task: TaskHandle | string, options: { readonly tree: true }): Promise<CancelledTree>;
+  cancel(task: TaskHandle | string, options?: { readonly tree?: boolean }): Promise<Cancelled>;
+  async cancel(task: TaskHandle | string, options: { readonly tree?: boolean } = {}): Promise<Cancelled> {
+    const { taskCommands, ports } = this.#instance;
+    // Array methods pass an index here, as in tasks.map(cancel).
+    if (typeof options === 'object') checkOptions('cancel', options, { tree: true });
+    if (this.marks.mark !== undefined)
+      await requireOwnWork(ports.tasks, this.marks, {
+        task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
+      });
+    return orSurvivor(ports.tasks, String(task), (id) =>
+      options.tree === true
+        ? taskCommands.trees.cancelTask(id, this.identity)
+        : taskCommands.cancel(id, 'cancelled_by_request', undefined, this.identity),
+    );
+  }
+
+  /**
+   * Changes the priority of a task that has not started or is between attempts. Its later attempts and new descendants
+   * have that priority too. Resolves to the previous one. Rejects with PRIORITY_FIXED if it is running or has ended.
+   */
+  async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+    requireTrusted(this.marks.mark, 'setPriority');
+    const { taskCommands, ports } = this.#instance;
+    const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
+    return orSurvivor(ports.tasks, String(task), (id) => taskCommands.setPriority(id, wanted, this.identity));
+  }
+
+  /**
+   * Cancels the unfinished tasks of a run and their descendants, except compensation. Resolves to the number of the
+   * run's own tasks that it cancelled.
+   */
+  async cancelRun(run: RunHandle | string): Promise<number> {
+    await requireOwnWork(this.#instance.ports.tasks, this.marks, { run: runIdOf(run) });
+    return (await this.#instance.taskCommands.trees.cancelRun(runIdOf(run), this.identity)).cancelled;
+  }
+
+  /**
+   * Approves a task that was submitted with `requiresApproval`, or whose handler waits for an approval. Resolves to
+   * false if the task was not waiting for it.
+   */
+  async approve(task: TaskHandle | string, options: ApproveOptions = {}): Promise<boolean> {
+    requireTrusted(this.marks.mark, 'approve');
+    checkOptions('approve', options, {
+      key: true,
+      note: true,
+      by: true,
+      byLabel: true,
+      data: true,
+      question: true,
+      risk: true,
+    });
+    const { taskCommands, ports } = this.#instance;
+    const id = String(task);
+    const byAgent = this.#participant.isAgent && { isByAgent: true };
+    const answer = { by: this.identity, ...options, ...byAgent };
+    const approve = (): Promise<boolean> =>
+      orSurvivor(ports.tasks, id, (found) => taskCommands.approvals.approve(found, answer));
+    if (!isTracing()) return approve();
+    const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
+    if (stored === undefined) return approve();
+    const about = { ...stored, workflowType: run?.labels.workflow_type };
+    return approveSpan(about, this.#origin?.traceparent, approve);
+  }
+
+  /**
+   * Refuses the approval that a task is waiting for. A task that requires approval before it runs is cancelled with the
+   * reason 'refused'. In a handler that is waiting, `context.approval()` resolves to false. This method resolves to
+   * false if the task was not waiting for approval.
+   */
+  async refuse(task: TaskHandle | string, options: RefuseOptions): Promise<boolean> {
+    requireTrusted(this.marks.mark, 'refuse');
+    checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
+    const { taskCommands, ports } = this.#instance;
+    return orSurvivor(ports.tasks, String(task), (id) =>
+      taskCommands.approvals.refuse(id, { by: this.identity, ...options }),
+    );
+  }
+
+  /** Lists up to `limit` (default 100) tasks that await approval, longest waiting first. */
+  async approvals(
+    options: { readonly tenant?: string; readonly limit?: number } = {},
+  ): Promise<readonly WaitingApproval[]> {
+    checkOptions('approvals', options, { tenant: true, limit: true });
+    const { tasks } = this.#instance.ports;
+    const { items } = await listApprovals(tasks, listLimit(options.limit), undefined, listTenant(options.tenant));
+    await this.marks.readTasks(items.map(({ task }) => task));
+    return items;
+  }
+
+  /**
+   * Sums the usage that handlers reported with `context.spend()`. Rejects with INVALID_INPUT, or with TASK_NOT_FOUND for
+   * an unknown `root`.
+   */
+  async costs(query: CostQuery = {}): Promise<CostReport> {
+    const { queryCosts } =
+      require('../../core/queue/costs/client.js') as typeof import('../../core/queue/costs/client.js');
+    return queryCosts(this.#instance, query);
+  }
+
+  /** The stored record of a task with its own cost, or undefined if it does not exist or has expired. */
+  async task(id: TaskHandle | string): Promise<(Task & { readonly cost?: Amounts }) | undefined> {
+    const { ports, values } = this.#instance;
+    const task = await findOrSurvivor(ports.tasks, String(id));
+    const { ownCost } = require('../../core/queue/costs/read.js') as typeof import('../../core/queue/costs/read.js');
+    await this.marks.read(task && markOfResult(task));
+    return task && { ...(await values.load(task)), ...(await ownCost(ports, task)) };
+  }
+
+  /** Lists up to `limit` (default 100) tasks, newest first, by run, tree, parent, label, tenant, time, state or capability. */
+  async tasks(filter: TaskListOptions = {}): Promise<readonly Task[]> {
+    checkOptions('tasks', filter, {
+      states: true,
+      capability: true,
+      run: true,
+      limit: true,
+      root: true,
+      parent: true,
+      labels: true,
+      tenant: true,
+      since: true,
+      until: true,
+    });
+    const found = await findTasks(this.#instance.ports.tasks, toPageFilter(filter));
+    await this.marks.read(found.map(markOfResult).find(Boolean));
+    return found;
+  }
+
+  /**
+   * Lists up to `limit` (default 100) tasks whose dependencies are done and that no agent has started, ordered by
+   * priority and then by time spent ready. `dispatched` means that the task's message is in RabbitMQ.
+   */
+  async getReadyTasks(options: { limit?: number; labels?: LabelFilter } = {}): Promise<readonly ReadyForWork[]> {
+    checkOptions('getReadyTasks', options, { limit: true, labels: true });
+    return readyForWork(this.#instance, options.limit ?? 100, options.labels);
+  }
+
+  /**
+   * The whole tree that a task or run belongs to, with the state, duration and cost of each task. Resolves to undefined
+   * if it does not exist or has expired.
+   */
+  async tree(member: TaskHandle | RunHandle | string): Promise<TaskTree | undefined> {
+    const { storeReader } = require('../stores.js') as typeof import('../stores.js');
+    const { readTaskTree } =
+      require('../../core/queue/tasks/tree-view/read.js') as typeof import('../../core/queue/tasks/tree-view/read.js');
+    const tree = await readTaskTree(storeReader(this.#instance), runIdOf(member), { fold: false });
+    await this.marks.readTasks(tree?.nodes.filter(({ error }) => error !== undefined).map(({ id }) => id) ?? []);
+    return tree;
+  }
+
+  /** The progress of a run, or undefined if it does not exist or has expired. */
+  runState(id: RunHandle | string): Promise<Run | undefined> {
+    return this.#instance.ports.tasks.findRun(runIdOf(id));
+  }
+
+  /**
+   * Searches agents by capability, tag and keyword. Returns the best match first, each with a score and its reasons.
+   */
+  async agents(query: AgentQuery = {}): Promise<readonly AgentMatch[]> {
+    const checked = validate(agentQuery, query, 'The query');
+    return (await this.#instance.agents()).find(checked);
+  }
+
+  /**
+   * Sends a request to an agent and resolves to its reply. `target`: an agent id, a capability (the least loaded free
+   * agent, or by `strategy`), or 'any' (any agent that offers the action). Rejects with REQUEST_TIMEOUT, REQUEST_FAILED
+   * (the agent's own error), NO_AGENT_AVAILABLE or CIRCUIT_OPEN.
+   */
+  async request<Out = unknown>(
+    target: string,
+    action: string,
+    parameters: unknown = {},
+    options: RequestOptions = {},
+  ): Promise<Out> {
+    const { status, result, error, source_agent: agent } = await this.ask(target, action, parameters, options);
+    if (status === 'success') return result as Out;
+    const { code = 'ERROR', message = 'no message' } = error ?? {};
+    throw RequestFailed(target, action, message, { cause: error, details: { code, agent } });
+  }
+
+  /** Like request(), but resolves to the whole response, even if the agent replied with an error. */
+  async ask(
+    target: string,
+    action: string,
+    parameters: unknown = {},
+    options: RequestOptions = {},
+  ): Promise<ResponseEvent> {
+    this.#checkOpen();
+    checkOptions('request', options, REQUEST_OPTIONS);
+    const { requests, config } = this.#instance;
+    if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
+    const candidates = await candidatesFor(this.#instance, target, action, options.strategy);
+    const about = {
+      id: '',
+      action,
+      target,
+      exchange: exchangeName(config.MUSTER_PREFIX, 'request'),
+      correlationId: options.correlationId,
+    };
+    const response = await requestSpan(about, options.traceparent ?? this.#origin?.traceparent, (traceparent) =>
+      requests.ask(target, action, parameters, candidates, this.#requestOptions(options, traceparent)),
+    );
+    if (response.untrusted !== undefined) await this.marks.read(response.untrusted);
+    return response;
+  }
+
+  /** Adds the context of the originating task to a request's options. */
+  #requestOptions(
+    options: RequestOptions,
+    traceparent = options.traceparent ?? this.#origin?.traceparent,
+  ): SentOptions {
+    const { hops = 0, asked = 0, source, parent } = this.#origin ?? {};
+    this.marks.requireTreeBudget();
+    const { mark: untrusted, tenant, payer = parent } = this.marks;
+    const { MUSTER_MAX_HOPS: maxHops } = this.#instance.config;
+    if (asked > maxHops)
+      throw InvalidInput(
+        'The request',
+        `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
+      );
+    const { timeoutMs, priority = this.#origin?.priority, correlationId, signal } = options;
+    return {
+      timeoutMs,
+      priority,
+      correlationId,
+      signal,
+      traceparent,
+      hops,
+      asked: asked + 1,
+      source,
+      untrusted,
+      tenant,
+      payer,
+    };
+  }
+
+  /**
+   * Sends a request to several agents concurrently. Resolves to their replies, and to the agents that missed the
+   * deadline.
+   */
+  async gather(
+    targets: readonly string[] | 'all',
+    action: string,
+    parameters: unknown = {},
+    options: RequestOptions = {},
+  ) {
+    this.#checkOpen();
+    checkOptions('gather', options, REQUEST_OPTIONS);
+    if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
+    const registry = await this.#instance.agents();
+    const agents = targets === 'all' ? registry.byCapability(action) : targets.map((target) => registry.get(target));
+    const present = agents.filter((agent) => agent !== undefined && agent.status !== 'offline') as AgentRecord[];
+    const candidates = present.map(candidateOf);
+    const answer = await this.#instance.requests.gather(action, parameters, candidates, this.#requestOptions(options));
+    await this.marks.read(answer.untrusted);
+    const absent =
+      targets === 'all'
+        ? []
+        : targets.filter((target) => !candidates.some((candidate) => candidate.agentId === target));
+    return { ...answer, silent: [...answer.silent, ...absent].sort() };
+  }
+
+  /** Sends a message to every agent, without waiting. Agents that do not offer the action ignore it. */
+  async broadcast(
+    action: string,
+    parameters: unknown = {},
+    options: { exclude?: readonly string[] } & RequestOptions = {},
+  ): Promise<void> {
+    this.#checkOpen();
+    checkOptions('broadcast', options, { exclude: true, ...REQUEST_OPTIONS });
+    if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
+    const traceparent = options.traceparent ?? currentTraceparent() ?? this.#origin?.traceparent;
+    this.#instance.requests.broadcast(
+      action,
+      parameters,
+      options.exclude ?? [],
+      this.#requestOptions(options, traceparent),
+    );
+  }
+
+  /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
+  async publish(topic: string, data: unknown): Promise<void> {
+    this.#checkOpen();
+    const { mark: untrusted, tenant } = this.marks;
+    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root, tenant, untrusted });
+  }
+
+  /**
+   * Subscribes to every event whose topic matches the pattern: '*' matches one word, and '#' any number. With a
+   * `durable` name, events are retained while no subscriber is connected, and are distributed among the subscribers
+   * that share the name. With `root`, any task or run of a tree, only the events of that tree are delivered.
+   */
+  async subscribe(
+    pattern: string,
+    handler: TopicHandler,
+    options: { durable?: string; root?: TaskHandle | RunHandle | string } = {},
+  ): Promise<Subscribed> {
+    this.#checkOpen();
+    checkOptions('subscribe', options, { durable: true, root: true });
+    const { root, durable } = options;
+    const hear: TopicHandler = this.marks.listener(handler, {
+      isShared: durable !== undefined,
+      tenantOf: (event) => tenantPassedOn(event, this.#instance.modules.eventNames),
+    });
+    if (root === undefined) return subscribe(this.#instance, pattern, hear, options);
+    const { subscribeToTree } =
+      require('../../core/queue/tasks/tree-view/subscribe.js') as typeof import('../../core/queue/tasks/tree-view/subscribe.js');
+    return subscribeToTree(this.#instance, pattern, hear, { root: runIdOf(root), durable });
+  }
+
+  /** Calls an external service under a circuit breaker that all agents share; see Context.breaker. */
+  async breaker<T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> {
+    this.#checkOpen();
+    return underBreaker(this.#instance, name, call, options);
+  }
+
+  /** Flushes buffered messages and closes the connections. */
+  close(): Promise<void> {
+    return this.#close();
+  }
+
+  #checkOpen(): void {
+    if (this.#instance.closed) throw Closed('The client');
+  }
+}

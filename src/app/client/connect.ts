@@ -1,0 +1,337 @@
+// connect(): connects to RabbitMQ and Redis if they are configured. Otherwise everything runs in memory, and is lost
+// when the process exits.
+
+import type { Redis } from 'ioredis';
+import { absentBus } from '../../base/bus/absent-bus.js';
+import { openBus } from '../../base/bus/bus.js';
+import { type DefaultsLevel, defaultsLevel } from '../../base/defaults.js';
+import { errorMessage } from '../../base/errors/record.js';
+import { clientTls } from '../../base/net/tls.js';
+import { openPostgres } from '../../base/postgres/client.js';
+import { type Config, loadConfig, settings } from '../../base/process/config.js';
+import { UNSUBSCRIBED } from '../../base/redis/channels.js';
+import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
+import type { LogSink } from '../../base/telemetry/log-sink.js';
+import { systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
+import { checkOptions, type NamesOf } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
+import type { Emitter } from '../../core/emitter.js';
+import { RedisFeedStore } from '../../core/queue/events/redis-store.js';
+import { OfferWatch } from '../../core/queue/tasks/dispatch/unoffered-warnings.js';
+import { outsideWork } from '../../core/queue/tasks/untrusted/work.js';
+import { tracedEvents, traceEvents } from '../../core/spans.js';
+import { policyOf } from '../../modules/storage/retention/rules.js';
+import { keysFor } from '../catalog.js';
+import { Instance, type Ports } from '../instance.js';
+import type { Manager } from '../manager/manager.js';
+import { redisStores } from '../stores.js';
+import { createLog, type LogLevel, logged } from '../telemetry/log.js';
+import type { Tracing } from '../telemetry/tracing-sdk.js';
+import { Client } from './client.js';
+import { checkFallback, reportFallback } from './memory-fallback.js';
+import { openPartitions } from './partitions.js';
+import { endOnSignal } from './signals.js';
+import { storageUse } from './storage-use.js';
+
+export interface ConnectOptions {
+  /** Settings by their names in docs/reference/settings.md. They override environment variables. */
+  readonly settings?: Partial<Record<keyof Config, string | number>>;
+  /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
+  readonly memory?: boolean;
+  /** The level of defaults for the agents that start on this connection. Equivalent to MUSTER_DEFAULTS. */
+  readonly defaults?: DefaultsLevel;
+  /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client'. */
+  readonly name?: string;
+  /**
+   * Set to false if the program handles SIGTERM and Ctrl-C itself. By default its agents finish their tasks within
+   * MUSTER_DRAIN_MS, and then the process exits. Equivalent to MUSTER_SIGNALS.
+   */
+  readonly signals?: boolean;
+}
+
+/**
+ * Connects to RabbitMQ and Redis. Rejects with BROKER_REFUSED / STORE_REFUSED (login), BROKER_UNAVAILABLE /
+ * STORE_UNAVAILABLE, or INVALID_CONFIG.
+ */
+export async function connect(options: ConnectOptions = {}): Promise<Client> {
+  checkOptions('connect', options, CONNECT_OPTIONS);
+  return outsideWork(() => openClient(configOf(options), options));
+}
+
+/** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */
+export async function openClient(config: Config, options: Pick<ConnectOptions, 'name' | 'memory'>): Promise<Client> {
+  const ports = await openPorts(config, options.name ?? 'client', options.memory);
+  try {
+    const instance = await Instance.open(ports, config, options.name ?? 'client');
+    watchOffers(instance);
+    const close = async (): Promise<void> => {
+      off();
+      await instance.close();
+      await ports.close();
+    };
+    const off = endOnSignal({ kind: 'client', config, stop: close });
+    return new Client(instance, close);
+  } catch (error) {
+    await ports.close();
+    throw error;
+  }
+}
+
+/** Warns of submitted tasks that no agent can take, if the log level includes warnings. */
+export function watchOffers(instance: Instance): void {
+  const { ports, emitter, config } = instance;
+  if (!logged(logLevelOf(config))('task.unoffered')) return;
+  instance.offerWatch = new OfferWatch({ ...ports, emitter });
+}
+
+const logLevelOf = ({ MUSTER_LOG_LEVEL: level }: Config): LogLevel =>
+  level === 'trace' ? 'debug' : (level as LogLevel);
+
+export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = {
+  settings: true,
+  memory: true,
+  name: true,
+  signals: true,
+  defaults: true,
+};
+
+export function configOf({ settings: given = {}, signals, defaults }: ConnectOptions): Config {
+  // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
+  const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
+  // A whole Config may be given, which also has these fields.
+  checkOptions<object>('connect: settings', own, { ...settings.shape, source: true, file: true, keepsAnswers: true });
+  const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
+  const set = Object.entries(all).filter(([, value]) => value !== undefined);
+  if (defaults !== undefined) set.push(['MUSTER_DEFAULTS', validate(defaultsLevel, defaults, "The option 'defaults'")]);
+  return loadConfig({ ...process.env, ...Object.fromEntries(set.map(([name, value]) => [name, String(value)])) });
+}
+
+/**
+ * Opens the configured connections. `component` is the kind of process, used as a Loki label. `service` is the service
+ * name in traces, shared by all copies of the program.
+ */
+export async function openPorts(
+  config: Config,
+  name: string,
+  memory = false,
+  component = 'client',
+  service = name,
+): Promise<Ports> {
+  const isFallback = !memory && config.REDIS_URL === undefined;
+  if (isFallback) checkFallback(config);
+  const mode = traceMode(config);
+  const tracing = mode === 'none' ? undefined : await openTracing(config, mode, service);
+  const level = logLevelOf(config);
+  const logSink = level === 'silent' ? undefined : await openSink(config, component);
+  const log = createLog({ level, also: logSink });
+  const wanted = logged(level);
+  const observe = (emitter: Emitter): void => {
+    if (level !== 'silent') emitter.on(log, wanted);
+    if (mode !== 'none') emitter.on(traceEvents, tracedEvents);
+  };
+  const closeTelemetry = async (): Promise<void> => {
+    await Promise.all([tracing?.shutdown(), logSink?.close()]);
+  };
+  if (isFallback) reportFallback(level, component, logSink);
+  try {
+    const ports =
+      memory || config.REDIS_URL === undefined
+        ? await openMemoryPorts(config, observe)
+        : await openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
+    let closing: Promise<void> | undefined;
+    return {
+      ...ports,
+      ...(tracing === undefined ? {} : { lostSpans: () => tracing.lost() }),
+      logSink,
+      // Memoized: in memory, closing counts users.
+      close() {
+        closing ??= ports.close().then(closeTelemetry);
+        return closing;
+      },
+    };
+  } catch (error) {
+    // Batched logs and traces would keep the process alive.
+    await closeTelemetry();
+    throw error;
+  }
+}
+
+/** OpenTelemetry is loaded only if it is used. */
+async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: string): Promise<Tracing> {
+  const { startTracing } = await import('../telemetry/tracing-sdk.js');
+  return startTracing({
+    mode,
+    serviceName: `muster-${name}`,
+    jaegerEndpoint: config.MUSTER_JAEGER_ENDPOINT,
+    sampleRatio: config.MUSTER_TRACE_SAMPLE,
+  });
+}
+
+/** pino-loki is loaded only if it is used. */
+async function openSink(config: Config, component: string): Promise<LogSink | undefined> {
+  if (config.MUSTER_LOKI_URL === undefined) return undefined;
+  const { openLoki } = await import('../telemetry/loki.js');
+  return openLoki({ url: config.MUSTER_LOKI_URL, env: config.MUSTER_ENV, component });
+}
+
+/** The default mode, otlp, applies only if a collector is configured. There is no fallback to localhost. */
+function traceMode(config: Config): Config['MUSTER_TRACES'] {
+  const collector = config.OTEL_EXPORTER_OTLP_ENDPOINT ?? config.OTEL_EXPORTER_OTLP_TRACES_ENDPOINT;
+  return config.MUSTER_TRACES === 'otlp' && collector === undefined ? 'none' : config.MUSTER_TRACES;
+}
+
+/** In-memory mode also runs a manager, without which nothing would be retried, scheduled or rescued. */
+async function openMemoryPorts(config: Config, observe: (emitter: Emitter) => void): Promise<Ports> {
+  // Loaded only if used: a process with servers does not need them.
+  const { memoryPorts, portsOf } = await import('../memory-stores.js');
+  const { startManager } = await import('../manager/manager.js');
+  const ports = memoryPorts(config.MUSTER_PREFIX, {
+    retentionMs: config.MUSTER_RETENTION_MS,
+    threadIdleMs: config.MUSTER_THREAD_IDLE_MS,
+    observe,
+  });
+  const { world } = ports;
+  const startOne = async (): Promise<Manager> => {
+    const own = portsOf(world, observe);
+    try {
+      return await startManager(own, config, 0, async () => world.broker.close());
+    } catch (error) {
+      // The next connect() tries again.
+      world.manager = undefined;
+      await own.close();
+      throw error;
+    }
+  };
+  world.manager ??= startOne();
+  try {
+    await world.manager;
+  } catch (error) {
+    await ports.close();
+    throw error;
+  }
+  return {
+    ...ports,
+    async close() {
+      await ports.close();
+      // The manager is the last user.
+      if (world.users > 1 || world.manager === undefined) return;
+      const manager = world.manager;
+      world.manager = undefined;
+      await (await manager).stop();
+    },
+  };
+}
+
+type LiveConfig = Config & { readonly REDIS_URL: string };
+
+async function openLivePorts(config: LiveConfig, name: string, observe: (emitter: Emitter) => void): Promise<Ports> {
+  const connection = `muster ${name}`;
+  const tls = clientTls(config);
+  const { MUSTER_PREFIX: prefix } = config;
+  // Every instance that shares the connections emits their events.
+  const emitters = new Set<Emitter>();
+  const emitToAll: Emitter['emit'] = (event, data) => {
+    for (const emitter of emitters) emitter.emit(event, data);
+  };
+  const onStore = (state: string, why?: string): void => emitToAll('store.state', { state, why });
+  const controller = new AbortController();
+  const { signal } = controller;
+  const redisAs = async (role: string, more: Partial<RedisOptions> = {}): Promise<Redis> => {
+    const name = `${connection}${role}`.replaceAll(' ', '-');
+    const redis = await openRedis({ url: config.REDIS_URL, tls, prefix, name, ...more });
+    return redis.on(UNSUBSCRIBED, (error) => emitToAll('loop.failed', { loop: 'notices', error: errorMessage(error) }));
+  };
+  const postgres = openPostgres(config, connection);
+  const first = redisAs('', { onState: onStore, signal });
+  const opening = [
+    config.AMQP_URL === undefined
+      ? Promise.resolve(absentBus)
+      : openBus({
+          urls: config.AMQP_URL.split(','),
+          tls: { ...tls },
+          name: connection,
+          maxPayloadBytes: config.MUSTER_MAX_PAYLOAD + 65_536,
+          topology: config.MUSTER_TOPOLOGY,
+          sendUserId: config.MUSTER_IDENTITY !== 'off',
+          onProblem: (where, error) => emitToAll('loop.failed', { loop: `bus ${where}`, error: errorMessage(error) }),
+          signal,
+        }),
+    first,
+    redisAs('-notices', { signal }),
+    first.then((redis) =>
+      openPartitions({
+        config,
+        redis,
+        postgres,
+        open: redisAs,
+        onState: onStore,
+        signal,
+        report: (error) => emitToAll('loop.failed', { loop: 'partitions', error: errorMessage(error) }),
+      }),
+    ),
+  ] as const;
+  const [bus, redis, subscriber, partitions] = await Promise.all(opening).catch(async (error) => {
+    // If one server refuses the login, fail immediately instead of waiting for the others.
+    controller.abort();
+    // Close the connections that did open, since they would keep the process alive.
+    for (const result of await Promise.allSettled(opening)) {
+      if (result.status !== 'fulfilled') continue;
+      if ('disconnect' in result.value) result.value.disconnect();
+      else await result.value.close();
+    }
+    throw error;
+  });
+  const offState = bus.onState((state, why) => emitToAll('bus.state', { role: 'broker', state, why }));
+  const keys = keysFor(keyPrefix(redis, prefix));
+  const feed = new RedisFeedStore(redis, keys, {
+    length: config.MUSTER_FEED_LENGTH,
+    connect: () => redisAs('-feed'),
+  });
+  const stores = redisStores({
+    redis,
+    subscriber,
+    keys,
+    postgres,
+    outboxes: partitions.outboxes,
+    ownPolicy: policyOf(config),
+    threadIdleMs: config.MUSTER_THREAD_IDLE_MS,
+  });
+  let joined = partitions.join(stores);
+  if (postgres !== undefined) {
+    const { withConfiguration } =
+      require('../../modules/storage/configuration/stores.js') as typeof import('../../modules/storage/configuration/stores.js');
+    const report = (error: string): void => emitToAll('loop.failed', { loop: 'configuration', error });
+    const { withRecovery } =
+      require('../../modules/storage/recovery/barrier.js') as typeof import('../../modules/storage/recovery/barrier.js');
+    joined = withRecovery(withConfiguration(joined, { redis, keys, postgres, report }), report);
+  }
+  return {
+    bus,
+    ...joined,
+    feed,
+    clock: systemClock,
+    random: systemRandom,
+    names: systemNames,
+    redis: {
+      url: config.REDIS_URL,
+      tls,
+      hasFailover: hasFailover(redis, config.REDIS_URL),
+      prefixes: [prefix, ...partitions.prefixes],
+    },
+    ...(postgres === undefined ? {} : { postgres }),
+    storageUse: () => storageUse(redis, postgres),
+    observe(emitter) {
+      observe(emitter);
+      emitters.add(emitter);
+    },
+    async close() {
+      offState();
+      await bus.close();
+      await feed.close();
+      await postgres?.close();
+      redis.disconnect();
+      subscriber.disconnect();
+      partitions.close();
+    },
+  };
+}

@@ -1,0 +1,87 @@
+// Graceful shutdown on SIGTERM or Ctrl-C: agents finish or hand back their tasks, then managers and clients close, then
+// the process exits. There is one signal listener, installed only while an agent or manager is running.
+import { isMainThread } from 'node:worker_threads';
+import type { Config } from '../../base/process/config.js';
+import { type EndSignal, exitCodeOf, onSignals } from '../../base/process/signals.js';
+import type { Cancel } from '../../base/time/clock.js';
+import { formatDuration } from '../../core/queue/tasks/rules/waterfall.js';
+
+export interface ShutdownHook {
+  readonly kind: 'agent' | 'manager' | 'client';
+  readonly config: Pick<Config, 'MUSTER_SIGNALS' | 'MUSTER_DRAIN_MS'>;
+  /** Stops the component gracefully. May be called twice. */
+  readonly stop: () => Promise<unknown>;
+  /** The number of running tasks. */
+  readonly busy?: () => number;
+}
+
+/** At a terminal, a program gets Ctrl-C twice: directly, and from npm. */
+const SAME_MS = 500;
+/** Time for what the program does after its agents have ended, such as writing a summary. */
+const EXIT_DELAY_MS = 500;
+/** How long clients and managers stay open after the agents have ended, if the program has its own signal listener. */
+const CUSTOM_SHUTDOWN_MS = 30_000;
+
+const hooks = new Set<ShutdownHook>();
+let stopListening: Cancel | undefined;
+
+/** Registers something to stop on a signal. Call the returned function once it has stopped. */
+export function endOnSignal(hook: ShutdownHook): Cancel {
+  if (hook.config.MUSTER_SIGNALS === 'off' || !isMainThread || isInTest()) return () => undefined;
+  hooks.add(hook);
+  // A program with only clients exits immediately, like any Node program.
+  if (hook.kind !== 'client') stopListening ??= onSignals(rule);
+  return () => {
+    hooks.delete(hook);
+    if (!isShuttingDown && ![...hooks].some(({ kind }) => kind !== 'client')) unlisten();
+  };
+}
+
+let isShuttingDown = false;
+
+/** In Jest and Vitest the process belongs to the test runner: a listener would keep Ctrl-C from ending it. */
+const isInTest = (): boolean => Object.hasOwn(globalThis, Symbol.for('$$jest-matchers-object'));
+
+const rule = {
+  names: ['SIGINT', 'SIGTERM'] as const,
+  sameMs: (name: EndSignal) => (name === 'SIGINT' && process.stderr.isTTY ? SAME_MS : 0),
+  first: (name: EndSignal) => void end(name),
+  again: (name: EndSignal) => {
+    if (isOnlyListener(name)) process.exit(exitCodeOf(name));
+  },
+};
+
+/** If the program has its own listener, it decides when to exit and what a second signal does. */
+const isOnlyListener = (name: EndSignal): boolean => process.listenerCount(name) === 1;
+
+async function end(name: EndSignal): Promise<void> {
+  isShuttingDown = true;
+  const endsProcess = isOnlyListener(name);
+  if (!endsProcess) setTimeout(unlisten, SAME_MS).unref();
+  process.stderr.write(`${shutdownMessage(name, endsProcess)}\n`);
+  // Agents first, since their handlers may still submit through clients while they finish.
+  await stopAll('agent');
+  if (!endsProcess) await new Promise((resolve) => setTimeout(resolve, CUSTOM_SHUTDOWN_MS).unref());
+  for (const kind of ['manager', 'client'] as const) await stopAll(kind);
+  isShuttingDown = false;
+  if (!endsProcess) return;
+  process.exitCode ??= exitCodeOf(name);
+  setTimeout(() => process.exit(), EXIT_DELAY_MS).unref();
+}
+
+const stopAll = (kind: ShutdownHook['kind']): Promise<unknown> =>
+  Promise.allSettled([...hooks].filter((hook) => hook.kind === kind).map(({ stop }) => stop()));
+
+function unlisten(): void {
+  stopListening?.();
+  stopListening = undefined;
+}
+
+function shutdownMessage(name: EndSignal, endsProcess: boolean): string {
+  const busy = [...hooks].reduce((sum, hook) => sum + (hook.busy?.() ?? 0), 0);
+  const drainMs = Math.max(...[...hooks].map(({ config }) => config.MUSTER_DRAIN_MS));
+  if (busy === 0) return `${name}: stopping; no task is running.`;
+  const tasks = busy === 1 ? '1 task' : `${busy} tasks`;
+  const next = endsProcess ? ' A second signal ends this process immediately.' : '';
+  return `${name}: no new tasks; ${tasks} may finish within ${formatDuration(drainMs)}, then others take over.${next}`;
+}

@@ -1,0 +1,60 @@
+// The services of one process: the core, connected to the modules. A module's code is loaded on first use.
+
+import type { Config } from '../base/process/config.js';
+import { CoreInstance, type ProcessPorts } from '../core/instance.js';
+import type { Modules } from '../core/ports/modules.js';
+import type { WorkflowAudit } from '../modules/views/audit/audit.js';
+import { EVENT_NAMES } from './catalog.js';
+import type { Stores } from './stores.js';
+
+/** The stores and the bus that a process uses: on Redis and RabbitMQ, or in memory. */
+export interface Ports extends Stores, ProcessPorts {}
+
+export class Instance extends CoreInstance {
+  declare readonly ports: Ports;
+  /** On a manager: the checks that have found a problem (overview/problems.ts). */
+  failedChecks: readonly string[] = [];
+
+  /** Opens the mailbox and listens for outcomes. `name`: the agent id, 'client' or 'manager'. */
+  static async open(ports: Ports, config: Config, name: string): Promise<Instance> {
+    const modules = connectModules(ports, () => instance);
+    const instance: Instance = new Instance(ports, config, `${name}-${ports.names.name(6)}`, modules);
+    await instance.start();
+    return instance;
+  }
+
+  workflowAudit(): WorkflowAudit {
+    const { strandedWorkflows } =
+      require('../modules/views/audit/stranded.js') as typeof import('../modules/views/audit/stranded.js');
+    return strandedWorkflows(this);
+  }
+}
+
+function connectModules(ports: Ports, instance: () => Instance): Modules {
+  return {
+    eventNames: EVENT_NAMES,
+    get stepNames() {
+      return require('../integrations/ai/history/model-steps.js') as typeof import('../integrations/ai/history/model-steps.js');
+    },
+    get votes() {
+      const { voteWaits } =
+        require('../modules/collaboration/votes/waits.js') as typeof import('../modules/collaboration/votes/waits.js');
+      return voteWaits(ports.votes);
+    },
+    checkFork(id, message) {
+      const { refuseForkOfTurn } =
+        require('../integrations/chat/conversations/turn-guards.js') as typeof import('../integrations/chat/conversations/turn-guards.js');
+      refuseForkOfTurn(id, message);
+    },
+    closeHandoffs(task) {
+      const { Handoffs } =
+        require('../modules/collaboration/handoffs/client.js') as typeof import('../modules/collaboration/handoffs/client.js');
+      return new Handoffs(instance(), instance().id).closeExpired(task);
+    },
+    async isTenantLimited(tenant) {
+      const { limitOfTenant } =
+        require('../modules/tenancy/tenants/read.js') as typeof import('../modules/tenancy/tenants/read.js');
+      return (await ports.tenants.find(tenant)) !== undefined && (await limitOfTenant(ports, tenant)) !== undefined;
+    },
+  };
+}

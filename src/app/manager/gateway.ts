@@ -1,0 +1,231 @@
+// Consumes the managers' queues:
+// - `muster.submit`: runs published by programs that connect only to RabbitMQ.
+// - `muster.result`: reports from bus-only agents.
+// - `muster.unrouted`: tasks whose capability has no queues.
+// - `muster.rescue`: tasks that waited too long in an agent's inbox.
+
+import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
+import { reportFailure, type Service } from '../../base/async/service.js';
+import { waitForAll } from '../../base/async/wait-for-all.js';
+import { replyExchange } from '../../base/bus/names.js';
+import type { Delivery, Subscription } from '../../base/bus/port.js';
+import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../../base/bus/topology.js';
+import { InvalidInput, Malformed } from '../../base/errors/errors.js';
+import type { MusterError } from '../../base/errors/muster-error.js';
+import { errorRecord } from '../../base/errors/record.js';
+import { toClass } from '../../base/priority.js';
+import { isStoreFull } from '../../base/redis/memory.js';
+import { newTraceparent } from '../../base/telemetry/tracing.js';
+import { type Names, sleep } from '../../base/time/clock.js';
+import { brokerUserOf } from '../../core/queue/access/identity.js';
+import { AgentNotFound } from '../../core/queue/registry/errors.js';
+import { deadLetterMalformed } from '../../core/queue/tasks/attempts/dead-letter.js';
+import type { SettleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
+import type { ReportResponse, StartRequest } from '../../core/queue/tasks/bus-only/contract.js';
+import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/queue/tasks/bus-only/reports.js';
+import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
+import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
+import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
+import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import type { Instance } from '../instance.js';
+import { answerStart } from './on-behalf/start.js';
+
+const PREFETCH = 64;
+
+export interface GatewayDeps extends ReportsDeps, ParkedDeps {
+  /** The manager's instance id. Dead letters name it. */
+  readonly instance: string;
+  readonly names: Names;
+}
+
+export function gateway(instance: Instance, settling: SettleForDeps): Service {
+  const { ports, registry, config } = instance;
+  return new Gateway(instance, {
+    ...ports,
+    ...settling,
+    registry,
+    instance: instance.id,
+    prefix: config.MUSTER_PREFIX,
+    heartbeatMs: config.MUSTER_HEARTBEAT_MS,
+    limits: { maxPayload: config.MUSTER_MAX_PAYLOAD },
+    identity: config.MUSTER_IDENTITY,
+    user: brokerUserOf(config.AMQP_URL),
+    isOffered: (capability) => registry.isOfferedNow(capability),
+  });
+}
+
+class Gateway implements Service {
+  readonly #instance: Instance;
+  readonly #deps: GatewayDeps;
+  readonly #reports: Reports;
+  readonly #parked: ParkedTasks;
+  readonly #subscriptions: Subscription[] = [];
+  #stopped = false;
+
+  constructor(instance: Instance, deps: GatewayDeps) {
+    this.#instance = instance;
+    this.#deps = deps;
+    this.#reports = new Reports(deps);
+    this.#parked = new ParkedTasks(deps);
+  }
+
+  async start(): Promise<void> {
+    const { bus, prefix } = this.#deps;
+    const consume = async (
+      queue: string,
+      name: string,
+      handle: (delivery: Delivery) => Promise<void>,
+    ): Promise<void> => {
+      const subscription = await bus.consume(
+        queue,
+        { prefetch: PREFETCH },
+        (delivery) => void this.#handle(delivery, name, handle),
+      );
+      this.#subscriptions.push(subscription);
+    };
+    await waitForAll([
+      consume(submitQueue(prefix), 'submit', (delivery) => this.#submit(delivery)),
+      consume(resultQueue(prefix), 'result', (delivery) => this.#report(delivery)),
+      consume(unroutedQueue(prefix), 'unrouted', (delivery) => this.#parked.take(delivery)),
+      consume(rescueQueue(prefix), 'rescue', (delivery) => this.#rescue(delivery)),
+    ]);
+  }
+
+  /**
+   * Handles and acknowledges a message. A message that can never be handled is dead-lettered. Retries while Redis or
+   * RabbitMQ is unavailable. `name` identifies the queue in logs and dead letters.
+   */
+  async #handle(delivery: Delivery, name: string, handle: (delivery: Delivery) => Promise<void>): Promise<void> {
+    const { clock, emitter, bus, prefix, limits, instance, names } = this.#deps;
+    while (!delivery.lost && !this.#stopped) {
+      try {
+        await handle(delivery);
+        delivery.ack();
+        return;
+      } catch (error) {
+        const record = errorRecord(error);
+        const { retryable } = error as Partial<MusterError>;
+        if (retryable === false) {
+          emitter.emit('message.malformed', { queue: delivery.message.queue, problem: record.message });
+          try {
+            await deadLetterMalformed(
+              { bus, prefix, clock, names, maxPayload: limits.maxPayload, by: instance },
+              delivery,
+              name,
+              error,
+            );
+            return;
+          } catch (secondError) {
+            reportFailure(emitter, name, secondError);
+          }
+        } else {
+          reportFailure(emitter, name, error);
+        }
+        await sleep(clock, RETRY_DELAY_MS);
+      }
+    }
+  }
+
+  async #report(delivery: Delivery): Promise<void> {
+    try {
+      const response = await this.#reports.take(delivery, {
+        start: (request) => this.#start(request, delivery),
+        defer: () => this.#defer(delivery, 'result', DEFERRED_KEY),
+      });
+      if (response !== undefined) this.#reply(delivery, response, 'report_response');
+    } catch (error) {
+      if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error), 'report_response');
+      throw error;
+    }
+  }
+
+  async #start(report: StartRequest, delivery: Delivery): Promise<ReportResponse | undefined> {
+    if (!delivery.message.replyTo) throw InvalidInput('The report', "with 'delivery', set the property reply_to");
+    const { agent } = (await this.#reports.renew(report.agent_id)) ?? {};
+    if (agent === undefined) return refused(AgentNotFound(report.agent_id));
+    return answerStart(this.#instance, agent, report.delivery, delivery);
+  }
+
+  async #submit(delivery: Delivery): Promise<void> {
+    const { taskCommands, random } = this.#deps;
+    const { message } = delivery;
+    let isOrdered = false;
+    try {
+      const spec = decodeRun(message);
+      isOrdered = spec.tasks.some(({ order_key }) => order_key !== undefined);
+      const header = message.headers.traceparent;
+      const traceparent = spec.traceparent ?? (typeof header === 'string' ? header : newTraceparent(random, true));
+      // The message id serves as the idempotency key, so that a message that is published twice makes one run.
+      const key = spec.idempotency_key ?? (spec.id === undefined ? message.messageId : undefined);
+      const accepted = await taskCommands.submissions.submitRun(
+        key === undefined ? spec : { ...spec, idempotency_key: key },
+        {
+          traceparent,
+        },
+      );
+      this.#replyAccepted(delivery, accepted);
+    } catch (error) {
+      // The children of accepted tasks may be behind this run.
+      if (isStoreFull(error) && !isOrdered) return this.#defer(delivery, 'submit', message.routingKey);
+      if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
+      throw error;
+    }
+  }
+
+  /** Moves a message that must wait to the end of its queue, so that it does not block others. */
+  async #defer(delivery: Delivery, exchange: 'submit' | 'result', routingKey: string): Promise<undefined> {
+    const { bus, clock, prefix } = this.#deps;
+    await sleep(clock, RETRY_DELAY_MS);
+    if (!delivery.lost) await bus.publish(copyOf(delivery, exchangeName(prefix, exchange), routingKey));
+  }
+
+  #replyAccepted(delivery: Delivery, { run, tasks }: { run: string; tasks: readonly string[] }): void {
+    const reply = { status: 'accepted', run, tasks };
+    // Omit the task ids of a very large run, or RabbitMQ would refuse the reply even though the run is stored.
+    const isLarge = JSON.stringify(tasks).length > this.#deps.limits.maxPayload;
+    this.#reply(delivery, isLarge ? { ...reply, tasks: [], omitted_tasks: tasks.length } : reply);
+  }
+
+  /** Publishes a reply with the sender's `reply_to` as the routing key. It is dropped if no queue is bound. */
+  #reply(delivery: Delivery, body: object, type = 'run_response'): void {
+    const { bus, prefix, emitter } = this.#deps;
+    const { replyTo, correlationId, messageId } = delivery.message;
+    if (replyTo === undefined) return;
+    const reply = {
+      exchange: replyExchange(prefix, replyTo),
+      routingKey: replyTo,
+      body: Buffer.from(JSON.stringify(body)),
+      persistent: false,
+      type,
+      correlationId: correlationId ?? messageId,
+    };
+    bus.send(reply, (error) => error && reportFailure(emitter, 'reply', error));
+  }
+
+  /**
+   * Handles a task that waited too long in an agent's inbox. It goes to the queue of its capability, where any agent
+   * may take it. If it is assigned to that agent, it goes to the inbox again.
+   */
+  async #rescue(delivery: Delivery): Promise<void> {
+    const key = delivery.message.headers['x-muster-key'];
+    if (typeof key !== 'string')
+      throw Malformed('The message from an inbox', "it has no header 'x-muster-key' to route it by");
+    const id = delivery.message.messageId;
+    const task = id === undefined ? undefined : await this.#deps.tasks.find(id);
+    // With 0 ms, the dispatcher resends the task to the inbox immediately instead of after its usual interval.
+    if (id !== undefined && task?.assigned_to !== undefined) {
+      const { kind } = takersOf(this.#deps.registry, { capability: task.capability, assignedTo: task.assigned_to });
+      // A relay could not tell that this message is gone.
+      if (kind === 'eager') await this.#instance.dispatcher.replaceMessage(id);
+      else await this.#deps.tasks.dispatched([{ id, priority: toClass(task.priority) }], 0);
+      return;
+    }
+    await this.#deps.bus.publish(copyOf(delivery, exchangeName(this.#deps.prefix, 'task'), key));
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await Promise.all(this.#subscriptions.map((subscription) => subscription.cancel()));
+    this.#parked.stop();
+  }
+}

@@ -1,0 +1,161 @@
+// Stores the tasks that other programs publish, on arrival. The broker delivers the message to the task's queue, and a
+// copy to the ingest queue. Storing is idempotent, so the agent that takes the message stores the task too, and alone
+// dead-letters an invalid one. A copy may therefore be dropped at any time: its task is only stored later.
+
+import { reportAndWait } from '../../base/async/retry-call.js';
+import { type Loop, repeat, type Service } from '../../base/async/service.js';
+import { Turns } from '../../base/async/turns.js';
+import { priorityOfKey, taskQueue } from '../../base/bus/names.js';
+import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
+import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
+import { TopologyMissing } from '../../base/errors/errors.js';
+import { isEager } from '../../base/instances.js';
+import { toClass } from '../../base/priority.js';
+import type { Cancel } from '../../base/time/clock.js';
+import type { AgentRecord } from '../../core/queue/registry/contract.js';
+import { isWorthRetrying, storeTask, type TaskToClaim, toClaim } from '../../core/queue/tasks/attempts/claim.js';
+import type { TaskMessage } from '../../core/queue/tasks/contract.js';
+import { orderedBy } from '../../core/queue/tasks/dispatch/arrival-order.js';
+import { decodeTask } from '../../core/queue/tasks/dispatch/read-message.js';
+import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
+import type { Instance } from '../instance.js';
+
+const PREFETCH = 256;
+/** The interval for checking whether an operator has declared the queue, if this manager may not. */
+const MISSING_MS = 30_000;
+/** Well below RabbitMQ's consumer_timeout. */
+const MAX_HELD_MS = 300_000;
+
+export const ingest = (instance: Instance): Service => new Ingest(instance);
+
+class Ingest implements Service {
+  readonly #instance: Instance;
+  readonly #turns = new Turns();
+  readonly #opening: Loop;
+  #subscription: Subscription | undefined;
+  /** The capabilities whose latest agent was eager. Its record is gone while it restarts. */
+  readonly #lastEager = new Set<string>();
+  #stopFollowing: Cancel | undefined;
+  #stopped = false;
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+    const { ports, emitter } = instance;
+    const options = { clock: ports.clock, emitter, everyMs: MISSING_MS, reportsOnce: true };
+    this.#opening = repeat('ingest', () => this.#open(), options);
+  }
+
+  async start(): Promise<void> {
+    const { registry, ports } = this.#instance;
+    for (const agent of registry.all()) this.#remember(agent);
+    this.#stopFollowing = await ports.agents.onChange((change) => 'agent' in change && this.#remember(change.agent));
+    // A topology that an earlier version applied lacks the queue. The loop reports that, and the manager runs without it.
+    await this.#open().catch(() => this.#opening.start());
+  }
+
+  #remember({ instance, asks_to_start: asks, capabilities }: AgentRecord): void {
+    for (const { name } of capabilities) {
+      if (isEager(instance, asks)) this.#lastEager.add(name);
+      else this.#lastEager.delete(name);
+    }
+  }
+
+  async #open(): Promise<void> {
+    const { ports, config } = this.#instance;
+    const topology = ingestTopology(config.MUSTER_PREFIX, config.MUSTER_RETENTION_MS);
+    const { name } = topology.queues[0]!;
+    await ports.bus.declare(topology);
+    if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(name)) === undefined)
+      throw TopologyMissing(`queue '${name}'`);
+    this.#subscription = await ports.bus.consume(name, { prefetch: PREFETCH }, (delivery) => this.#take(delivery));
+    await (this.#stopped ? this.#subscription.cancel() : this.#opening.stop());
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.#stopFollowing?.();
+    await this.#opening.stop();
+    await this.#subscription?.cancel();
+  }
+
+  #take(delivery: Delivery): void {
+    const task = this.#read(delivery.message);
+    if (task === undefined) {
+      delivery.ack();
+      return;
+    }
+    const { ports, config } = this.#instance;
+    // With its time in the queue, a copy stays younger than the retention period. An older one could store a task again
+    // that has finished and been deleted.
+    const giveUpAt = ports.clock.now() + Math.min(MAX_HELD_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 2);
+    void this.#turns.run([`id ${task.id}`, ...orderedBy(task.message)], () => this.#handle(task, delivery, giveUpAt));
+  }
+
+  /** Returns undefined for a message that is left to the agent that takes it. */
+  #read(message: IncomingMessage): TaskToClaim | undefined {
+    // Earlier versions do not mark their own messages for the broker.
+    if (message.appId === 'muster') return undefined;
+    try {
+      const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });
+      const { capability } = decoded.task;
+      if (message.routingKey !== taskKey(capability, classOfKey(message))) return undefined;
+      return toClaim(this.#instance, message, decoded);
+    } catch {
+      // The agent finds the same error, and reports it in the dead letter.
+      return undefined;
+    }
+  }
+
+  /** A consumer of a capability that no registered agent offers can only be an eager agent. */
+  async #hasEagerAgent({ capability }: TaskMessage, message: IncomingMessage): Promise<boolean> {
+    const { registry, ports, config } = this.#instance;
+    const { kind } = takersOf(registry, { capability });
+    if (kind !== 'unknown') return kind === 'eager';
+    if (this.#lastEager.has(capability)) return true;
+    const queue = await ports.bus.inspect(taskQueue(config.MUSTER_PREFIX, capability, classOfKey(message)));
+    return (queue?.consumers ?? 0) > 0;
+  }
+
+  /** Never rejects. */
+  async #handle(task: TaskToClaim, delivery: Delivery, giveUpAt: number): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    while (ports.clock.now() < giveUpAt) {
+      if (delivery.lost || this.#stopped) return;
+      try {
+        await this.#store(task, delivery.message);
+        break;
+      } catch (error) {
+        if (!isWorthRetrying(error)) break;
+        await reportAndWait(ports.clock, emitter, 'ingest', error);
+      }
+    }
+    delivery.ack();
+  }
+
+  async #store(task: TaskToClaim, message: IncomingMessage): Promise<void> {
+    const { dispatcher } = this.#instance;
+    if (isUnsafeForEagerAgent(task.message, message) && (await this.#hasEagerAgent(task.message, message))) return;
+    const ready = (await storeTask(this.#instance, task, message, !needsOwnMessage(task.message, message)))?.ready;
+    if (ready === undefined) return;
+    if (isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
+    else dispatcher.queued(ready);
+  }
+}
+
+const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(routingKey));
+
+/** Whether the task belongs in an agent's inbox, or in a more urgent queue. */
+const isInWrongQueue = (task: TaskMessage, message: IncomingMessage): boolean =>
+  task.assigned_to !== undefined || task.route === 'least-connections' || toClass(task.priority) < classOfKey(message);
+
+/** Whether the task starts only from a message of Muster, once it is stored. */
+const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>
+  task.unique?.debounce_ms !== undefined ||
+  task.constraints?.requires_approval === true ||
+  isInWrongQueue(task, message);
+
+/** Whether an eager agent would run the stored task twice, or under another id, or without its reports counting. */
+function isUnsafeForEagerAgent(task: TaskMessage, message: IncomingMessage): boolean {
+  const { order_key, unique, event_source, locks = [] } = task;
+  return (order_key ?? unique ?? event_source) !== undefined || locks.length > 0 || needsOwnMessage(task, message);
+}

@@ -1,0 +1,132 @@
+// Prepares a claimed task for the response to an HTTP or bus-only agent.
+
+import { type DefaultsLevel, levelField } from '../../../base/defaults.js';
+import { agentOf } from '../../../base/instances.js';
+import { splitTaskId } from '../../../base/names.js';
+import { type Priority, toPriority } from '../../../base/priority.js';
+import { admitAttempt, markOfClaimed } from '../../../core/queue/admission/before-handler.js';
+import { graceMsOf } from '../../../core/queue/admission/grace.js';
+import { discardUnfinished } from '../../../core/queue/output/discard.js';
+import { byOrder } from '../../../core/queue/output/segments.js';
+import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
+import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
+import { heldAttempt, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';
+import { withInputLoaded } from '../../../core/queue/tasks/large-input.js';
+import { levelOfTask } from '../../../core/queue/tasks/rules/level.js';
+import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
+import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import { databaseRefusal, needsDatabase, outageRefusal } from '../../../core/runtime/workflows/needs-database.js';
+import type { Instance } from '../../instance.js';
+import type { InputCheck } from './input-check.js';
+
+/** Stored chunks that the code emitted outside steps, and is expected to repeat. */
+interface Passage {
+  readonly segment: string;
+  readonly count: number;
+  readonly crc: number;
+}
+
+export interface HttpTask {
+  readonly id: string;
+  readonly run: string;
+  /** The task's name within its run. Empty if it is the only task. */
+  readonly key: string;
+  readonly capability: string;
+  readonly priority: Priority;
+  readonly attempt: number;
+  readonly max_attempts: number;
+  readonly token: number;
+  readonly parameters: unknown;
+  /** The time limit of the attempt. If absent, the attempt may run for as long as the agent sends heartbeats. */
+  readonly timeout_seconds?: number;
+  readonly deadline_at?: string;
+  readonly traceparent: string;
+  readonly root?: string;
+  readonly parent?: string;
+  readonly grace_seconds?: number | undefined;
+  readonly step?: string;
+  readonly tenant?: string | undefined;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Set if its root has a budget. */
+  readonly budgeted?: boolean | undefined;
+  /** Its own limits and those that its capability declares. */
+  readonly limits?: readonly string[] | undefined;
+  readonly untrusted?: Untrusted | undefined;
+  readonly defaults?: DefaultsLevel;
+  readonly passages?: Passage[] | undefined;
+}
+
+type Claimed = Omit<ClaimedTask, 'hops'>;
+
+/** Discards the chunks of earlier attempts that do not count, and resolves to the passages of this capability. */
+async function resumeStream({ ports }: Instance, { grant, message }: Claimed): Promise<Passage[] | undefined> {
+  if (grant.emitted !== true) return undefined;
+  const kept = await discardUnfinished(ports.output, grant);
+  const own = kept.filter(({ note }) => note?.capability === message.capability).sort(byOrder);
+  return own.length === 0
+    ? undefined
+    : own.map(({ segment, note }) => ({ segment, count: note!.count!, crc: note!.crc! }));
+}
+
+/**
+ * Takes a claimed task through the stages that precede an SDK handler. Resolves to undefined if one of them has ended
+ * the attempt. Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE.
+ */
+export async function deliverable(
+  instance: Instance,
+  holder: string,
+  claimed: Claimed,
+  check?: InputCheck,
+): Promise<HttpTask | undefined> {
+  const { grant, message } = claimed;
+  const { ports, values } = instance;
+  const settle = async (end: AttemptEnd): Promise<undefined> => {
+    const task = await ports.tasks.find(grant.id);
+    if (task === undefined) return;
+    await settleFor(await settleForDeps(instance), await heldAttempt(ports.tasks, task, holder, grant), end);
+  };
+  const offered = ports.database && (await instance.agents()).offered(agentOf(holder), message.capability);
+  const refusal = needsDatabase(offered?.tags) ? await databaseRefusal(instance) : await outageRefusal(instance, grant);
+  if (refusal !== undefined) return settle(unstarted(failureOf(refusal, ports.clock.now())));
+  const admission = await admitAttempt(instance, claimed, agentOf(holder));
+  if ('end' in admission) return admission.end === 'cancelled' ? undefined : settle(admission.end);
+  const passages = await resumeStream(instance, claimed);
+  try {
+    const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
+    const task = toHttpTask({ ...claimed, message: loaded });
+    check?.(task.capability, task.parameters);
+    return passages === undefined ? task : { ...task, passages };
+  } catch (error) {
+    return settle(failureOf(error, ports.clock.now()));
+  }
+}
+
+function toHttpTask(claimed: Claimed): HttpTask {
+  const { grant, message, traceparent } = claimed;
+  const { id, attempt, maxAttempts: max_attempts, token, deadlineAt } = grant;
+  const { capability, priority, parameters, constraints, root, parent, step, labels } = message;
+  const graceMs = graceMsOf(grant, message);
+  return {
+    id,
+    ...splitTaskId(id),
+    capability,
+    priority: toPriority(priority),
+    attempt,
+    max_attempts,
+    token,
+    parameters: parameters ?? {},
+    timeout_seconds: constraints?.timeout,
+    grace_seconds: graceMs && graceMs / 1000,
+    ...(deadlineAt === undefined ? {} : { deadline_at: new Date(deadlineAt).toISOString() }),
+    traceparent,
+    root,
+    parent,
+    step,
+    tenant: message.tenant,
+    labels,
+    ...(message.budgeted && { budgeted: true }),
+    limits: grant.limits ?? message.limits,
+    untrusted: markOfClaimed(claimed),
+    ...levelField(levelOfTask(grant.defaults, message)),
+  };
+}

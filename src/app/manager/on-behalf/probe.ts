@@ -1,0 +1,33 @@
+// The breaker check for a task that an HTTP or bus-only agent has claimed. The result of a probe may be reported to
+// another process, so the probe stays reserved for as long as the agent holds the task.
+
+import { agentOf } from '../../../base/instances.js';
+import { isProbeStuck } from '../../../core/queue/admission/stuck-probe.js';
+import { reserveProbes } from '../../../core/queue/breakers/capability.js';
+import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
+import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
+import { proberOf, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';
+import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
+import type { Instance } from '../../instance.js';
+
+/** false: a breaker is open and the task is not its probe. The task is then deferred without using an attempt. */
+export async function passesBreakers(instance: Instance, holder: string, task: ClaimedTask): Promise<boolean> {
+  const { breakers, ports } = instance;
+  const { id, token } = task.grant;
+  const { capability, tenant, parameters } = task.message;
+  if (breakers.known.isQuiet || isCompensation(id, parameters)) return true;
+  // While the store is unavailable, the attempt cannot be settled, so it counts as running.
+  const isRunning = (): Promise<boolean> =>
+    ports.tasks.token(id, holder).then(
+      (current) => current === token,
+      () => true,
+    );
+  const of = { capability, tenant, agent: agentOf(holder) };
+  const isStuck = () => isProbeStuck(instance, { id, root: task.root, agent: of.agent });
+  const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning, isStuck });
+  if (!(probes instanceof Error)) return true;
+  const held = await ports.tasks.runningAttempt(id);
+  if (held?.token === token)
+    await settleFor(await settleForDeps(instance), held, unstarted(failureOf(probes, ports.clock.now())));
+  return false;
+}

@@ -1,0 +1,117 @@
+// The background services of a manager. All managers run them concurrently, so each service must be safe under that.
+
+import { repeat, type Service } from '../../base/async/service.js';
+import { blobSweeper } from '../../core/queue/blobs/sweeper.js';
+import { indexSyncOf } from '../../core/queue/dead-letters/dead-letters.js';
+import { letterIndexer } from '../../core/queue/dead-letters/indexer.js';
+import { successRecorder } from '../../core/queue/dead-letters/last-success.js';
+import { letterPublisher } from '../../core/queue/dead-letters/publisher.js';
+import { replayRunner } from '../../core/queue/dead-letters/replays/runner.js';
+import { ledgerKeeper } from '../../core/queue/ledger/keeper.js';
+import { leftLocks, lockSweeper } from '../../core/queue/locks/sweeper.js';
+import { outputMerger } from '../../core/queue/output/merger.js';
+import { outputSweeper } from '../../core/queue/output/sweeper.js';
+import { healthPoller } from '../../core/queue/registry/health-poller.js';
+import { registryJournal } from '../../core/queue/registry/journal.js';
+import { reaper } from '../../core/queue/registry/reaper.js';
+import { scheduler } from '../../core/queue/schedules/scheduler.js';
+import { settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
+import { treeSweeper } from '../../core/queue/tasks/cancellation/sweeper.js';
+import { deadlockDetector } from '../../core/queue/tasks/deadlocks/detector.js';
+import { agentQueues } from '../../core/queue/tasks/dispatch/agent-queues.js';
+import { taskIndexer } from '../../core/queue/tasks/recovery/indexer.js';
+import { leftInboxes } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { rescueAll, rescuer } from '../../core/queue/tasks/recovery/rescuer.js';
+import { rewindWatch } from '../../core/queue/tasks/recovery/rewind.js';
+import { versionWatch } from '../../core/runtime/mismatches/version-watch.js';
+import { workflowKeeper } from '../../core/runtime/workflows/keeper.js';
+import { conversationKeepers } from '../../integrations/chat/conversations/keeper.js';
+import { graphSweeper } from '../../integrations/langgraph/graphs/sweeper.js';
+import { riskApprover } from '../../modules/automation/autonomy/risk/approver.js';
+import { routingTuner } from '../../modules/automation/autonomy/routing/tuner.js';
+import { notificationSender } from '../../modules/automation/notifications/sender.js';
+import { notificationWatcher } from '../../modules/automation/notifications/watcher.js';
+import { deliveryWorker } from '../../modules/automation/triggers/stored-delivery.js';
+import { topicListener } from '../../modules/automation/triggers/topic-listener.js';
+import { triggerWatcher } from '../../modules/automation/triggers/watcher.js';
+import { threadArchiver } from '../../modules/collaboration/threads/archiver.js';
+import { voteCloser } from '../../modules/collaboration/votes/closer.js';
+import { archiveServices } from '../../modules/storage/archive/archiver.js';
+import { configurationKeeper } from '../../modules/storage/configuration/keeper.js';
+import { partitionExtender } from '../../modules/storage/partitions/extender.js';
+import { recoveryWatch } from '../../modules/storage/recovery/watch.js';
+import { retentionProposer } from '../../modules/storage/retention/proposer.js';
+import { retentionSweepers } from '../../modules/storage/retention/sweeper.js';
+import { serverWatch } from '../../modules/views/overview/server-watch.js';
+import type { Instance } from '../instance.js';
+import { gateway } from './gateway.js';
+import { ingest } from './ingest.js';
+import { unusedQueues } from './unused-queues.js';
+
+/** In the order in which they start. */
+export async function servicesOf(instance: Instance): Promise<Service[]> {
+  const { MUSTER_HEALTH_POLL_MS, MUSTER_TOPOLOGY } = instance.config;
+  const settling = await settleForDeps(instance);
+  return [
+    retentionProposer(instance),
+    lease(instance),
+    ...recoveryWatch(instance),
+    ...configurationKeeper(instance),
+    ...ledgerKeeper(instance),
+    letterIndexer(instance),
+    instance.dispatcher.relay(instance.ports.pendingWork),
+    rewindWatch(instance),
+    ...rescuer(settling, instance.ports.pendingWork),
+    ...retentionSweepers(instance),
+    treeSweeper(instance),
+    scheduler(instance),
+    triggerWatcher(instance),
+    topicListener(instance),
+    voteCloser(instance),
+    threadArchiver(instance),
+    outputSweeper(instance),
+    outputMerger(instance),
+    graphSweeper(instance),
+    blobSweeper(instance),
+    workflowKeeper(instance),
+    versionWatch(instance),
+    ...conversationKeepers(instance),
+    ...archiveServices(instance),
+    // Before the reaper, whose first pass announces the agents that died while no manager ran.
+    ...leftInboxes(instance),
+    reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
+    lockSweeper(instance),
+    leftLocks(instance),
+    deadlockDetector(instance),
+    ...(MUSTER_HEALTH_POLL_MS > 0 ? [healthPoller(instance)] : []),
+    taskIndexer(instance),
+    riskApprover(instance),
+    routingTuner(instance),
+    letterPublisher(instance),
+    replayRunner(instance),
+    indexSyncOf(instance).service(),
+    successRecorder(instance),
+    notificationWatcher(instance),
+    notificationSender(instance, settling),
+    deliveryWorker(instance, settling),
+    // Before the gateway, which forwards the published tasks that had no queue.
+    ingest(instance),
+    gateway(instance, settling),
+    registryJournal(instance),
+    ...partitionExtender(instance),
+    ...(instance.ports.redis === undefined ? [] : [serverWatch(instance)]),
+    ...(MUSTER_TOPOLOGY === 'create' ? [agentQueues(instance), unusedQueues(instance)] : []),
+  ];
+}
+
+/** Renews the manager's lease, which `muster doctor` and `muster task why` use to detect live managers. */
+function lease(instance: Instance): Service {
+  const { ports, config, id, emitter } = instance;
+  const beat = async (): Promise<void> => {
+    await ports.agents.beat(id, config.MUSTER_LEASE_MS);
+    // The manager with the lowest id is the leader, and emits the fleet's agent.* and queue.* events. While managers
+    // join or leave there may briefly be two leaders, so some events are duplicated but none is lost.
+    instance.isLeader = [...(await ports.agents.managers())].sort()[0] === id;
+  };
+  return repeat('beat', beat, { clock: ports.clock, emitter, everyMs: config.MUSTER_LEASE_MS / 3 });
+}

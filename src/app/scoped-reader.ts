@@ -1,0 +1,43 @@
+// The stores as a scoped caller reads them. A task that it may see can wait for, or descend from, one that it may not.
+import { overlay } from '../base/overlay.js';
+import type { Scope } from '../core/queue/access/contract.js';
+import { findInScope, idsInScope, isTreeInScope } from '../core/queue/tasks/scope.js';
+import type { StoreReader } from './stores.js';
+
+/** Replaces the id of a task in an explanation. */
+const HIDDEN = '(outside your scope)';
+
+export function scopedReader(stores: StoreReader, scope: Scope | undefined): StoreReader {
+  if (scope === undefined) return stores;
+  const { tasks, locks, limits, budgets } = stores;
+  const isVisible = async (id: string): Promise<boolean> => (await findInScope(tasks, scope, [id])).has(id);
+  const shown = async (id: string | undefined) => (id === undefined || (await isVisible(id)) ? id : HIDDEN);
+  const named = <Party extends { readonly task?: string | undefined }>(parties: readonly Party[]) =>
+    Promise.all(parties.map(async (party) => ({ ...party, task: await shown(party.task) })));
+  return {
+    ...stores,
+    tasks: overlay(tasks, {
+      find: async (id) => ((await isVisible(id)) ? tasks.find(id) : undefined),
+      async findTreeTasks(ids) {
+        const found = await tasks.findTreeTasks(ids);
+        const visible = await idsInScope(tasks, scope, found);
+        return found.filter(({ id }) => visible.has(id));
+      },
+    }),
+    locks: overlay(locks, {
+      async find(lock) {
+        const state = await locks.find(lock);
+        return state && { ...state, holders: await named(state.holders), line: await named(state.line) };
+      },
+    }),
+    limits: overlay(limits, {
+      async place(id) {
+        const place = await limits.place(id);
+        return place && { ...place, oldestInvited: await shown(place.oldestInvited) };
+      },
+    }),
+    budgets: overlay(budgets, {
+      find: async (root) => ((await isTreeInScope(tasks, scope, root, () => true)) ? budgets.find(root) : undefined),
+    }),
+  };
+}

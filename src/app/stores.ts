@@ -1,0 +1,367 @@
+// The stores of all features. A new feature adds its store to `Stores`. The type checker then requires it in
+// redisStores() and memoryStores(), and the simulator injects faults into it without further changes.
+
+import type { Redis } from 'ioredis';
+import type { Bus } from '../base/bus/port.js';
+import type { Postgres } from '../base/postgres/client.js';
+import type { Config } from '../base/process/config.js';
+import { redisExpiringStore } from '../base/redis/expiring.js';
+import { KeyPoll } from '../base/redis/key-poll.js';
+import { remainderIn } from '../base/redis/remainder.js';
+import { systemClock } from '../base/time/clock.js';
+import type { RetentionPolicy, RetentionStore } from '../core/ports/retention/store.js';
+import { RedisBreakerStore } from '../core/queue/breakers/redis-store.js';
+import { RedisFormatStore } from '../core/queue/formats/redis-store.js';
+import type { Chain } from '../core/queue/journal/chain.js';
+import type { Journal } from '../core/queue/journal/store.js';
+import type { Outbox } from '../core/queue/ledger/outbox.js';
+import { type PendingWork, WORK_POLL_MS, type WorkKind, workIndexes } from '../core/queue/pending-work/indexes.js';
+import { RedisAgentStore } from '../core/queue/registry/redis-store.js';
+import { redisTaskStore } from '../core/queue/tasks/redis/store.js';
+import type { Values } from '../core/queue/values/values.js';
+import type { CoreStores, Reading } from '../core/stores.js';
+import type { AnswerCache } from '../integrations/ai/models/store.js';
+import type { ConversationStore } from '../integrations/chat/conversations/store.js';
+import type { GraphStore } from '../integrations/langgraph/graphs/store.js';
+import type { RiskStore } from '../modules/automation/autonomy/risk/store.js';
+import type { RoutingStore } from '../modules/automation/autonomy/routing/store.js';
+import type { AutonomyStore } from '../modules/automation/autonomy/store.js';
+import type { NotificationStore } from '../modules/automation/notifications/store.js';
+import type { TriggerStore } from '../modules/automation/triggers/store.js';
+import type { SyncStore } from '../modules/collaboration/coordination/store.js';
+import type { SessionStore } from '../modules/collaboration/sessions/store.js';
+import type { ThreadStore } from '../modules/collaboration/threads/store.js';
+import type { VoteStore } from '../modules/collaboration/votes/store.js';
+import type { Archive } from '../modules/storage/archive/store.js';
+import { refusingArchived } from '../modules/storage/archive/without-postgres.js';
+import type { ConfigurationStore } from '../modules/storage/configuration/store.js';
+import { InstallationDatabase } from '../modules/storage/recovery/database.js';
+import { RedisRetentionStore } from '../modules/storage/retention/redis-store.js';
+import { DEFAULT_POLICY, following } from '../modules/storage/retention/rules.js';
+import type { GuestStore } from '../modules/tenancy/exposure/store.js';
+import type { TenantData } from '../modules/tenancy/tenants/data/store.js';
+import type { AuditStore } from '../modules/views/audit/store.js';
+import type { OverviewStore } from '../modules/views/overview/store.js';
+import type { ThroughputStore } from '../modules/views/throughput/store.js';
+import type { Keys } from './catalog.js';
+
+export interface Stores extends CoreStores {
+  /** @internal */
+  readonly pendingWork?: PendingWork<WorkKind | 'votes' | 'risks'> | undefined;
+  /** With partitions: copies the pauses and breakers of the first to the others. */
+  readonly copyGates?: () => Promise<void>;
+  /** Set only with PostgreSQL. */
+  readonly configuration?: ConfigurationStore;
+  /** With PostgreSQL: the archive of each partition. */
+  readonly archives?: readonly Archive[];
+  /** For the export and erasure of a tenant, by partition. Unset in memory. */
+  readonly tenantData?: readonly TenantData[];
+  /** Reads everything that is stored, for the audit. */
+  readonly audits: AuditStore;
+  readonly sessions: SessionStore;
+  readonly graphs: GraphStore;
+  readonly conversations: ConversationStore;
+  readonly votes: VoteStore;
+  readonly syncs: SyncStore;
+  /** Answers of language models. */
+  readonly answers: AnswerCache;
+  readonly threads: ThreadStore;
+  readonly throughput: ThroughputStore;
+  readonly autonomy: AutonomyStore;
+  /** Rules that approve tasks automatically. */
+  readonly risks: RiskStore;
+  /** Counts the tasks of each outside caller. */
+  readonly guests: GuestStore;
+  /** Learned routing statistics. */
+  readonly routing: RoutingStore;
+  readonly triggers: TriggerStore;
+  readonly notifications: NotificationStore;
+  readonly overviews: OverviewStore;
+}
+
+/** For operations that only read Redis, and work without RabbitMQ. */
+export interface StoreReader extends Stores, Reading {}
+
+/** The part of an Instance that a StoreReader is made from. */
+interface ReaderDeps {
+  readonly config: Config;
+  readonly values: Values;
+  readonly ports: Stores & { readonly bus: Bus };
+}
+
+export function storeReader({ config, ports, values }: ReaderDeps): StoreReader {
+  const { schedules, bus } = ports;
+  const broker = async () => (bus.state === 'ready' || bus.state === 'blocked' ? bus.state : 'unreachable');
+  return { ...ports, config, values, now: () => schedules.now(), broker };
+}
+
+/** @internal */
+export interface StoreConnections {
+  readonly redis: Redis;
+  /** A second connection, since a subscribed one cannot run commands. A process that needs no notices can pass `redis` again. */
+  readonly subscriber: Redis;
+  readonly keys: Keys;
+  /** Set if MUSTER_POSTGRES_URL is set: for the stores that have an implementation on it. */
+  readonly postgres?: Postgres | undefined;
+  /** For the first partition: the outboxes of the others. */
+  readonly outboxes?: readonly Outbox[];
+  /** The retention settings of this process, which apply until a manager publishes a policy. */
+  readonly ownPolicy?: RetentionPolicy;
+  /** For partitions other than the first, which has the policy. */
+  readonly retention?: RetentionStore;
+  /** Default: 0. */
+  readonly partition?: number;
+  /** A thread is archived after this long without a message. */
+  readonly threadIdleMs?: number;
+}
+
+/** Loads a store on first use. Most processes use few stores, and each takes a few ms to load. */
+function atFirstUse<Store extends object>(load: () => Store): Store {
+  let store: Store | undefined;
+  return new Proxy({} as Store, {
+    get(own, name) {
+      // Members that a test has replaced.
+      if (Object.hasOwn(own, name)) return Reflect.get(own, name);
+      store ??= load();
+      const member = Reflect.get(store, name, store);
+      return typeof member === 'function' ? member.bind(store) : member;
+    },
+  });
+}
+
+/** @internal */
+export function journalOf({ redis, keys, postgres, outboxes }: Omit<StoreConnections, 'subscriber'>): Journal & Chain {
+  const { RedisJournal } =
+    require('../core/queue/journal/redis-store.js') as typeof import('../core/queue/journal/redis-store.js');
+  const stream = new RedisJournal(redis, keys, undefined, { outboxes, isCopied: postgres !== undefined });
+  if (postgres === undefined) return stream;
+  const { PostgresJournal } =
+    require('../core/queue/journal/postgres-store.js') as typeof import('../core/queue/journal/postgres-store.js');
+  return new PostgresJournal(postgres, stream);
+}
+
+/** @internal Excluded from the published types, so that a program compiles without the ioredis types. */
+export function redisStores(connections: StoreConnections): Stores {
+  const { redis, keys, postgres, partition = 0 } = connections;
+  const database = new InstallationDatabase(redis, keys, postgres, partition);
+  const stores = { ...storesOn(connections), database };
+  if (postgres === undefined) return { ...stores, tasks: refusingArchived(stores.tasks, redis, keys) };
+  const { withArchive } =
+    require('../modules/storage/archive/read-through.js') as typeof import('../modules/storage/archive/read-through.js');
+  const { RedisRecoveryStore } =
+    require('../modules/storage/recovery/redis-store.js') as typeof import('../modules/storage/recovery/redis-store.js');
+  const recovery = new RedisRecoveryStore(redis, keys, database, following(stores.retention, {}));
+  const { unlessPaused } =
+    require('../modules/storage/recovery/barrier.js') as typeof import('../modules/storage/recovery/barrier.js');
+  const tasks = unlessPaused(stores.tasks, recovery);
+  return withArchive({ ...stores, tasks, recoveries: [recovery] }, { redis, keys, postgres, partition, recovery });
+}
+
+function storesOn(connections: StoreConnections): Stores {
+  const { redis, subscriber, keys, postgres, ownPolicy = DEFAULT_POLICY, threadIdleMs } = connections;
+  const { outboxes = [] } = connections;
+  const hasPostgres = postgres !== undefined;
+  const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy);
+  const options = following(retention, { idleMs: threadIdleMs });
+  const poll = new KeyPoll(redis, systemClock, WORK_POLL_MS);
+  const indexes = { ...workIndexes(keys), votes: [keys.voteTimes], risks: [keys.riskRules, keys.trials] };
+  const stores: Stores = {
+    pendingWork: { until: (kind, signal) => poll.untilAny(indexes[kind], signal) },
+    retention,
+    tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
+    tenantData: [
+      atFirstUse(() => {
+        const { RedisTenantData } =
+          require('../modules/tenancy/tenants/data/redis-store.js') as typeof import('../modules/tenancy/tenants/data/redis-store.js');
+        return new RedisTenantData(redis, keys, { retention, hasPostgres, journal: journalOf(connections) });
+      }),
+    ],
+    schedules: atFirstUse(() => {
+      const { RedisScheduleStore } =
+        require('../core/queue/schedules/redis-store.js') as typeof import('../core/queue/schedules/redis-store.js');
+      return new RedisScheduleStore(redis, keys, options);
+    }),
+    limits: atFirstUse(() => {
+      const { RedisLimitStore } =
+        require('../core/queue/limits/redis-store.js') as typeof import('../core/queue/limits/redis-store.js');
+      return new RedisLimitStore(redis, keys);
+    }),
+    agents: new RedisAgentStore(redis, subscriber, keys),
+    formats: new RedisFormatStore(redis, subscriber, keys),
+    audits: atFirstUse(() => {
+      const { RedisAuditStore } =
+        require('../modules/views/audit/redis-store.js') as typeof import('../modules/views/audit/redis-store.js');
+      return new RedisAuditStore(redis, keys);
+    }),
+    breakers: new RedisBreakerStore(redis, subscriber, keys),
+    locks: atFirstUse(() => {
+      const { RedisLockStore } =
+        require('../core/queue/locks/redis-store.js') as typeof import('../core/queue/locks/redis-store.js');
+      return new RedisLockStore(redis, subscriber, keys);
+    }),
+    letters: atFirstUse(() => {
+      const { RedisDeadLetterStore } =
+        require('../core/queue/dead-letters/redis-store.js') as typeof import('../core/queue/dead-letters/redis-store.js');
+      return new RedisDeadLetterStore(redis, keys);
+    }),
+    replays: atFirstUse(() => {
+      const { RedisReplayStore } =
+        require('../core/queue/dead-letters/replays/redis-store.js') as typeof import('../core/queue/dead-letters/replays/redis-store.js');
+      return new RedisReplayStore(redis, keys);
+    }),
+    sessions: atFirstUse(() => {
+      const { RedisSessionStore } =
+        require('../modules/collaboration/sessions/redis-store.js') as typeof import('../modules/collaboration/sessions/redis-store.js');
+      return new RedisSessionStore(redis, keys, options);
+    }),
+    graphs: atFirstUse(() => {
+      const { RedisGraphStore } =
+        require('../integrations/langgraph/graphs/redis-store.js') as typeof import('../integrations/langgraph/graphs/redis-store.js');
+      const inRedis = new RedisGraphStore(redis, keys, options);
+      if (postgres === undefined) return inRedis;
+      const { PostgresGraphStore } =
+        require('../integrations/langgraph/graphs/postgres-store.js') as typeof import('../integrations/langgraph/graphs/postgres-store.js');
+      const { joinGraphStores } =
+        require('../integrations/langgraph/graphs/joined-store.js') as typeof import('../integrations/langgraph/graphs/joined-store.js');
+      const remainder = remainderIn(redis, keys.graphs, keys.graph, 'graphs');
+      return joinGraphStores(new PostgresGraphStore(postgres, options), inRedis, remainder);
+    }),
+    conversations: atFirstUse(() => {
+      const { RedisConversationStore } =
+        require('../integrations/chat/conversations/redis-store.js') as typeof import('../integrations/chat/conversations/redis-store.js');
+      const inRedis = new RedisConversationStore(redis, subscriber, keys);
+      if (postgres === undefined) return inRedis;
+      const { PostgresConversationStore } =
+        require('../integrations/chat/conversations/postgres-store.js') as typeof import('../integrations/chat/conversations/postgres-store.js');
+      const { joinConversationStores } =
+        require('../integrations/chat/conversations/joined-store.js') as typeof import('../integrations/chat/conversations/joined-store.js');
+      const remainder = remainderIn(redis, keys.conversations('all'), keys.conversation, 'conversations');
+      return joinConversationStores(new PostgresConversationStore(postgres, inRedis.notify), inRedis, remainder);
+    }),
+    turns: atFirstUse(() => {
+      const { storedTurns } =
+        require('../integrations/chat/conversations/turn-guards.js') as typeof import('../integrations/chat/conversations/turn-guards.js');
+      return storedTurns(stores.conversations);
+    }),
+    budgets: atFirstUse(() => {
+      const { RedisBudgetStore } =
+        require('../core/queue/budgets/redis-store.js') as typeof import('../core/queue/budgets/redis-store.js');
+      return new RedisBudgetStore(redis, keys, { hasPostgres });
+    }),
+    costs: atFirstUse(() => {
+      const { RedisCostStore } =
+        require('../core/queue/costs/redis-store.js') as typeof import('../core/queue/costs/redis-store.js');
+      return new RedisCostStore(redis, keys);
+    }),
+    ...(postgres && {
+      charges: atFirstUse(() => {
+        const { PostgresChargeStore } =
+          require('../core/queue/costs/postgres-store.js') as typeof import('../core/queue/costs/postgres-store.js');
+        const { RedisOutbox } =
+          require('../core/queue/ledger/redis-outbox.js') as typeof import('../core/queue/ledger/redis-outbox.js');
+        return new PostgresChargeStore(postgres, [new RedisOutbox(redis, keys), ...outboxes]);
+      }),
+    }),
+    blobIndex: atFirstUse(() => {
+      const { RedisBlobIndex } =
+        require('../core/queue/blobs/redis-store.js') as typeof import('../core/queue/blobs/redis-store.js');
+      return new RedisBlobIndex(redis, keys);
+    }),
+    answers: atFirstUse(() => {
+      const { RedisAnswerCache } =
+        require('../integrations/ai/models/redis-store.js') as typeof import('../integrations/ai/models/redis-store.js');
+      return new RedisAnswerCache(redis, keys);
+    }),
+    output: atFirstUse(() => {
+      const { RedisOutputStore } =
+        require('../core/queue/output/redis-store.js') as typeof import('../core/queue/output/redis-store.js');
+      return new RedisOutputStore(redis, subscriber, keys, options);
+    }),
+    journal: atFirstUse(() => journalOf(connections)),
+    apiKeys: atFirstUse(() => {
+      const { RedisKeyStore } =
+        require('../core/queue/access/redis-store.js') as typeof import('../core/queue/access/redis-store.js');
+      return new RedisKeyStore(redis, keys);
+    }),
+    tenants: atFirstUse(() => {
+      const { RedisTenantStore } =
+        require('../modules/tenancy/tenants/redis-store.js') as typeof import('../modules/tenancy/tenants/redis-store.js');
+      return new RedisTenantStore(redis, keys);
+    }),
+    streamTokens: redisExpiringStore(redis, keys.prefix, keys.streamToken, 'stream tokens'),
+    returnAddresses: redisExpiringStore(redis, keys.prefix, keys.returnAddress, 'requests'),
+    votes: atFirstUse(() => {
+      const { RedisVoteStore } =
+        require('../modules/collaboration/votes/redis-store.js') as typeof import('../modules/collaboration/votes/redis-store.js');
+      return new RedisVoteStore(redis, subscriber, keys, options);
+    }),
+    syncs: atFirstUse(() => {
+      const { RedisSyncStore } =
+        require('../modules/collaboration/coordination/redis-store.js') as typeof import('../modules/collaboration/coordination/redis-store.js');
+      return new RedisSyncStore(redis, subscriber, keys, options);
+    }),
+    workflows: atFirstUse(() => {
+      const { RedisWorkflowStore } =
+        require('../core/runtime/workflows/redis-store.js') as typeof import('../core/runtime/workflows/redis-store.js');
+      const inRedis = new RedisWorkflowStore(redis, keys);
+      if (postgres === undefined) return inRedis;
+      const { PostgresWorkflowStore } =
+        require('../core/runtime/workflows/postgres-store.js') as typeof import('../core/runtime/workflows/postgres-store.js');
+      const { JoinedWorkflowStore } =
+        require('../core/runtime/workflows/joined-store.js') as typeof import('../core/runtime/workflows/joined-store.js');
+      const remainder = remainderIn(redis, keys.workflowChecks, keys.workflow, 'workflows');
+      return new JoinedWorkflowStore(new PostgresWorkflowStore(postgres), inRedis, remainder);
+    }),
+    threads: atFirstUse(() => {
+      const { RedisThreadStore } =
+        require('../modules/collaboration/threads/redis-store.js') as typeof import('../modules/collaboration/threads/redis-store.js');
+      return new RedisThreadStore(redis, subscriber, keys, options);
+    }),
+    throughput: atFirstUse(() => {
+      const { RedisThroughputStore } =
+        require('../modules/views/throughput/redis-store.js') as typeof import('../modules/views/throughput/redis-store.js');
+      return new RedisThroughputStore(redis, keys);
+    }),
+    autonomy: atFirstUse(() => {
+      const { RedisAutonomyStore } =
+        require('../modules/automation/autonomy/redis-store.js') as typeof import('../modules/automation/autonomy/redis-store.js');
+      return new RedisAutonomyStore(redis, keys);
+    }),
+    risks: atFirstUse(() => {
+      const { RedisRiskStore } =
+        require('../modules/automation/autonomy/risk/redis-store.js') as typeof import('../modules/automation/autonomy/risk/redis-store.js');
+      return new RedisRiskStore(redis, keys);
+    }),
+    guests: atFirstUse(() => {
+      const { RedisGuestStore } =
+        require('../modules/tenancy/exposure/redis-store.js') as typeof import('../modules/tenancy/exposure/redis-store.js');
+      return new RedisGuestStore(redis, keys);
+    }),
+    routing: atFirstUse(() => {
+      const { RedisRoutingStore } =
+        require('../modules/automation/autonomy/routing/redis-store.js') as typeof import('../modules/automation/autonomy/routing/redis-store.js');
+      return new RedisRoutingStore(redis, keys);
+    }),
+    triggers: atFirstUse(() => {
+      const { RedisTriggerStore } =
+        require('../modules/automation/triggers/redis-store.js') as typeof import('../modules/automation/triggers/redis-store.js');
+      return new RedisTriggerStore(redis, keys);
+    }),
+    notifications: atFirstUse(() => {
+      const { RedisNotificationStore } =
+        require('../modules/automation/notifications/redis-store.js') as typeof import('../modules/automation/notifications/redis-store.js');
+      return new RedisNotificationStore(redis, keys);
+    }),
+    mismatches: atFirstUse(() => {
+      const { RedisMismatchStore } =
+        require('../core/runtime/mismatches/redis-store.js') as typeof import('../core/runtime/mismatches/redis-store.js');
+      return new RedisMismatchStore(redis, keys);
+    }),
+    overviews: atFirstUse(() => {
+      const { RedisOverviewStore } =
+        require('../modules/views/overview/redis-store.js') as typeof import('../modules/views/overview/redis-store.js');
+      return new RedisOverviewStore(redis, keys);
+    }),
+  };
+  return stores;
+}

@@ -1,8 +1,0 @@
-// The caller of operations that the CLI runs. The journal records the local user as the actor.
-import type { Client } from '../../client/client.js';
-import { currentActor } from '../../features/journal/actor.js';
-import type { Caller } from '../../operations/operation.js';
-
-export function cliCaller(client: Client): Caller {
-  return { client, actor: currentActor(client.instance.config) };
-}

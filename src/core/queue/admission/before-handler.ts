@@ -1,0 +1,59 @@
+// The check between the claim of a task and its handler. SDK agents call it, and so does the API for HTTP agents.
+// It covers what the script that grants a task cannot read: the registry, workflow histories, and a budget in another
+// partition. It also covers tasks that were claimed early.
+import { errorRecord } from '../../../base/errors/record.js';
+import { LimitsSpread, partitionOf } from '../../../base/partitions.js';
+import type { CoreInstance } from '../../instance.js';
+import { budgetsOf } from '../budgets/tenant.js';
+import type { ClaimedTask } from '../tasks/attempts/claim.js';
+import { unstarted } from '../tasks/attempts/settle.js';
+import { admitUnderBudget } from '../tasks/budget/gate.js';
+import { isUnderBudget } from '../tasks/lineage.js';
+import type { AttemptEnd } from '../tasks/rules/verdict.js';
+import type { Untrusted } from '../tasks/untrusted/contract.js';
+import { admitUntrusted, type GuardedAttempt } from '../tasks/untrusted/gate.js';
+
+type Claimed = Pick<ClaimedTask, 'grant' | 'message' | 'root'>;
+
+/**
+ * Either the attempt ends without its handler, or it starts. 'cancelled': the task has ended already, so there is
+ * nothing to settle. `maySuspend`: a budget may suspend the handler between its steps.
+ */
+export type Admission = { readonly end: AttemptEnd | 'cancelled' } | { readonly maySuspend: boolean };
+
+export const markOfClaimed = ({ grant, message }: Claimed): Untrusted | undefined =>
+  grant.untrusted ?? message.untrusted;
+
+/** A task that was spread, or descends from one, is beyond the reach of the limits that its capability declares. */
+const escapesLimits = ({ grant }: Claimed): boolean => grant.limits !== undefined && partitionOf(grant.id) !== 0;
+
+/** Whether admitAttempt() has anything to check. For most tasks it has not. */
+export const needsAdmission = (task: Claimed): boolean =>
+  isUnderBudget(task.message) || markOfClaimed(task) !== undefined || escapesLimits(task);
+
+/** Safe to repeat. Rejects with LEASE_LOST or STORE_UNAVAILABLE. */
+export async function admitAttempt(
+  instance: CoreInstance,
+  task: Claimed,
+  agent: GuardedAttempt['agent'],
+): Promise<Admission> {
+  const { grant, message, root } = task;
+  const { id, token } = grant;
+  if (escapesLimits(task)) {
+    const error = errorRecord(LimitsSpread(message.capability, `task '${id}' is in another`));
+    return { end: { kind: 'failed', error, retryable: false } };
+  }
+  const mark = markOfClaimed(task);
+  // The guard comes first, so that nobody is asked to pay for work that may not run.
+  const end = mark && (await admitUntrusted(instance, { id, token, message, agent }, mark));
+  if (end !== undefined) return { end: end === 'cancelled' ? end : unstarted(end) };
+  if (!isUnderBudget(message)) return { maySuspend: false };
+  const attempt = { id, token, root, tenant: message.tenant };
+  let maySuspend = false;
+  for (const budgetId of budgetsOf(attempt).filter((each) => each !== root || message.budgeted === true)) {
+    const admission = await admitUnderBudget(instance, attempt, message, budgetId);
+    if ('end' in admission) return { end: unstarted(admission.end) };
+    maySuspend ||= (admission.budget?.onSpent ?? 'fail') !== 'fail';
+  }
+  return { maySuspend };
+}

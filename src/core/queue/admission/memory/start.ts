@@ -1,0 +1,85 @@
+// The only way into the state `running`. The model of start.lua.
+
+import { levelField } from '../../../../base/defaults.js';
+import { BUS_ONLY, isEager } from '../../../../base/instances.js';
+import { agentsOf, findFree } from '../../tasks/memory/assign.js';
+import { isStopped } from '../../tasks/memory/cancel-marks.js';
+import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
+import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
+import { isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
+import { markOf } from '../../tasks/memory/untrusted.js';
+import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
+import { hasOutdatedLimits } from './declared.js';
+import { blockingStart, gatesStarted } from './gates.js';
+import { charge, hasRoom } from './slots.js';
+
+export type Starter = Pick<ClaimRequest, 'holder' | 'defaults' | 'nonce'>;
+
+/** An eager agent reports a task after starting it, so no gate or limit can refuse it. */
+export const hasStarted = (agent?: Starter): boolean =>
+  agent !== undefined && isEager(agent.holder, agent.nonce !== undefined);
+
+/** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': no agent can take it. */
+export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
+
+/** A manager checks this for a bus-only agent that asks. An eager one has already started. */
+export const isDraining = (model: TaskModel, holder: string): boolean =>
+  !holder.startsWith(BUS_ONLY) && agentsOf(model).isDraining(holder);
+
+/**
+ * Starts the next attempt of a task, unless something keeps it from starting. Nothing changes then. Without `agent`,
+ * an agent with a free slot gets the task.
+ */
+export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter): Assignment | Obstacle {
+  if (agent !== undefined && isDraining(model, agent.holder)) return 'agents';
+  if (isLate(model, record) || isStopped(model, record)) return 'ended';
+  if (hasOutdatedLimits(model, record)) return 'outdated';
+  const mayRefuse = !hasStarted(agent);
+  if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
+  if (mayRefuse && !hasRoom(model, record)) return 'limit';
+  if (!hasLocks(model, record)) return 'locks';
+  // Only a grant from a claim or a settlement tells the agent about declared limits.
+  if (agent === undefined && record.declared !== undefined) return 'agents';
+  const free = agent === undefined ? findFree(model, record.task) : undefined;
+  const holder = agent?.holder ?? free?.instance;
+  if (holder === undefined) return 'agents';
+  charge(model, record);
+  const { defaults } = levelField((agent ?? free)?.defaults);
+  if (defaults && record.attempt === 0 && record.task.defaults === undefined)
+    record.task = { ...record.task, defaults };
+  return { holder, grant: beginAttempt(model, record, holder) };
+}
+
+/** The token is time-based, so that it increases even if Redis lost recent writes. */
+function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Grant {
+  const { task } = record;
+  record.withheldBy = undefined;
+  gatesStarted(model, record);
+  moveTo(record, 'running');
+  record.attempt += 1;
+  record.token = Math.max(record.token + 1, model.now * 1000);
+  if (task.locks !== undefined) record.token = locksOf(model).hold(task.id, holder, record.token);
+  record.holder = holder;
+  delete record.beganWith;
+  record.startedAt = model.now;
+  model.ready[task.priority].delete(task.id);
+  addTo(model.held, holder, task.id);
+  if (task.unique?.until === 'started') releaseUnique(model, record);
+  model.slotsFreed.push(task.id);
+  if (task.timeoutMs !== undefined) {
+    model.deadlines.set(task.id, Math.min(model.now + task.timeoutMs, task.deadlineAt ?? Number.POSITIVE_INFINITY));
+  }
+  return {
+    id: task.id,
+    attempt: record.attempt,
+    token: record.token,
+    failedAttempts: record.failed,
+    maxAttempts: task.maxAttempts,
+    waitedMs: model.now - (record.readyAt ?? model.now),
+    deadlineAt: task.deadlineAt,
+    ...(record.emitted && { emitted: true }),
+    ...(record.declared && { limits: task.limit!.split(',') }),
+    ...(task.defaults && { defaults: task.defaults }),
+    ...markOf(record),
+  };
+}

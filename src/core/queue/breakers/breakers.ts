@@ -1,0 +1,281 @@
+// The circuit breakers of one process. The process reports its counts and follows the fleet's state: a breaker that
+// opened elsewhere is open here too, and only one process sends a probe. While Redis is unavailable, the same rules are
+// applied locally.
+
+import { reportFailure } from '../../../base/async/service.js';
+import { TimedOut } from '../../../base/errors/errors.js';
+import type { BreakerRules } from '../../../base/process/config.js';
+import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
+import type { Emitter } from '../../emitter.js';
+import { briefError, Circuit, type CircuitDeps } from './circuit.js';
+import { concernsCaller } from './counted.js';
+import { HeldFailures } from './held-failures.js';
+import { KnownBreakers } from './known.js';
+import { type ProbeOptions, Prober } from './prober.js';
+import { BreakerReporter, type Fleet } from './reporter.js';
+import { opened, triedIn } from './rules.js';
+import type {
+  BreakerAnswer,
+  BreakerChange,
+  BreakerError,
+  BreakerState,
+  BreakerStore,
+  Probe,
+  ProbeResult,
+} from './store.js';
+
+export type { ProbeOptions };
+
+const RESUBSCRIBE_DELAY_MS = 1000;
+/** How long the first call waits for the fleet's state. */
+const START_MS = 1000;
+/** Bounds memory, since callers may use arbitrary names. */
+const MAX_CIRCUITS = 1000;
+
+export interface BreakersDeps {
+  readonly store: BreakerStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly emitter: Emitter;
+  readonly instance: string;
+  readonly rules: BreakerRules;
+}
+
+/**
+ * Classifies a call's errors. `ignores` accepts errors that are valid responses. `stopped` reports that the call was
+ * aborted externally, which is no evidence about the service.
+ */
+export interface ResultRules {
+  readonly ignores?: ((error: unknown) => boolean) | undefined;
+  readonly stopped?: (() => boolean) | undefined;
+}
+
+interface Answer<T> {
+  /** Returns the result, or throws the error that does not count. */
+  readonly value: () => T;
+  readonly stopped: boolean;
+}
+
+export class Breakers {
+  readonly known: KnownBreakers;
+  readonly held: HeldFailures;
+  readonly #deps: BreakersDeps;
+  readonly #circuits = new Map<string, { readonly circuit: Circuit; readonly fleet: Fleet | undefined }>();
+  readonly #prober: Prober;
+  readonly #reporter: BreakerReporter;
+  #starting: Promise<void> | undefined;
+  #off: Cancel | undefined;
+  #stopped = false;
+
+  constructor(deps: BreakersDeps) {
+    this.#deps = deps;
+    this.known = new KnownBreakers(deps.clock);
+    this.held = new HeldFailures(deps.clock);
+    const accept = (answer: BreakerAnswer): void => this.accept(answer);
+    this.#prober = new Prober({ ...deps, known: this.known, accept });
+    this.#reporter = new BreakerReporter({
+      ...deps,
+      known: this.known,
+      circuits: () => this.#circuits.values(),
+      accept,
+    });
+  }
+
+  get rules(): BreakerRules {
+    return this.#deps.rules;
+  }
+
+  /** Loads the open breakers and subscribes to changes. Waits at most a second, then continues with local state. */
+  start(): Promise<void> {
+    this.#starting ??= new Promise((resolve) => {
+      const cancel = this.#deps.clock.after(START_MS, resolve);
+      void this.#follow().then(() => {
+        cancel();
+        resolve();
+      });
+    });
+    return this.#starting;
+  }
+
+  async #follow(): Promise<void> {
+    const { store, clock, emitter } = this.#deps;
+    try {
+      this.#off ??= await store.onChange(
+        (change) => this.#learn(change, false),
+        () => {
+          // During the first subscription, the list is read below.
+          if (this.#off !== undefined) void this.#follow();
+        },
+      );
+      for (const change of await store.list()) this.#learn(change, false);
+      if (this.#stopped) this.#off();
+    } catch (error) {
+      reportFailure(emitter, 'breakers', error);
+      if (!this.#stopped) clock.after(RESUBSCRIBE_DELAY_MS, () => void this.#follow());
+    }
+  }
+
+  /** The breaker with that name; undefined if this process has none. */
+  find(name: string): Circuit | undefined {
+    return this.#circuits.get(name)?.circuit;
+  }
+
+  /** Returns the named breaker. The first call creates it and fixes its options. */
+  circuit(name: string, options: Partial<Pick<CircuitDeps, 'rules' | 'timeoutMs'>> = {}, fleet?: Fleet): Circuit {
+    const found = this.find(name);
+    if (found !== undefined) return found;
+    const circuit = new Circuit({
+      name,
+      rules: options.rules ?? this.#deps.rules,
+      timeoutMs: options.timeoutMs,
+      clock: this.#deps.clock,
+      onCount: (failed) => this.#counted(circuit, failed),
+    });
+    if (this.known.isOpen(name)) circuit.follow('open');
+    if (this.#circuits.size >= MAX_CIRCUITS) this.#evictOne();
+    this.#circuits.set(name, { circuit, fleet });
+    return circuit;
+  }
+
+  /** Removes the oldest closed circuit, preferably one without unreported counts. */
+  #evictOne(): void {
+    const circuit = this.#oldestClosed(({ succeeded, failed }) => succeeded + failed === 0) ?? this.#oldestClosed();
+    if (circuit === undefined) return;
+    circuit.shutdown();
+    this.#circuits.delete(circuit.name);
+    this.known.forget(circuit.name);
+  }
+
+  #oldestClosed(fits: (counted: Circuit['counted']) => boolean = () => true): Circuit | undefined {
+    for (const { circuit } of this.#circuits.values())
+      if (fits(circuit.counted) && !this.known.isOpen(circuit.name)) return circuit;
+    return undefined;
+  }
+
+  /** Makes a call through a breaker. Rejects with CIRCUIT_OPEN if the breaker is open, or with the call's error. */
+  async run<T>(circuit: Circuit, call: () => T | Promise<T>, how: ResultRules = {}): Promise<T> {
+    const { name } = circuit;
+    const may = this.known.admission(name);
+    if (may === 'admit') return (await this.#fire(circuit, call, how)).value();
+    const probe = may === 'probe' ? await this.probe(name) : undefined;
+    if (probe === undefined) {
+      // The breaker was closed meanwhile, so calls are allowed again.
+      if (this.known.admission(name) === 'admit') return (await this.#fire(circuit, call, how)).value();
+      throw this.known.refusal(name);
+    }
+    circuit.renew('half_open');
+    let answer: Answer<T>;
+    try {
+      answer = await this.#fire(circuit, call, how);
+    } catch (error) {
+      await probe.end('failed', briefError(error));
+      throw error;
+    }
+    await probe.end(answer.stopped ? 'released' : 'succeeded');
+    return answer.value();
+  }
+
+  /** An error that does not count is passed through opossum as a success, and thrown afterwards. */
+  async #fire<T>(circuit: Circuit, call: () => T | Promise<T>, how: ResultRules): Promise<Answer<T>> {
+    const guarded = async (): Promise<Answer<T>> => {
+      try {
+        const value = await call();
+        return { value: () => value, stopped: false };
+      } catch (error) {
+        const stopped = how.stopped?.() === true || concernsCaller(error);
+        if (!stopped && how.ignores?.(error) !== true) throw error;
+        const value = (): never => {
+          throw error;
+        };
+        return { value, stopped };
+      }
+    };
+    try {
+      return (await circuit.fire(guarded)) as Answer<T>;
+    } catch (error) {
+      const own = circuit.ownError(error);
+      if (own === undefined) throw error;
+      if (own === 'ETIMEDOUT')
+        throw TimedOut(`The call under breaker '${circuit.name}'`, circuit.deps.timeoutMs ?? 0, { cause: error });
+      throw this.known.refusal(circuit.name);
+    }
+  }
+
+  /** Reserves the fleet's single probe until the probe ends. Resolves to undefined if no probe is allowed now. */
+  probe(name: string, how?: ProbeOptions): Promise<Probe | undefined> {
+    return this.#prober.take(name, how);
+  }
+
+  /** Reports the result of `holder`'s probe, which another process may have reserved. Never rejects. */
+  probed(name: string, holder: string, result: ProbeResult, error?: BreakerError): Promise<void> {
+    return this.#prober.end(name, holder, result, error);
+  }
+
+  /** Applies the store's response to a call by this process, and emits the event. It supersedes any notification. */
+  accept(answer: BreakerAnswer): void {
+    this.#learn(answer, true);
+    const { name: breaker, state, changed, now } = answer;
+    if (changed === undefined || state === undefined) return;
+    const { emitter, instance: by } = this.#deps;
+    const reason = state.reason === undefined ? {} : { reason: state.reason };
+    if (changed === 'open') emitter.emit('breaker.opened', { ...openedData(breaker, state, now), ...reason });
+    else if (changed === 'half_open') emitter.emit('breaker.half_opened', { breaker, by });
+    else emitter.emit('breaker.closed', { breaker, by: state.reason === undefined ? by : state.by, ...reason });
+  }
+
+  #learn(change: BreakerChange, sure: boolean): void {
+    const { name, state } = change;
+    const { circuit } = this.#circuits.get(name) ?? {};
+    const isOpen = state !== undefined && state.state !== 'closed';
+    // The breaker opened locally after the call was made. The next report will inform the fleet.
+    if (!isOpen && circuit?.counted.tripped === true) return;
+    const wasOpen = this.known.isOpen(name);
+    if (!this.known.learn(change, sure)) return;
+    if (!isOpen) circuit?.follow('closed');
+    else if (circuit?.phase === 'closed') circuit.follow('open');
+    if (!wasOpen && !isOpen) return;
+    // Reset the agents' breakers, or their old failures would open them on the next failure.
+    if (!isOpen) {
+      for (const { circuit: other, fleet } of this.#circuits.values()) {
+        if (fleet?.name === name && !this.known.isOpen(other.name)) other.renew('closed');
+      }
+    }
+    this.known.notify(name);
+  }
+
+  #counted(circuit: Circuit, failed: boolean): void {
+    if (circuit.counted.tripped && !this.known.isOpen(circuit.name)) {
+      // Open the breaker locally now. The fleet follows after the next report.
+      const { error } = circuit.counted;
+      const { instance: by, random } = this.#deps;
+      const why = { by, rules: circuit.deps.rules, random: random(), error };
+      const before = this.known.state(circuit.name);
+      this.known.presume(circuit.name, {
+        ...opened(before, this.known.now(), why),
+        version: before?.version ?? 0,
+      });
+    }
+    this.#reporter.counted(failed);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#off?.();
+    this.#reporter.stop();
+    this.#prober.stop();
+    this.held.stop();
+    for (const { circuit } of this.#circuits.values()) circuit.shutdown();
+    this.#circuits.clear();
+  }
+}
+
+function openedData(breaker: string, state: BreakerState, now: number) {
+  const inMs = triedIn(state, now);
+  return {
+    breaker,
+    by: state.by,
+    trips: state.trips,
+    ...(state.error === undefined ? {} : { error: `${state.error.code}: ${state.error.message}` }),
+    tried_in_ms: inMs,
+  };
+}

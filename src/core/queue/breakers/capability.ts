@@ -1,0 +1,137 @@
+// The agent-level and fleet-level breakers of a capability and of its tenants, for code that runs or settles attempts
+// (docs/guides/breakers.md).
+
+import type { ErrorRecord } from '../../../base/errors/record.js';
+import type { BreakerRules } from '../../../base/process/config.js';
+import type { Breakers, ProbeOptions } from './breakers.js';
+import type { BreakerLimits, BreakerRecord } from './contract.js';
+import type { Fleet } from './reporter.js';
+import { agentBreaker, fleetBreaker, tenantBreaker } from './rules.js';
+import type { Probe } from './store.js';
+
+/** One capability of one agent. */
+export interface AgentCapability {
+  readonly capability: string;
+  readonly agent: string;
+  /** The tenant of a task, whose breakers then apply too. */
+  readonly tenant?: string | undefined;
+}
+
+const NONE: readonly string[] = [];
+/** A process only estimates the store's time, so the store decides on a probe that is due this soon. */
+const CLOCK_ERROR_MS = 250;
+
+/** The fleet's breaker comes first, since its probe is more contended. */
+export function namesOf(of: AgentCapability): readonly [fleet: string, own: string, ...ofTenant: string[]] {
+  return [fleetBreaker(of.capability), agentBreaker(of.capability, of.agent), ...tenantNamesOf(of)];
+}
+
+function tenantNamesOf({ capability, agent, tenant }: AgentCapability): readonly string[] {
+  return tenant === undefined ? NONE : [tenantBreaker(capability, tenant), tenantBreaker(capability, tenant, agent)];
+}
+
+/** The names of the breakers that are not closed. */
+export function openOf({ known }: Breakers, of: AgentCapability): readonly string[] {
+  return known.isQuiet ? NONE : namesOf(of).filter((name) => known.isOpen(name));
+}
+
+/** The ms until the agent's own breaker allows a probe, possibly Infinity. undefined: it is closed. */
+export function ownProbeIn({ known }: Breakers, { capability, agent }: AgentCapability): number | undefined {
+  const own = agentBreaker(capability, agent);
+  return known.isOpen(own) ? (known.triedIn(own) ?? Number.POSITIVE_INFINITY) : undefined;
+}
+
+/**
+ * The check before a handler starts. Under open breakers the attempt is their probe, so this reserves the probes of all
+ * of them, or of none. Resolves to the probes, or to the CIRCUIT_OPEN error that defers the task.
+ */
+export async function reserveProbes(
+  breakers: Breakers,
+  of: AgentCapability,
+  how?: ProbeOptions,
+): Promise<readonly Probe[] | Error> {
+  const { known } = breakers;
+  const open = openOf(breakers, of);
+  const early = open.find((name) => (known.triedIn(name) ?? Number.POSITIVE_INFINITY) > CLOCK_ERROR_MS);
+  if (early !== undefined) return known.refusal(early);
+  const probes: Probe[] = [];
+  for (const name of open) {
+    const probe = await breakers.probe(name, how);
+    if (probe !== undefined) probes.push(probe);
+    else if (known.isOpen(name)) {
+      for (const taken of probes) await taken.end('released');
+      return known.refusal(name);
+    }
+  }
+  return probes;
+}
+
+/** Call it when an attempt begins a new wait. See held-failures.ts. */
+export function beginsWait({ held }: Breakers, { capability, agent }: AgentCapability, task: string): void {
+  held.onWait(agentBreaker(capability, agent), task);
+}
+
+/** Counts a result for the agent's and the fleet's breaker. Without `error` it is a success. A request has no `task`. */
+export function count(
+  breakers: Breakers,
+  of: AgentCapability,
+  limits: BreakerLimits,
+  error: ErrorRecord | undefined,
+  task?: string,
+): void {
+  const own = agentBreaker(of.capability, of.agent);
+  if (error === undefined) countNow(breakers, of, limits, error, task);
+  else breakers.held.add(own, () => countNow(breakers, of, limits, error, task));
+  if (task !== undefined) breakers.held.onResult(own, task);
+}
+
+function countNow(
+  breakers: Breakers,
+  of: AgentCapability,
+  limits: BreakerLimits,
+  error: ErrorRecord | undefined,
+  task?: string,
+): void {
+  const { capability, agent, tenant } = of;
+  const create = (own: string, fleet: Omit<Fleet, 'reporter'>) =>
+    breakers.circuit(own, { rules: breakerRulesWith(breakers.rules, limits) }, { ...fleet, reporter: agent });
+  const own = agentBreaker(capability, agent);
+  (breakers.find(own) ?? create(own, { name: fleetBreaker(capability) })).countTask(tenant, error, task);
+  if (tenant === undefined) return;
+  const ofTenant = tenantBreaker(capability, tenant, agent);
+  // Created at the first failure, so that healthy tenants cost neither memory nor reports.
+  if (error === undefined) {
+    breakers.find(ofTenant)?.count(undefined, task);
+    return;
+  }
+  // An agent that works for nobody is probably broken. Under a tenant's breaker it would continue to take tasks, only
+  // to defer them.
+  const substitute = () => (breakers.find(own)?.hasSuccessBesides(tenant) === true ? undefined : own);
+  create(ofTenant, { name: tenantBreaker(capability, tenant), substitute }).count(error, task);
+}
+
+/** Overrides the configured defaults with the given limits. */
+export function breakerRulesWith(base: BreakerRules, { ignore: _, ...limits }: BreakerLimits): BreakerRules {
+  return {
+    ...base,
+    ...(Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined)) as object),
+  };
+}
+
+/** The limits as they are stored in an agent's card. */
+export function toRecord(limits: false | BreakerLimits): BreakerRecord {
+  if (limits === false) return false;
+  const { windowMs: window_ms, openMs: open_ms, maxOpenMs: max_open_ms, ...rest } = limits;
+  return { ...rest, window_ms, open_ms, max_open_ms };
+}
+
+const AS_SET: BreakerLimits = {};
+
+/** The limits that an agent declares for a capability, or {} if the configured defaults apply. */
+export function limitsOf(offered: { readonly breaker?: BreakerRecord | undefined } | undefined): false | BreakerLimits {
+  const breaker = offered?.breaker;
+  if (breaker === undefined) return AS_SET;
+  if (breaker === false) return false;
+  const { window_ms: windowMs, open_ms: openMs, max_open_ms: maxOpenMs, ...rest } = breaker;
+  return { ...rest, windowMs, openMs, maxOpenMs };
+}

@@ -1,0 +1,71 @@
+#!lua
+-- The preamble of every breaker script, prepended by base/redis/script.ts. Mirrors core/queue/breakers/rules.ts.
+--
+-- ARGV[1..2], in every script:
+--   prefix of all keys
+--   the time in ms (set only by tests) | '': use Redis's clock
+-- Script-specific arguments start at ARGV[3]. Scripts ignore KEYS: see base/redis/script.ts.
+--
+-- A breaker's state is JSON in the hash `breakers`. Breakers that are not closed are also in the set `open-breakers`,
+-- which is read when tasks are dispatched.
+local PREFIX = ARGV[1]
+local now = tonumber(ARGV[2])
+if not now then
+  local seconds, micros = unpack(redis.call('TIME'))
+  now = seconds * 1000 + math.floor(micros / 1000)
+end
+local BREAKERS, OPEN = PREFIX .. ':breakers', PREFIX .. ':open-breakers'
+local JITTER, RELEASED_MS, MAX_DOUBLINGS = 0.2, 1000, 20
+
+local function ms(value) return string.format('%.0f', value) end
+
+-- -> the state and its JSON | nil, false
+local function read(name)
+  local json = redis.call('HGET', BREAKERS, name)
+  return json and cjson.decode(json) or nil, json
+end
+
+local function is_open(state) return state and state.state ~= 'closed' end
+
+-- The open duration in ms, which doubles with each consecutive trip.
+local function span_of(rules, trips)
+  return math.min(rules.maxOpenMs, rules.openMs * 2 ^ math.min(trips - 1, MAX_DOUBLINGS))
+end
+
+-- The open duration plus jitter, so that breakers that opened together do not all probe together.
+local function open_for(rules, trips, random) return math.floor(span_of(rules, trips) * (1 + JITTER * random)) end
+
+-- The number of consecutive trips, including this one. The count resets after a quiet period.
+local function next_trips(before)
+  if not before or before.trips == 0 then return 1 end
+  if before.state ~= 'closed' then return before.trips + 1 end
+  local quiet_ms = math.max(before.rules.windowMs, 2 * span_of(before.rules, before.trips))
+  return now - before.since >= quiet_ms and 1 or before.trips + 1
+end
+
+-- -> the time (ms) from which a probe is allowed | nil: an operator holds the breaker open
+local function free_at(state)
+  if state.state == 'open' then return state.tryAt end
+  return state.probe and state.probe['until']
+end
+
+-- Stores and publishes a new state. Also notifies the registry's listeners, since an agent's record lists its open
+-- breakers. -> the JSON
+local function write(name, before, state)
+  state.version = (before and before.version or 0) + 1
+  local json = cjson.encode(state)
+  redis.call('HSET', BREAKERS, name, json)
+  redis.call(is_open(state) and 'SADD' or 'SREM', OPEN, name)
+  -- Tasks may be withheld for this breaker (core/queue/admission/gates.lua).
+  redis.pcall('ZADD', PREFIX .. ':waiters:#gates', 'XX', ms(now), name)
+  redis.call('DEL', PREFIX .. ':breaker-window:' .. name, PREFIX .. ':breaker-reporters:' .. name)
+  redis.call('PUBLISH', PREFIX .. ':breaker',
+    '{"name":' .. cjson.encode(name) .. ',"now":' .. ms(now) .. ',"state":' .. json .. '}')
+  local at = string.find(name, '@', 1, true)
+  if at and (is_open(before) or false) ~= is_open(state) then
+    local capability, agent = string.sub(name, 1, at - 1), string.sub(name, at + 1)
+    redis.call('PUBLISH', PREFIX .. ':registry', '{"kind":"breaker","agent_id":"' .. agent .. '","capability":"'
+      .. capability .. '","open":' .. (is_open(state) and 'true' or 'false') .. '}')
+  end
+  return json
+end

@@ -1,0 +1,76 @@
+// Decides which failures count toward circuit breakers. A breaker blocks all callers, so a failure caused by a single
+// task or run must never open it.
+
+import { errorTable } from '../../../app/catalog.js';
+import * as httpErrors from '../../../base/errors/http-errors.js';
+import { overrulingMeaning } from '../../../base/errors/provider-faults.js';
+import { type ErrorRecord, isNamedIn, propertyOf } from '../../../base/errors/record.js';
+import type { RetryAdvice } from '../../../base/errors/retry-advice.js';
+import type { ProbeResult } from './store.js';
+
+/**
+ * The Muster errors that indicate a defect in a capability's code or setup. A new error code counts only if it is
+ * listed here.
+ */
+const CAPABILITY_FAULTS: ReadonlySet<string> = new Set([
+  'HANDLER_FAILED',
+  'TIMED_OUT',
+  'REQUEST_TIMEOUT',
+  'RESULT_NOT_JSON',
+  'INVALID_CONFIG',
+  'PACKAGE_MISSING',
+  'NOT_SUPPORTED',
+  // The SDK never throws HTTP API errors, so a handler that fails with one got it from a service that it calls.
+  ...Object.values(httpErrors).map(({ code }) => code),
+  'UNAUTHENTICATED',
+]);
+
+/** Recorded for an attempt whose process died. It is never thrown, so the error table does not have it. */
+const AGENT_LOST = 'AGENT_LOST';
+
+/** 'released' counts as neither success nor failure. `error` is the error of a failed call. */
+export type CountedResult = readonly [result: ProbeResult, error?: ErrorRecord];
+
+/**
+ * Whether a failure counts toward a capability's breakers. Checks causes and inner errors, since handlers wrap errors.
+ */
+export function isCounted(error: ErrorRecord, ignore: readonly string[] = []): boolean {
+  for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause) {
+    if (at.code === AGENT_LOST || (errorTable.has(at.code) && !CAPABILITY_FAULTS.has(at.code))) return false;
+    if (at.errors?.length && !at.errors.some((inner) => isCounted(inner, ignore))) return false;
+  }
+  return !isNamedIn(ignore, error);
+}
+
+/** The codes and classes of a rejected key, an unavailable service, or a failed connection. */
+const OUTAGE_NAME = new RegExp(
+  `^(${[
+    'OUTAGE|(HTTP_)?(401|408|5[0-9][0-9])',
+    'unauthorized|unauthenticated|authentication_?error|invalid_api_key',
+    'E(CONN(REFUSED|RESET|ABORTED)|TIMEDOUT|NOTFOUND|AI_AGAIN|(HOST|NET)UNREACH|PIPE)|UND_ERR_.*',
+    '(API)?(Connection|Timeout)Error',
+  ].join('|')})$`,
+  'i',
+);
+/** HTTP and bus-only agents often pass on only the provider's message. */
+const REJECTED_KEY =
+  /\b401\b|(invalid|incorrect|revoked|expired) (x-)?api.key|api.key (\w+ ){0,2}(revoked|expired|invalid)/i;
+
+/** Whether an error or one of its causes concerns every task, even if the handler has declared it permanent. */
+export function showsOutage(error: ErrorRecord, { status, classes = [] }: Partial<RetryAdvice> = {}): boolean {
+  const { code, name = '', message, cause, errors = [] } = error;
+  if (CAPABILITY_FAULTS.has(code) || [code, name, String(status), ...classes].some((one) => OUTAGE_NAME.test(one)))
+    return true;
+  if (REJECTED_KEY.test(message) || overrulingMeaning(`${code} ${message}`) === 'no_credit') return true;
+  return [...(cause === undefined ? [] : [cause]), ...errors].some((inner) => showsOutage(inner));
+}
+
+/**
+ * Whether an error thrown during an external call concerns only the caller: another breaker is open, or Muster reports
+ * a conflict with the task's state, such as an exhausted budget or a lost lock.
+ */
+export function concernsCaller(thrown: unknown): boolean {
+  if (propertyOf(thrown, 'code') === 'CIRCUIT_OPEN') return true;
+  // Compares names, not classes, since a program may have loaded Muster twice.
+  return propertyOf(thrown, 'name') === 'MusterError' && propertyOf(thrown, 'status') === 409;
+}

@@ -1,0 +1,36 @@
+// Calls to external services (an API, a database, a model) under a circuit breaker that the whole fleet shares.
+
+import { name as nameSchema } from '../../../base/names.js';
+import type { BreakerRules } from '../../../base/process/config.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../instance.js';
+import { breakerRulesWith } from './capability.js';
+import { breakerLimits } from './contract.js';
+
+/**
+ * The first call with a name fixes the options for the process. Omitted options default to the circuit breaker
+ * settings. Times are in ms.
+ */
+export interface BreakerOptions extends Partial<BreakerRules> {
+  /** A call that takes longer fails with TIMED_OUT. Default: no timeout. */
+  readonly timeoutMs?: number;
+  /** Selects errors that are valid responses, such as a 404. They count as successes. */
+  readonly ignores?: (error: unknown) => boolean;
+}
+
+/** Makes the call, or rejects with CIRCUIT_OPEN without making it while the breaker is open. */
+export async function underBreaker<T>(
+  instance: CoreInstance,
+  name: string,
+  call: () => T | Promise<T>,
+  options: BreakerOptions = {},
+  signal?: () => boolean,
+): Promise<T> {
+  const { breakers } = instance;
+  const { timeoutMs, ignores, ...limits } = options;
+  validate(nameSchema, name, "The breaker's name");
+  const rules = breakerRulesWith(breakers.rules, validate(breakerLimits, limits, `The options of breaker '${name}'`));
+  await breakers.start();
+  const circuit = breakers.circuit(name, { rules, timeoutMs });
+  return breakers.run(circuit, call, { ignores, stopped: signal });
+}

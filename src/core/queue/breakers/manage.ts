@@ -1,0 +1,61 @@
+// Operator actions on circuit breakers, for the CLI and the HTTP API: show, open and close.
+
+import type { CoreInstance } from '../../instance.js';
+import type { Breaker } from './contract.js';
+import { tenantOf } from './contract.js';
+import { capabilityOf, isFleetWide, triedIn } from './rules.js';
+import type { BreakerAnswer } from './store.js';
+
+/** Converts a state to its public form, with ISO 8601 times. */
+export function toBreaker({ name, now, state }: Pick<BreakerAnswer, 'name' | 'now' | 'state'>): Breaker {
+  if (state === undefined) return { breaker: name, state: 'closed' as const };
+  const { probe, tryAt, since, rules, version: _, openedAt: __, ...rest } = state;
+  const inMs = state.state === 'closed' ? undefined : triedIn(state, now);
+  return {
+    breaker: name,
+    of: scopeOf(name),
+    ...rest,
+    since: iso(since),
+    ...(tryAt === undefined ? {} : { try_at: iso(tryAt) }),
+    tried_in_ms: inMs,
+    ...(probe === undefined ? {} : { probe: { holder: probe.holder, until: iso(probe.until) } }),
+    rules: {
+      window_ms: rules.windowMs,
+      volume: rules.volume,
+      percent: rules.percent,
+      open_ms: rules.openMs,
+      max_open_ms: rules.maxOpenMs,
+    },
+  };
+}
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+export function scopeOf(name: string): 'outside' | 'capability' | 'agent' | 'tenant' {
+  if (tenantOf(name) !== undefined) return 'tenant';
+  const of = capabilityOf(name);
+  return of === undefined ? 'outside' : of.agent === undefined ? 'capability' : 'agent';
+}
+
+/** Blocks the calls fleet-wide, for `forMs` or until an operator closes the breaker. */
+export async function openBreaker(
+  { breakers, ports }: CoreInstance,
+  name: string,
+  order: { readonly by: string; readonly reason: string; readonly forMs?: number },
+): Promise<BreakerAnswer> {
+  const answer = await ports.breakers.open(name, { ...order, rules: breakers.rules });
+  breakers.accept(answer);
+  return answer;
+}
+
+/** Closes the breaker and resets its trip count. The result lacks `changed` if it was already closed. */
+export async function closeBreaker(
+  { breakers, ports, taskCommands }: CoreInstance,
+  name: string,
+  order: { readonly by: string; readonly reason: string },
+): Promise<BreakerAnswer> {
+  const answer = await ports.breakers.close(name, order);
+  breakers.accept(answer);
+  if (answer.changed !== undefined && isFleetWide(name)) await taskCommands.releaseDue();
+  return answer;
+}

@@ -1,0 +1,150 @@
+// Schemas of dead letters, their edits and export lines. The body of a dead letter is stored in RabbitMQ.
+import { z } from 'zod';
+import { errorRecord } from '../../../base/errors/schema.js';
+import { runId, taskId } from '../../../base/names.js';
+import { gives } from '../../../base/validation/named-schemas.js';
+import { pastAttempt, TASK_REASONS } from '../tasks/contract.js';
+
+/** Why the task died or the message was dead-lettered. A closed set, because it is a metric label. */
+export const LETTER_REASONS = [
+  ...TASK_REASONS,
+  'malformed',
+  'rejected',
+  'expired',
+  'maxlen',
+  'unknown',
+] as const satisfies readonly string[];
+export type LetterReason = (typeof LETTER_REASONS)[number];
+
+/** One edit of a dead letter's body. Digests are the first 16 hex digits of SHA-256. */
+export const letterEdit = z.strictObject({
+  by: z.string(),
+  at: z.string(),
+  before: z.string().meta({ description: 'Digest of the body before the edit.' }),
+  after: z.string().meta({ description: 'Digest of the body after the edit.' }),
+  forced: z
+    .string()
+    .optional()
+    .meta({ description: 'The reason given for forcing a body that does not match the capability schema.' }),
+});
+export type LetterEdit = z.infer<typeof letterEdit>;
+
+const treePosition = z.strictObject({
+  ancestors: z.array(taskId).meta({ description: 'From the top of the tree down to the parent.' }),
+  step: z.string().optional(),
+  detached_at: taskId.optional().meta({ description: 'The nearest detached task: this one, or an ancestor.' }),
+  conversation: z.string().optional().meta({ description: 'The conversation of which the tree is a turn.' }),
+});
+export type TreePosition = z.infer<typeof treePosition>;
+
+export const superseded = z
+  .strictObject({
+    by: taskId.meta({ description: 'The task that no longer needs this work, or the turn of the conversation.' }),
+    cause: z.enum(['continued', 'failed', 'resubmits', 'cancelled', 'deleted', 'conversation']),
+    why: z.string(),
+  })
+  .meta({ description: 'Set if the work is no longer wanted. A replay must then name the task, and needs `force`.' });
+export type Superseded = z.infer<typeof superseded>;
+
+export const deadLetter = z.strictObject({
+  id: z.string().meta({ description: "'<task>:<death>', or another unique name if no task is known." }),
+  task: taskId
+    .optional()
+    .meta({ description: 'Absent if the message could not be read, or belongs to no known task.' }),
+  run: runId.optional(),
+  root: runId.optional().meta({ description: 'The root of its tree, if a handler submitted the task.' }),
+  position: treePosition.optional().meta({ description: 'Set if the task has a parent or a conversation.' }),
+  tenant: z.string().optional().meta({ description: 'The tenant of its task.' }),
+  capability: z.string().meta({ description: "'unknown' if the message names none." }),
+  priority: z.enum(['P0', 'P1', 'P2', 'P3']).optional(),
+  reason: z.enum(LETTER_REASONS),
+  error: errorRecord,
+  fingerprint: z.string().meta({ description: 'Identical for failures that differ only in ids, numbers and paths.' }),
+  attempts: z.int().meta({ description: 'Number of attempts made.' }),
+  history: z.array(pastAttempt),
+  death: z
+    .int()
+    .meta({ description: '1 the first time the task died, 2 the second time, and so on; 0 without a task.' }),
+  redriven_before: z.int().meta({ description: 'Number of times the task was replayed before.' }),
+  agent: z
+    .string()
+    .optional()
+    .meta({ description: 'The instance that last ran the task, or that could not read the message.' }),
+  agent_version: z.string().optional(),
+  queue: z.string().meta({ description: 'The dead-letter queue that holds the message.' }),
+  died_at: z.iso.datetime(),
+  submitted_at: z.string().optional(),
+  traceparent: z.string().optional(),
+  exchange: z.string().optional().meta({ description: 'The exchange to which the message was originally published.' }),
+  routing_key: z.string().optional(),
+  source: z
+    .string()
+    .optional()
+    .meta({ description: "Without a task: the kind of queue the message came from, such as 'submit'." }),
+  message_id: z.string().optional(),
+  content_type: z.string().optional(),
+  bytes: z.int().meta({ description: 'Size of the body in bytes.' }),
+  excerpt: z.string().meta({ description: 'The beginning of the body, as text.' }),
+});
+export type DeadLetter = z.infer<typeof deadLetter>;
+
+/** Ids of dead letters that do not come from a task's death. */
+export const LETTER_NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/;
+
+/** One line of an export: the dead letter and its latest body. */
+export const exportedLetter = z
+  .strictObject({
+    letter: deadLetter,
+    encoding: z.enum(['utf8', 'base64']),
+    body: z.string(),
+    edits: z.array(letterEdit).optional(),
+  })
+  // If the ids in the index and in the message differed, every queue scan would index the message as a new dead letter.
+  .refine(
+    ({ letter: { id, task, death } }) => (death === 0 ? LETTER_NAME_PATTERN.test(id) : id === `${task}:${death}`),
+    {
+      path: ['letter', 'id'],
+      error: "must be '<task>:<death>' or, if death is 0, a name of letters, digits, '-' and '_'",
+    },
+  );
+export type ExportedLetter = z.infer<typeof exportedLetter>;
+
+const capability = z.string();
+/** A change between a capability's last success and its dead letters. */
+export const letterChange = z.discriminatedUnion('what', [
+  z.strictObject({ what: z.literal('never_completed'), capability }),
+  z.strictObject({
+    what: z.literal('version'),
+    capability,
+    version: z.string().optional().meta({ description: 'The agent version of the last success.' }),
+    versions: z.array(z.string()).meta({ description: 'The agent versions on which these tasks died.' }),
+  }),
+  z.strictObject({ what: z.literal('schema'), capability }),
+  z.strictObject({ what: z.literal('completed_since'), capability, at: z.string(), version: z.string().optional() }),
+  z.strictObject({ what: z.literal('not_completed_since'), capability, at: z.string() }),
+  z.strictObject({ what: z.literal('breaker'), capability, state: z.string() }),
+]);
+export type LetterChange = z.infer<typeof letterChange>;
+
+export const letterGroup = gives(
+  'DeadLetterGroup',
+  z.strictObject({
+    fingerprint: z.string(),
+    count: z.int(),
+    superseded: z.int().optional().meta({ description: 'How many of them a replay skips, if any.' }),
+    reason: z.string(),
+    code: z.string(),
+    message: z.string(),
+    first_seen: z.string(),
+    last_seen: z.string(),
+    capabilities: z.array(z.string()),
+    agents: z.array(z.string()),
+    versions: z.array(z.string()),
+    sample: z.string().meta({ description: 'The id of the newest dead letter, as an example.' }),
+    changed: z.array(z.string()).meta({
+      description: 'What changed since a task of these capabilities last completed, such as the version of the agent.',
+    }),
+    changes: z.array(letterChange).meta({ description: 'The contents of `changed` in structured form.' }),
+  }),
+);
+export type DeadLetterGroup = z.infer<typeof letterGroup>;

@@ -1,0 +1,314 @@
+// Converts between dead letters and the messages in dead-letter queues. A message comes from a manager (a dead task),
+// from a process that quarantined an unreadable message, or from RabbitMQ itself, which gives little detail. The queued
+// copy and the indexer's copy yield the same dead letter, with the same id and time.
+
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../../base/bus/port.js';
+import { deadLetterQueue, malformedQueue, plainKey } from '../../../base/bus/topology.js';
+import { errorMessage, errorRecord } from '../../../base/errors/record.js';
+import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
+import { PRIORITIES } from '../../../base/priority.js';
+import { innerErrorsOf } from '../tasks/attempts/dead-letter.js';
+import { type PastAttempt, pastAttempt } from '../tasks/contract.js';
+import { decodeTask } from '../tasks/dispatch/read-message.js';
+import { positionIn } from '../tasks/replay/position.js';
+import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
+import { type Failure, fingerprintText } from './rules/fingerprint.js';
+
+/** Number of characters of the body that the index stores. */
+const EXCERPT = 300;
+/** Prefix of ids that are computed from the content of a message. */
+const COMPUTED_ID = 'broker-';
+
+type Headers = IncomingMessage['headers'];
+
+const textHeader = (headers: Headers, name: string): string | undefined => {
+  const value = headers[name];
+  return typeof value === 'string' && value !== '' ? value : undefined;
+};
+const numberHeader = (headers: Headers, name: string): number | undefined => {
+  const value = headers[name];
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : undefined;
+};
+
+/** The dead-letter queue for a routing key, or undefined if no queue is bound for it. */
+export function queueOf(prefix: string, routingKey: string): string | undefined {
+  if (routingKey.startsWith('malformed.')) return malformedQueue(prefix);
+  const capability = capabilityOf(routingKey);
+  return capability === undefined ? undefined : deadLetterQueue(prefix, capability);
+}
+
+/** The capability in a task routing key, even if the message passed through the delay ladder. */
+export function capabilityOf(routingKey: string | undefined): string | undefined {
+  const name = /^task\.([^.]+)\.p[0-3]$/.exec(plainKey(routingKey ?? ''))?.[1];
+  return name !== undefined && NAME_PATTERN.test(name) ? name : undefined;
+}
+
+export function fingerprintOf(reason: string, error: Failure): string {
+  return createHash('sha256').update(fingerprintText(reason, error)).digest('hex').slice(0, 12);
+}
+
+/** Digest of a body, to compare versions of it. */
+export function digestOfBody(body: string | Buffer): string {
+  return createHash('sha256').update(body).digest('hex').slice(0, 16);
+}
+
+/** Parses a message from the dead-letter queue `queue`. */
+export function readLetter(message: IncomingMessage, queue: string): DeadLetter {
+  const { headers, body } = message;
+  const key = plainKey(
+    textHeader(headers, 'x-muster-key') ?? textHeader(headers, 'x-first-death-key') ?? message.routingKey,
+  );
+  const of = fromManager(message) ?? fromOthers(message);
+  const priority = /\.p([0-3])$/.exec(key)?.[1];
+  const died = Date.parse(textHeader(headers, 'x-muster-died-at') ?? '');
+  // Any client can set this header. Later dates do not fit the four-digit year of ISO 8601.
+  const brokerDied = Math.min(numberHeader(headers, 'x-first-death-time') ?? 0, Date.UTC(9999, 11, 31));
+  const optional = {
+    run: of.task === undefined ? undefined : splitTaskId(of.task).run,
+    root: of.task !== undefined || body.length <= MAX_EXAMINED ? rootIn(body) : undefined,
+    position: of.task === undefined ? undefined : positionIn(of.task, body),
+    tenant: of.task === undefined ? undefined : tenantIn(body),
+    priority: priority === undefined ? undefined : PRIORITIES[Number(priority) as 0 | 1 | 2 | 3],
+    agent: textHeader(headers, 'x-muster-agent'),
+    agent_version: textHeader(headers, 'x-muster-agent-version'),
+    submitted_at: textHeader(headers, 'x-muster-submitted-at'),
+    traceparent: textHeader(headers, 'traceparent'),
+    exchange: textHeader(headers, 'x-muster-exchange') ?? textHeader(headers, 'x-first-death-exchange'),
+    message_id: message.messageId,
+    content_type: message.contentType,
+  };
+  return {
+    ...(Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as object),
+    ...of,
+    capability: capabilityOf(key) ?? 'unknown',
+    fingerprint: fingerprintOf(of.reason, of.error),
+    redriven_before: Math.max(0, of.death - 1),
+    queue,
+    routing_key: key,
+    died_at: new Date(Number.isNaN(died) ? brokerDied : died).toISOString(),
+    bytes: body.length,
+    excerpt: excerptOf(body),
+  } as DeadLetter;
+}
+
+type LetterOrigin = Pick<DeadLetter, 'id' | 'task' | 'reason' | 'error' | 'attempts' | 'history' | 'death' | 'source'>;
+
+/**
+ * Parses a message that a manager published for a dead task. Any client can publish to the exchange, so a message with
+ * inconsistent headers is left to `fromOthers`.
+ */
+function fromManager(message: IncomingMessage): LetterOrigin | undefined {
+  const { headers, messageId } = message;
+  const death = numberHeader(headers, 'x-muster-death');
+  const id = textHeader(headers, 'x-muster-letter');
+  if (death === undefined || death === 0 || messageId === undefined || !TASK_ID_PATTERN.test(messageId))
+    return undefined;
+  if (id !== `${messageId}:${death}` || Number.isNaN(Date.parse(textHeader(headers, 'x-muster-died-at') ?? '')))
+    return undefined;
+  return {
+    id,
+    task: messageId,
+    reason: reasonOf(textHeader(headers, 'x-muster-reason')),
+    error: errorOf(headers) ?? { code: 'UNKNOWN', message: 'No error was recorded.' },
+    attempts: numberHeader(headers, 'x-muster-attempts') ?? 0,
+    history: historyOf(textHeader(headers, 'x-muster-history')),
+    death,
+  };
+}
+
+/** Parses a message that does not record a task's death: a process quarantined it, or RabbitMQ dead-lettered it. */
+function fromOthers(message: IncomingMessage): LetterOrigin {
+  const { headers, messageId, body } = message;
+  const broker = textHeader(headers, 'x-first-death-reason');
+  const from = textHeader(headers, 'x-first-death-queue') ?? '';
+  const given = textHeader(headers, 'x-muster-letter');
+  // RabbitMQ assigns no id, so derive one that is the same for both copies. Identical messages without a message id
+  // that died in the same second collide; a queue scan later gives each a unique id (scan-queue.ts).
+  const made = createHash('sha256')
+    .update(`${from}\0${messageId ?? ''}\0${numberHeader(headers, 'x-first-death-time') ?? ''}\0`)
+    .update(body)
+    .digest('hex')
+    .slice(0, 20);
+  const id = given !== undefined && LETTER_NAME_PATTERN.test(given) ? given : `${COMPUTED_ID}${made}`;
+  const reason = reasonOf(broker ?? textHeader(headers, 'x-muster-reason') ?? 'malformed');
+  const isTask = headers['x-muster-given-up'] === true || (broker !== undefined && /\.task\./.test(from));
+  return {
+    id,
+    ...(isTask && messageId !== undefined && TASK_ID_PATTERN.test(messageId) ? { task: messageId } : {}),
+    reason,
+    error: errorOf(headers) ?? brokerError(reason, from, isTask ? whyNoTask(message) : ''),
+    attempts: 0,
+    history: [],
+    death: 0,
+    source:
+      textHeader(headers, 'x-muster-source') ??
+      /^malformed\.(.+)$/.exec(message.routingKey)?.[1] ??
+      (isTask ? 'task' : 'unknown'),
+  };
+}
+
+/** Larger bodies are not parsed for diagnosis: 64 MiB would block a manager for seconds. */
+const MAX_EXAMINED = 4 * 1024 * 1024;
+
+/**
+ * Why a message cannot be decoded as a task, or ''. An agent that rejects a message or crashes on it gives no reason.
+ */
+function whyNoTask(message: IncomingMessage): string {
+  const { length } = message.body;
+  if (length > MAX_EXAMINED) return ` It has ${length} bytes: check MUSTER_MAX_PAYLOAD.`;
+  try {
+    decodeTask({ ...message, headers: ownHeaders(message) }, { maxPayload: Number.POSITIVE_INFINITY });
+    return '';
+  } catch (error) {
+    return ` ${errorMessage(error)}`;
+  }
+}
+
+function brokerError(reason: string, queue: string, fault: string): DeadLetter['error'] {
+  const why: Readonly<Record<string, string>> = {
+    delivery_limit: 'It was requeued more often than the delivery limit of its queue allows.',
+    rejected: 'It was rejected: it is too large to be published again, or its receiver could not read it.',
+    expired: 'It waited for longer than its queue keeps messages.',
+  };
+  return {
+    code: reason.toUpperCase(),
+    message: `${why[reason] ?? 'RabbitMQ moved it to the dead letters.'} Queue: "${queue}".${fault}`,
+  };
+}
+
+function errorOf(headers: Headers): DeadLetter['error'] | undefined {
+  const code = textHeader(headers, 'x-muster-error-code');
+  if (code === undefined) return undefined;
+  const stack = textHeader(headers, 'x-muster-error-stack');
+  return {
+    code,
+    message: textHeader(headers, 'x-muster-error-message') ?? '',
+    ...(stack === undefined ? {} : { stack }),
+    ...innerErrorsIn(textHeader(headers, 'x-muster-error-inner')),
+  };
+}
+
+/** Any client can set this header, so its content is converted to a valid error record. */
+function innerErrorsIn(given: string | undefined): Pick<DeadLetter['error'], 'cause' | 'errors'> {
+  try {
+    const { cause, errors } = errorRecord(JSON.parse(given ?? '{}'));
+    return { ...(cause === undefined ? {} : { cause }), ...(errors === undefined ? {} : { errors }) };
+  } catch {
+    return {};
+  }
+}
+
+function reasonOf(given: string | undefined): LetterReason {
+  return LETTER_REASONS.find((reason) => reason === given) ?? 'unknown';
+}
+
+/** More lenient than the contract, because a later version may add fields to an attempt. */
+const histories = z.object(pastAttempt.shape).array();
+
+function historyOf(given: string | undefined): PastAttempt[] {
+  try {
+    const parsed = histories.safeParse(JSON.parse(given ?? '[]'));
+    return parsed.success ? parsed.data : [];
+  } catch {
+    return [];
+  }
+}
+
+/** The root that a task message names. The blobs of that tree are kept as long as the dead letter. */
+function rootIn(body: Buffer): string | undefined {
+  const root = fieldIn(body, 'root');
+  return typeof root === 'string' && RUN_PATTERN.test(root) ? root : undefined;
+}
+
+export const tenantIn = (body: Buffer): string | undefined => limitKey.safeParse(fieldIn(body, 'tenant')).data;
+
+/** undefined if the body is not a JSON object, which any client can cause. */
+function fieldIn(body: Buffer, name: string): unknown {
+  if (!body.includes(`"${name}"`)) return undefined;
+  try {
+    return JSON.parse(body.toString())[name];
+  } catch {
+    return undefined;
+  }
+}
+
+function excerptOf(body: Buffer): string {
+  return body
+    .subarray(0, EXCERPT * 4)
+    .toString()
+    .slice(0, EXCERPT);
+}
+
+/**
+ * Whether the message has no identity besides its content. Two such messages with the same computed id are distinct
+ * messages, not duplicates.
+ */
+export function isNameless({ headers, messageId }: IncomingMessage, { id }: DeadLetter): boolean {
+  return messageId === undefined && id.startsWith(COMPUTED_ID) && textHeader(headers, 'x-muster-letter') !== id;
+}
+
+/** Headers that describe why and where a message was dead-lettered, or that apply only to its first publication. */
+const ADDED_HEADERS =
+  /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|letter|reason|died-at|given-up|source|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
+
+/** The headers that the original sender set. */
+export function ownHeaders({ headers }: IncomingMessage): Headers {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !ADDED_HEADERS.test(name)));
+}
+
+/** Headers for a copy of a dead letter. They replace the original's `x-death` headers, which only RabbitMQ can set. */
+export function headersOf(letter: DeadLetter): Record<string, HeaderValue> {
+  return {
+    'x-muster-letter': letter.id,
+    'x-muster-reason': letter.reason,
+    'x-muster-died-at': letter.died_at,
+    ...(letter.task !== undefined && letter.death === 0 ? { 'x-muster-given-up': true } : {}),
+    ...(letter.source === undefined ? {} : { 'x-muster-source': letter.source }),
+    'x-muster-error-code': letter.error.code,
+    'x-muster-error-message': letter.error.message,
+    ...(letter.exchange === undefined ? {} : { 'x-muster-exchange': letter.exchange }),
+    ...(letter.routing_key === undefined ? {} : { 'x-muster-key': letter.routing_key }),
+  };
+}
+
+/** Encodes a dead letter as a message for its queue. The inverse of `readLetter`. */
+export function letterMessage(letter: DeadLetter, body: Buffer): OutgoingMessage {
+  const {
+    task,
+    death,
+    run,
+    history,
+    attempts,
+    error,
+    agent,
+    agent_version: version,
+    submitted_at,
+    traceparent,
+  } = letter;
+  const ofTask: Record<string, HeaderValue> =
+    task === undefined || death === 0
+      ? {}
+      : { 'x-muster-death': death, 'x-muster-attempts': attempts, 'x-muster-history': JSON.stringify(history) };
+  const given = {
+    'x-muster-error-stack': error.stack,
+    'x-muster-error-inner': innerErrorsOf(error) || undefined,
+    'x-muster-agent': agent,
+    'x-muster-agent-version': version,
+    'x-muster-submitted-at': submitted_at,
+    traceparent,
+  };
+  const known = Object.entries(given).filter((entry): entry is [string, string] => entry[1] !== undefined);
+  const messageId = task ?? letter.message_id;
+  return {
+    exchange: '',
+    routingKey: letter.queue,
+    body,
+    headers: { ...headersOf(letter), ...ofTask, ...Object.fromEntries(known) },
+    ...(messageId === undefined ? {} : { messageId }),
+    ...(run === undefined ? {} : { correlationId: run }),
+    contentType: letter.content_type ?? 'application/json',
+    ...(task === undefined ? {} : { type: 'task', appId: 'muster' }),
+  };
+}

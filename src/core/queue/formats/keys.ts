@@ -1,0 +1,10 @@
+// The Redis channel by which a process registers its format.
+import { key } from '../../../base/redis/keys.js';
+
+export const formatKeys = {
+  // Named like `instance`, so that existing Redis users may subscribe to it.
+  formatChannel: key(
+    (format: number, instance: string) => `instance:#format:${format}:${instance}`,
+    'channel per instance; no messages. The subscription registers the newest stored format that the process reads',
+  ),
+};

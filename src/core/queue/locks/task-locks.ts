@@ -1,0 +1,73 @@
+// The interface between tasks and locks. A task acquires all its locks or none.
+import type { PriorityClass } from '../../../base/priority.js';
+import type { LuaModule } from '../../../base/redis/script.js';
+
+/**
+ * @internal Loaded by the task scripts after common.lua. Excluded from the published types, so that they do not depend
+ * on ioredis.
+ */
+export const TASK_LOCKS: LuaModule = {
+  loads: 'load_task_locks',
+  files: ['core/queue/locks/locks', 'core/queue/locks/task-locks'],
+};
+
+/** What the lock store needs from the task store. */
+export interface LockOwners {
+  /** Whether the attempt with this token has ended. false for a task in another partition. */
+  isStale(task: string, token: number): boolean;
+  /** Has a manager check whether a suspended task can resume. */
+  wake(task: string, now: number): void;
+}
+
+export type LockPlace = 'waits' | 'none' | 'kept' | 'part';
+
+export interface LockNeeds {
+  readonly id: string;
+  readonly locks: readonly string[];
+  readonly priority: PriorityClass;
+  /** Its class and the queue of its message. */
+  readonly route: string;
+  /** How many of its claims were refused. */
+  readonly refusals: number;
+}
+
+export interface TaskLocks {
+  serve(owners: LockOwners): void;
+  /**
+   * Acquires all locks of a task, or queues it for them. Unless the task keeps its locks, those it held before go to
+   * the existing waiters.
+   */
+  take(task: LockNeeds): boolean;
+  /** From now until the task starts, others may take its locks: see locks.lua. */
+  invite(task: string, locks: readonly string[]): void;
+  /** Moves the tickets of a task to its new class. They keep their age. */
+  changeClass(task: LockNeeds): void;
+  /** Ends an attempt of an unfinished task. `keeps`: from now on, the task keeps its locks until it ends. */
+  endAttempt(task: string, locks: readonly string[], keeps: boolean): void;
+  /** Frees everything that a task holds or waits for. */
+  leaveAll(task: string, locks: readonly string[]): void;
+  /** The same for a task whose record may be gone. */
+  leaveRemaining(task: string): void;
+  isWaiting(ticket: string): boolean;
+  /**
+   * Whether a task about to run still has all its locks. False during a recovery, when the task may already be running.
+   */
+  hasAll(task: string): boolean;
+  /**
+   * A task's lock state. waits: queued for all its locks, or holding all and about to be made ready. none: no tickets.
+   * kept: only tickets that outlast its attempts. part: anything else.
+   */
+  placeOf(task: string, locks: readonly string[]): LockPlace;
+  /** Called when an agent claims the task. Returns the fencing token, which is at least `token`. */
+  hold(task: string, holder: string, token: number): number;
+  /** Called at the start of each task command. */
+  begin(): void;
+  /** Whether a task has acquired its locks since begin(). */
+  readonly hasUnlocked: boolean;
+  /** The number of tasks that have acquired their locks and are waiting to be made ready. */
+  readonly left: number;
+  /** Removes and returns up to `limit` of those tasks. */
+  unlocked(limit: number): readonly string[];
+  /** Tasks waiting for locks, oldest first. */
+  waiting(): readonly string[];
+}

@@ -1,0 +1,308 @@
+// The in-memory registry data: agents, leases, heartbeats and reservations. All stores of one test or simulation share
+// it, and memory-store.ts operates on it as the Lua scripts do on Redis.
+
+import { notifyLater } from '../../../base/async/notify-later.js';
+import { BUS_ONLY, isAlive, isEager } from '../../../base/instances.js';
+import type { PriorityClass } from '../../../base/priority.js';
+import type { Clock } from '../../../base/time/clock.js';
+import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
+import type { LeftGuard, Pause, RegistryChange } from './store.js';
+
+export type SilentCause = 'lease_expired' | 'agent_gone';
+
+/** A task yields a free slot to another task that has waited this much longer. */
+const YIELD_AFTER_MS = 1000;
+
+type Contents = Map<unknown, unknown> | Set<unknown>;
+
+export interface Entry {
+  readonly card: AgentCard;
+  readonly instance: string;
+  readonly kind: AgentRecord['kind'];
+  readonly createdAt: number;
+  readonly updatedAt: number;
+}
+
+/**
+ * What the registry needs from the breakers: an agent's open breakers, and whether a breaker currently blocks tasks.
+ */
+export interface BreakerView {
+  openOf(agent: string): string[];
+  isBlocking(breaker: string): boolean;
+}
+
+/** What the registry needs from the tasks. */
+export interface TaskView {
+  /** The number of tasks that an instance is running. */
+  held(instance: string): number;
+  stateOf(task: string): string | undefined;
+  /** The number of attempts that a stored task has started. */
+  attemptsOf?(task: string): number | undefined;
+  /** Defined only for a ready least-connections task. */
+  waiting?(task: string): Waiting | undefined;
+  /** Makes a task due for dispatch immediately. */
+  sendNow?(task: string): void;
+  /** By capability: the number of tasks that ended while their messages were queued. */
+  readonly leftovers: Map<string, number>;
+  /** Called when the agent leaves or rejoins. It receives tasks only from queues until it advertises openings again. */
+  forgetOpenings?(agent: string): void;
+  /** Sets the limits that apply to every task of a capability. A key may be listed several times. */
+  declareLimits?(capability: string, limits: readonly string[]): void;
+}
+
+export interface Waiting {
+  readonly capability: string;
+  readonly priority: PriorityClass;
+  readonly readyAt: number;
+}
+
+/** The percentage of tasks to route by cost, and the cost of a task at each agent. */
+export interface Learned {
+  readonly share: number | 'off';
+  readonly costs: ReadonlyMap<string, number>;
+}
+
+/** The agent selected for an attempt, and the agent with the lowest learned cost. */
+export interface Choice {
+  readonly task: string;
+  readonly attempt: number;
+  readonly agent: string;
+  readonly cheapest?: string;
+}
+
+/** The data that Redis would hold, shared by all stores of one test or simulation. */
+export class MemoryRegistryWorld {
+  readonly #notify = notifyLater();
+  readonly entries = new Map<string, Entry>();
+  readonly leases = new Map<string, { endsAt: number; condemned?: SilentCause }>();
+  readonly leftExposed = new Map<string, { readonly record: CapabilityRecord; readonly at: number }>();
+  /** By capability and agent. */
+  readonly leftGuards = new Map<string, LeftGuard & { readonly capability: string; readonly at: number }>();
+  readonly owners = new Map<string, string>();
+  readonly beats = new Map<string, number>();
+  /** By capability: when its queues were last needed, or until when a manager is deleting them. */
+  readonly queues = new Map<string, { neededAt: number } | { removingUntil: number }>();
+  readonly draining = new Set<string>();
+  readonly health = new Map<string, AgentRecord['health_status']>();
+  readonly paused = new Map<string, Pause>();
+  /** Called after a change of `paused`, which the task store enforces. */
+  onPaused: () => void = () => undefined;
+  readonly reserved = new Map<string, Set<string>>();
+  /** By capability: the learned agent costs, and the choices made since; see reserve.lua. */
+  readonly learned = new Map<string, Learned>();
+  readonly chosen = new Map<string, Map<string, Choice>>();
+  /** By capability: tasks that found no agent with a free slot. */
+  readonly unplaced = new Map<string, Map<string, Waiting>>();
+  /** By instance: the number of its tasks that occupy no slot. */
+  readonly lent = new Map<string, number>();
+  readonly listeners = new Set<(change: RegistryChange) => void>();
+  readonly cutOff = new Set<string>();
+  readonly clock: Clock;
+  readonly #tasks: TaskView;
+  readonly #breakers: BreakerView;
+
+  constructor(
+    clock: Clock,
+    tasks: TaskView = { held: () => 0, stateOf: () => undefined, leftovers: new Map() },
+    breakers: BreakerView = { openOf: () => [], isBlocking: () => false },
+  ) {
+    this.clock = clock;
+    this.#tasks = tasks;
+    this.#breakers = breakers;
+  }
+
+  /** Simulates a dead or disconnected process: its channel has no subscriber. */
+  cut(instance: string): void {
+    this.cutOff.add(instance);
+  }
+
+  restore(instance: string): void {
+    this.cutOff.delete(instance);
+  }
+
+  /** Renews every live lease as its holder would during `ms`. Call it before a manual clock skips that time. */
+  extendLeases(ms: number): void {
+    for (const [instance, lease] of this.leases) {
+      if (!this.alive(instance)) continue;
+      lease.endsAt += ms;
+      const agent = this.owners.get(instance);
+      if (agent !== undefined && this.beats.has(agent)) this.beats.set(agent, this.beats.get(agent)! + ms);
+    }
+  }
+
+  /** Returns a function that restores the current state, to simulate Redis losing recent writes. */
+  remember(): () => void {
+    const past = this.#contents().map((contents) => structuredClone(contents));
+    return () => {
+      this.#contents().forEach((contents, i) => {
+        contents.clear();
+        if (contents instanceof Map) for (const [key, value] of past[i] as typeof contents) contents.set(key, value);
+        else for (const item of past[i] as typeof contents) contents.add(item);
+      });
+    };
+  }
+
+  #contents(): Contents[] {
+    const { entries, leases, owners, beats, queues, draining, health, paused, reserved, lent } = this;
+    return [entries, leases, owners, beats, queues, draining, health, paused, reserved, lent] as Contents[];
+  }
+
+  /** Marks an instance as lost if it claimed a task without a lease. Otherwise no manager would rescue the task. */
+  watch(instance: string): void {
+    if (this.leases.has(instance) || instance.startsWith(BUS_ONLY)) return;
+    this.leases.set(instance, { endsAt: 0, condemned: 'lease_expired' });
+  }
+  /** Frees the reserved slot after the task was claimed or has ended. */
+  isReservedAtEagerAgent(taskId: string): boolean {
+    return [...this.entries].some(
+      ([agent, { instance, card }]) => isEager(instance, card.asks_to_start) && this.reserved.get(agent)?.has(taskId),
+    );
+  }
+
+  releaseReserved(taskId: string): void {
+    for (const tasks of this.reserved.values()) tasks.delete(taskId);
+  }
+
+  /** The number of agents that offer a capability. */
+  offers(capability: string): { readonly instance: string; readonly capacity: number; readonly asks?: boolean }[] {
+    return [...this.entries.values()]
+      .filter(
+        ({ instance, card }) => this.owners.has(instance) && card.capabilities.some(({ name }) => name === capability),
+      )
+      .map(({ instance, card }) => ({ instance, capacity: card.capacity, asks: card.asks_to_start }));
+  }
+
+  /** Call it after the offers of these capabilities have changed. As in declarations.lua. */
+  updateDeclared(capabilities: readonly { readonly name: string }[]): void {
+    const cards = [...this.entries.values()].filter(({ instance }) => this.owners.has(instance));
+    for (const { name } of capabilities) {
+      const offers = cards.flatMap(({ card }) => card.capabilities.filter((offered) => offered.name === name));
+      if (offers.length > 0)
+        this.#tasks.declareLimits?.(
+          name,
+          offers.flatMap(({ limits = [] }) => limits),
+        );
+    }
+  }
+
+  offering(capability: string): number {
+    return this.offers(capability).length;
+  }
+
+  /** Records that these queues are needed at least until `at`. */
+  needQueues(name: string, at: number): void {
+    const seen = this.queues.get(name);
+    this.queues.set(name, { neededAt: seen !== undefined && 'neededAt' in seen ? Math.max(seen.neededAt, at) : at });
+  }
+
+  /** Whether an agent consumes from these queues. `name`: a capability, or 'inbox:' and an agent's id. */
+  takesFrom(name: string): boolean {
+    if (!name.startsWith('inbox:')) return this.offering(name) > 0;
+    const entry = this.entries.get(name.slice('inbox:'.length));
+    return entry !== undefined && this.owners.has(entry.instance);
+  }
+
+  /** The number of tasks that an instance is running. */
+  heldBy(instance: string): number {
+    return this.#tasks.held(instance);
+  }
+
+  load(agent: string, instance: string): number {
+    const running = Math.max(0, this.heldBy(instance) - (this.lent.get(instance) ?? 0));
+    return running + (this.reserved.get(agent)?.size ?? 0);
+  }
+
+  /**
+   * Whether the task has been claimed or has ended, so that a slot reserved for it would never be released. False for a
+   * task that is not stored.
+   */
+  isPastReserving(taskId: string): boolean {
+    const state = this.#tasks.stateOf(taskId);
+    return state !== undefined && state !== 'ready';
+  }
+
+  /** Records that no agent has a free slot for a task. */
+  waitForSlot(capability: string, taskId: string): void {
+    const task = this.#tasks.waiting?.(taskId);
+    if (task === undefined) return;
+    this.unplaced.set(capability, (this.unplaced.get(capability) ?? new Map<string, Waiting>()).set(taskId, task));
+  }
+
+  isEligible(instance: string): boolean {
+    const agent = this.owners.get(instance);
+    return agent !== undefined && !this.draining.has(agent) && this.health.get(agent) !== 'unhealthy';
+  }
+
+  /** Ordered by priority, then age. Excludes tasks that now have a slot or are no longer waiting. */
+  unplacedOf(capability: string): readonly string[] {
+    const line = this.unplaced.get(capability) ?? new Map<string, Waiting>();
+    const reserved = new Set([...this.reserved.values()].flatMap((tasks) => [...tasks]));
+    for (const id of line.keys())
+      if (this.#tasks.waiting?.(id)?.capability !== capability || reserved.has(id)) line.delete(id);
+    return [...line].sort(([, a], [, b]) => a.priority - b.priority || a.readyAt - b.readyAt).map(([id]) => id);
+  }
+
+  /** As in reserve.lua. */
+  yieldsSlot(capability: string, taskId: string): boolean {
+    const own = this.#tasks.waiting?.(taskId);
+    const first = this.unplacedOf(capability).find((id) => id !== taskId);
+    if (own === undefined || first === undefined) return false;
+    const { priority, readyAt } = this.unplaced.get(capability)!.get(first)!;
+    if (priority > own.priority || (priority === own.priority && readyAt + YIELD_AFTER_MS >= own.readyAt)) return false;
+    // Removed from the wait queue until it is refused again, so that other tasks get the slot if no manager dispatches
+    // it.
+    this.unplaced.get(capability)!.delete(first);
+    this.#tasks.sendNow?.(first);
+    return true;
+  }
+
+  attemptsOf(taskId: string): number | undefined {
+    return this.#tasks.attemptsOf?.(taskId);
+  }
+
+  forgetOpenings(agent: string): void {
+    this.#tasks.forgetOpenings?.(agent);
+  }
+
+  get leftovers(): Map<string, number> {
+    return this.#tasks.leftovers;
+  }
+
+  alive(instance: string): boolean {
+    const lease = this.leases.get(instance);
+    return lease !== undefined && lease.condemned === undefined && lease.endsAt > this.clock.now();
+  }
+
+  isOnline(agent: string, instance: string): boolean {
+    if (!this.alive(instance)) return false;
+    const beat = this.beats.get(agent);
+    const { endsAt } = this.leases.get(instance)!;
+    return beat === undefined || isAlive(instance, this.clock.now() - beat, endsAt - beat);
+  }
+
+  isBlocking(breaker: string): boolean {
+    return this.#breakers.isBlocking(breaker);
+  }
+
+  record(agent: string, entry: Entry): AgentRecord {
+    const open = this.#breakers.openOf(agent);
+    const inFlight = this.load(agent, entry.instance);
+    return {
+      status: !this.isOnline(agent, entry.instance) ? 'offline' : inFlight >= entry.card.capacity ? 'busy' : 'active',
+      health_status: this.health.get(agent) ?? 'unknown',
+      draining: this.draining.has(agent),
+      in_flight: inFlight,
+      ...(open.length === 0 ? {} : { open_breakers: open }),
+      last_heartbeat: new Date(this.beats.get(agent) ?? entry.updatedAt).toISOString(),
+      instance: entry.instance,
+      kind: entry.kind,
+      created_at: new Date(entry.createdAt).toISOString(),
+      updated_at: new Date(entry.updatedAt).toISOString(),
+      ...structuredClone(entry.card),
+    };
+  }
+
+  announce(change: RegistryChange): void {
+    for (const listener of this.listeners) this.#notify(() => listener(structuredClone(change)));
+  }
+}

@@ -1,0 +1,192 @@
+// client.schedules: tasks that managers submit at regular times.
+
+import { digestOf } from '../../../base/json/digest.js';
+import { checkJson } from '../../../base/json/encode.js';
+import { listTenant } from '../../../base/paging.js';
+import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { checkOptions } from '../../../base/validation/options.js';
+import type { CoreInstance } from '../../instance.js';
+import { TaskHandle } from '../tasks/client.js';
+import { OrderKeyFull } from '../tasks/errors.js';
+import type { Origin } from '../tasks/origin.js';
+import { MAX_PER_ORDER_KEY } from '../tasks/rules/order.js';
+import { isForeign, type Namer, OPERATOR, requireOwn, storedName } from '../tasks/tenant-names.js';
+import { InputNotMovable } from '../values/errors.js';
+import type { Schedule, ScheduleSpec } from './contract.js';
+import { ScheduleExists, ScheduleNotFound } from './errors.js';
+import {
+  prepareScheduled,
+  scheduleDigest,
+  scheduledBudget,
+  schedulesOf,
+  toSchedule,
+  validateSchedule,
+} from './prepare.js';
+import { momentAfter, momentsAfter } from './recurrence.js';
+import { recurrenceOf } from './rules.js';
+import { announceFired } from './scheduler.js';
+import type { StoredSchedule } from './store.js';
+
+/** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
+export class Schedules {
+  readonly #instance: CoreInstance;
+  readonly #origin: Origin | undefined;
+  readonly #caller: Namer;
+
+  /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
+  constructor(instance: CoreInstance, origin?: Origin, caller: Namer = OPERATOR) {
+    this.#caller = caller;
+    this.#instance = instance;
+    this.#origin = origin;
+  }
+
+  /**
+   * Stores a schedule. Managers submit a task at each occurrence. Rejects with INVALID_INPUT, or with SCHEDULE_EXISTS
+   * unless `replace` is set. A replaced schedule keeps its counters and its paused state. It also keeps its next
+   * occurrence if the interval or cron expression is unchanged, so a program can add its schedules at every start. Its
+   * tasks belong to the tenant of the handler that adds it, unless they name one.
+   */
+  async add(spec: ScheduleSpec, options: { readonly replace?: boolean } = {}): Promise<Schedule> {
+    checkOptions('schedules.add', options, { replace: true });
+    const { schedules } = this.#instance.ports;
+    checkJson(spec, 'The schedule');
+    const tenant = spec?.task?.tenant ?? this.#caller.tenant;
+    const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
+    const given = validateSchedule(owned, await schedules.now(), this.#limits);
+    const checked = { ...given, spec: { ...given.spec, name: await this.#storedName(given.spec.name) } };
+    const { name, task } = checked.spec;
+    const replace = options.replace === true;
+    const before = replace ? await schedules.find(name) : undefined;
+    requireOwn('schedule', name, before?.spec.task, task);
+    if (before !== undefined && digestOf(before.spec) === digestOf(checked.spec)) return toSchedule(before);
+    // If the schedule fires between these two calls, its time is set back. The task id exists, so no duplicate is
+    // created.
+    const times = before === undefined ? checked : timesAfter(before, checked);
+    if ((await schedules.put(checked.spec, times, before !== undefined)) === 'exists') {
+      // It was added concurrently, possibly by another tenant.
+      if (replace) return this.add(spec, options);
+      throw ScheduleExists(name);
+    }
+    this.#instance.emitter.emit('schedule.added', { schedule: name, capability: task.capability });
+    return this.#shown(name);
+  }
+
+  /** Returns a schedule with its next occurrence and counters, or undefined if it does not exist. */
+  async get(name: string): Promise<Schedule | undefined> {
+    const stored = await this.#instance.ports.schedules.find(await this.#storedName(name));
+    return stored === undefined ? undefined : toSchedule(stored);
+  }
+
+  /** Returns the next occurrences (ISO 8601), even if the schedule is paused. Rejects with SCHEDULE_NOT_FOUND. */
+  async moments(name: string, count: number): Promise<readonly string[]> {
+    return nextMoments(
+      await this.#found(await this.#storedName(name)),
+      await this.#instance.ports.schedules.now(),
+      count,
+    );
+  }
+
+  /** All schedules, or those whose tasks belong to `tenant`, sorted by name. */
+  async list(options: { readonly tenant?: string } = {}): Promise<readonly Schedule[]> {
+    checkOptions('schedules.list', options, { tenant: true });
+    const all = await schedulesOf(this.#instance.ports.schedules, listTenant(options.tenant));
+    return all.filter(({ task }) => !isForeign(task, this.#caller));
+  }
+
+  /** Stops submitting tasks until the schedule is resumed. Rejects with SCHEDULE_NOT_FOUND. */
+  async pause(name: string): Promise<Schedule> {
+    name = await this.#storedName(name);
+    if (!(await this.#instance.ports.schedules.pause(name))) throw ScheduleNotFound(name);
+    this.#instance.emitter.emit('schedule.paused', { schedule: name });
+    return this.#shown(name);
+  }
+
+  /** Resumes a paused schedule, skipping the occurrences that it missed. Rejects with SCHEDULE_NOT_FOUND. */
+  async resume(name: string): Promise<Schedule> {
+    name = await this.#storedName(name);
+    const { schedules } = this.#instance.ports;
+    const { spec, anchorAt } = await this.#found(name);
+    const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
+    if (!(await schedules.resume(name, nextAt))) throw ScheduleNotFound(name);
+    this.#instance.emitter.emit('schedule.resumed', { schedule: name });
+    return this.#shown(name);
+  }
+
+  /**
+   * Submits the schedule's task immediately, even if the schedule is paused or its previous task is still running.
+   * Repeating an idempotency key returns the original task while that task is stored. Rejects with SCHEDULE_NOT_FOUND
+   * or ORDER_KEY_FULL.
+   */
+  async run(name: string, options: { readonly idempotencyKey?: string } = {}): Promise<TaskHandle> {
+    name = await this.#storedName(name);
+    checkOptions('schedules.run', options, { idempotencyKey: true });
+    const { idempotencyKey: key } = options;
+    const { ports, emitter, dispatcher } = this.#instance;
+    const { schedules, clock, random, names } = ports;
+    for (;;) {
+      const { spec, revision } = await this.#found(name);
+      const moment = await schedules.now();
+      // The longest suffix that fits in a task id together with the longest schedule name.
+      const own = key === undefined ? names.name(8) : digestOf([this.#origin?.caller, key]).slice(0, 11);
+      const id = `${name}-hand-${own}`;
+      const traceparent = newTraceparent(random, true);
+      const task = prepareScheduled(spec, id, moment, undefined, traceparent, this.#limits);
+      const step = { name, revision, kind: 'by_hand', overlap: spec.overlap ?? 'skip', moment, skipped: 0 } as const;
+      const context = { owner: '', traceparent, root: id, hops: 0 };
+      const digest = scheduleDigest(name, moment);
+      const { backup } = this.#instance;
+      if (key !== undefined) await this.#instance.ports.recovery?.recall([id]);
+      await backup?.prepare(task, key !== undefined);
+      const budget = scheduledBudget(spec);
+      const answer = await schedules.fire(step, task, context, digest, budget);
+      if (answer.outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
+      const isRepeat = answer.outcome === 'fired_before' && key !== undefined;
+      // The schedule was changed between the two calls: read it again.
+      if (answer.outcome !== 'fired' && !isRepeat) continue;
+      if (answer.outcome === 'fired') announceFired({ emitter, dispatcher, clock }, name, task, moment, answer);
+      await backup?.save(task, { traceparent, root: id, hops: 0, digest, ...budget }, isRepeat);
+      return new TaskHandle(id);
+    }
+  }
+
+  /** Deletes a schedule, but not the tasks that it submitted. Rejects with SCHEDULE_NOT_FOUND. */
+  async remove(name: string): Promise<void> {
+    name = await this.#storedName(name);
+    if (!(await this.#instance.ports.schedules.remove(name))) throw ScheduleNotFound(name);
+    this.#instance.emitter.emit('schedule.removed', { schedule: name });
+  }
+
+  #storedName(name: string): Promise<string> {
+    const { schedules } = this.#instance.ports;
+    return storedName('schedule', name, this.#caller, async (stored) => (await schedules.find(stored))?.spec.task);
+  }
+
+  async #found(name: string): Promise<StoredSchedule> {
+    const stored = await this.#instance.ports.schedules.find(name);
+    if (stored === undefined) throw ScheduleNotFound(name);
+    return stored;
+  }
+
+  async #shown(name: string): Promise<Schedule> {
+    return toSchedule(await this.#found(name));
+  }
+
+  get #limits() {
+    return { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
+  }
+}
+
+export function nextMoments(stored: StoredSchedule, now: number, count: number): readonly string[] {
+  const from = stored.nextAt === undefined ? now : stored.nextAt - 1;
+  return momentsAfter(recurrenceOf(stored.spec, stored.anchorAt), from, count).map((ms) => new Date(ms).toISOString());
+}
+
+/** The timing of a replaced schedule, which restarts only if the recurrence changed. */
+function timesAfter(before: StoredSchedule, { spec, anchorAt, nextAt }: ReturnType<typeof validateSchedule>) {
+  const recurrence = ({ cron, every_ms, time_zone }: ScheduleSpec) => digestOf([cron, every_ms, time_zone]);
+  if (recurrence(before.spec) !== recurrence(spec)) return { anchorAt, nextAt };
+  return {
+    anchorAt: before.anchorAt,
+    nextAt: before.nextAt ?? momentAfter(recurrenceOf(spec, before.anchorAt), anchorAt) ?? nextAt,
+  };
+}

@@ -1,0 +1,507 @@
+// Claims tasks: turns a message into the right to run one attempt. Used for SDK, HTTP and bus-only agents.
+
+import { RETRY_DELAY_MS, reportAndWait } from '../../../../base/async/retry-call.js';
+import { reportFailure } from '../../../../base/async/service.js';
+import { agentKey, COPY_HEADER, inboxQueue, ladderEntrance, plainKey } from '../../../../base/bus/names.js';
+import type { Bus, Delivery, IncomingMessage } from '../../../../base/bus/port.js';
+import { type DefaultsLevel, levelField } from '../../../../base/defaults.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { errorMessage } from '../../../../base/errors/record.js';
+import { isStoreOutage } from '../../../../base/errors/store-outage.js';
+import { agentOf } from '../../../../base/instances.js';
+import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
+import { toClass, toPriority } from '../../../../base/priority.js';
+import type { Config } from '../../../../base/process/config.js';
+import { isStoreFull } from '../../../../base/redis/memory.js';
+import { newTraceparent } from '../../../../base/telemetry/tracing.js';
+import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
+import type { Emitter } from '../../../emitter.js';
+import type { Partitioning } from '../../../stores.js';
+import type { AgentStore } from '../../registry/store.js';
+import type { TaskCommands } from '../commands.js';
+import type { Task, TaskMessage } from '../contract.js';
+import { type ArrivalOrder, orderedBy } from '../dispatch/arrival-order.js';
+import type { Dispatcher } from '../dispatch/dispatcher.js';
+import { type DecodedTask, decodeTask, parseBody } from '../dispatch/read-message.js';
+import { IdempotencyConflict } from '../errors.js';
+import { attemptFields } from '../events.js';
+import { placeOf } from '../lineage.js';
+import { prepareForeign, type Stated } from '../prepare.js';
+import { copyOf } from '../recovery/left-inboxes.js';
+import type { TaskStore } from '../store.js';
+import type { ClaimAnswer, ClaimRequest, Grant, ReadyTask, SettleAnswer } from '../store-types.js';
+import { withoutDebounce } from '../unique.js';
+import { deadLetterMalformed } from './dead-letter.js';
+
+/** How long a published task waits before it tries a full Redis again: one level of the delay ladder. */
+const DEFERRED_MS = 3200;
+
+/** A task, and the right to run one attempt of it. */
+export interface ClaimedTask {
+  readonly grant: Grant;
+  readonly message: TaskMessage;
+  readonly traceparent: string;
+  /** The run that directly or indirectly submitted this task, and the number of submissions in between. */
+  readonly root: string;
+  readonly hops: number;
+  /** An earlier request with the claimer's nonce was granted this attempt. */
+  readonly isRepeat?: boolean;
+}
+
+/** A task as described by its message, plus the message properties that the claim needs. */
+export interface TaskToClaim
+  extends Omit<ClaimedTask, 'grant' | 'isRepeat'>,
+    Required<Omit<ClaimRequest, 'holder' | 'priority' | 'defaults' | 'nonce'>> {
+  /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
+  readonly otherId: string | undefined;
+  readonly stated: Stated;
+}
+
+/** A subset of Instance. */
+export interface ClaimDeps {
+  /** The instance id, recorded in the dead letters of malformed messages. */
+  readonly id: string;
+  readonly ports: {
+    readonly tasks: TaskStore;
+    readonly agents: AgentStore;
+    readonly bus: Bus;
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly names: Names;
+    readonly partitions?: Partitioning;
+  };
+  readonly config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_MAX_PAYLOAD'>;
+  readonly taskCommands: TaskCommands;
+  readonly dispatcher: Dispatcher;
+  readonly arrivalOrder: ArrivalOrder;
+  readonly emitter: Emitter;
+}
+
+/** The consumer of deliveries: an agent's intake, or an HTTP claim. */
+export interface Claimer {
+  /** The instance that will run the task. */
+  readonly holder: string;
+  /** The level of defaults of its agent. */
+  readonly defaults?: DefaultsLevel | undefined;
+  /** Identifies the request of a bus-only agent, which repeats it if the response is lost. */
+  readonly nonce?: number;
+  /** The claimer has stopped. If Redis is unavailable, the delivery is then requeued instead of held for a retry. */
+  readonly isOver: boolean;
+  /**
+   * Called before each store call; may return a promise to await. If it resolves to false, the delivery is requeued.
+   */
+  ready(task: TaskToClaim): Promise<boolean> | undefined;
+  /**
+   * Whether the claimer already runs the task. If not, and the store lists it as the holder, the response to an earlier
+   * claim was lost.
+   */
+  knows(id: string): boolean;
+  /**
+   * Called if the task is already running, possibly in this claimer: the message is a duplicate or an early retry. Must
+   * eventually settle the delivery.
+   */
+  onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
+  /** Called if the store refuses the claim because the agent is draining. The delivery is requeued afterwards. */
+  onDraining?(): Promise<void> | void;
+}
+
+/**
+ * Decodes the task of a delivery. A task published by another program is stored first, to detect id conflicts. If there
+ * is nothing to claim, settles the delivery and resolves to undefined. Never rejects.
+ */
+export async function readTask(
+  deps: ClaimDeps,
+  delivery: Delivery,
+  claimer: Pick<Claimer, 'isOver'>,
+): Promise<TaskToClaim | undefined> {
+  let task: TaskToClaim;
+  try {
+    const decoded = decodeTask(delivery.message, { maxPayload: deps.config.MUSTER_MAX_PAYLOAD });
+    task = toClaim(deps, delivery.message, decoded);
+    if (!decoded.foreign) return task;
+  } catch (error) {
+    await deadLetter(deps, delivery, error);
+    return undefined;
+  }
+  while (!delivery.lost) {
+    try {
+      return await deps.arrivalOrder.inOrder(task.id, task.message, () => store(deps, task, delivery));
+    } catch (error) {
+      if (!(await waitToRetry(deps, error, delivery, claimer))) break;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Claims a task for one attempt. If the claimer may not run it, settles the delivery (or passes it to `onHeld`) and
+ * resolves to undefined. Never rejects.
+ */
+export async function claimTask(
+  deps: ClaimDeps,
+  read: TaskToClaim,
+  delivery: Delivery,
+  claimer: Claimer,
+): Promise<ClaimedTask | undefined> {
+  const { tasks } = deps.ports;
+  const { holder } = claimer;
+  let task = read;
+  /** An earlier claim got no response, so the store may have granted it. */
+  let isAnswerLost = false;
+  for (;;) {
+    const { id, redelivered, deaths, attempt, copy, message, traceparent, root, hops } = task;
+    try {
+      const ready = claimer.ready(task);
+      if (ready !== undefined && !(await ready)) {
+        delivery.requeue();
+        return undefined;
+      }
+      // The connection was lost, so RabbitMQ redelivers the message, possibly to another agent.
+      if (delivery.lost) return undefined;
+      const priority = toClass(message.priority);
+      const answer = await tasks.claim({
+        id,
+        holder,
+        redelivered,
+        deaths,
+        attempt,
+        copy,
+        priority,
+        defaults: claimer.defaults,
+        nonce: claimer.nonce,
+      });
+      if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
+      switch (answer.outcome) {
+        case 'granted':
+          return { grant: answer, message, traceparent, root, hops };
+        case 'held': {
+          const mayBeOwn = claimer.nonce === undefined ? isAnswerLost : answer.second !== true;
+          if (!mayBeOwn || answer.by !== holder || claimer.knows(id)) {
+            claimer.onHeld(task, answer.by, delivery);
+            return undefined;
+          }
+          const held = await heldTask(tasks, id, holder);
+          if (held !== undefined)
+            return { grant: held.grant, message, traceparent, root, hops, isRepeat: !isAnswerLost };
+          break;
+        }
+        case 'draining':
+          await claimer.onDraining?.();
+          delivery.requeue();
+          return undefined;
+        case 'obsolete':
+          // The message is stale. A task that must wait for its limits gets a new one.
+          if (answer.state !== 'limited')
+            deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
+          delivery.ack();
+          return undefined;
+        case 'unknown': {
+          if (!isKnown(id, deps.ports.partitions)) {
+            await leaveToOthers(deps, id, delivery);
+            return undefined;
+          }
+          // Redis lost the task, or deleted it after the retention period.
+          const stored = await store(deps, task, delivery);
+          if (stored === undefined) return undefined;
+          task = stored;
+        }
+      }
+    } catch (error) {
+      isAnswerLost = true;
+      if (!(await waitToRetry(deps, error, delivery, claimer))) return undefined;
+    }
+  }
+}
+
+/**
+ * Republishes the message of a task in a partition that only other processes know. A requeue would count towards the
+ * queue's delivery limit.
+ */
+async function leaveToOthers({ emitter, ports }: ClaimDeps, id: string, delivery: Delivery): Promise<void> {
+  reportFailure(emitter, 'claim', PartitionUnknown(id));
+  // Without a delay, agents that lack the partition would pass the message around in a tight loop.
+  await sleep(ports.clock, RETRY_DELAY_MS);
+  try {
+    await ports.bus.publish(delivery.message);
+    delivery.ack();
+  } catch (error) {
+    reportFailure(emitter, 'claim', error);
+    delivery.requeue();
+  }
+}
+
+/**
+ * Waits before a retry while Redis is unavailable. The delivery stays unacknowledged, because repeated requeues would
+ * soon reach the queue's delivery limit. Returns false if the claimer has stopped and the delivery was requeued.
+ */
+async function waitToRetry(
+  { emitter, ports }: ClaimDeps,
+  error: unknown,
+  delivery: Delivery,
+  claimer: Pick<Claimer, 'isOver'>,
+): Promise<boolean> {
+  reportFailure(emitter, 'claim', error);
+  if (!claimer.isOver) await sleep(ports.clock, RETRY_DELAY_MS);
+  if (claimer.isOver) delivery.requeue();
+  return !claimer.isOver;
+}
+
+/**
+ * Finds the attempt that a bus-only agent's report refers to, or claims the task if this is the agent's first report.
+ * Resolves to undefined if another agent holds the task or it has finished. `task` is the record from before the
+ * report.
+ */
+export async function claimReported(
+  {
+    tasks,
+    clock,
+    emitter,
+    taskCommands,
+  }: Pick<ClaimDeps['ports'], 'tasks' | 'clock'> & Pick<ClaimDeps, 'emitter' | 'taskCommands'>,
+  task: Task,
+  by: Omit<ClaimRequest, 'id'>,
+): Promise<Pick<Grant, 'attempt' | 'token' | 'emitted'> | undefined> {
+  const { holder, redelivered, copy } = by;
+  // A report with `copy` goes through the claim, which checks whether the agent started from another copy.
+  if (task.status === 'running' && task.agent === holder && !redelivered && copy === undefined) {
+    const token = await tasks.token(task.id, holder, 'running', by.attempt);
+    return token === undefined ? undefined : { attempt: task.attempt, token };
+  }
+  const held = async (): Promise<Grant | undefined> => (await heldTask(tasks, task.id, holder))?.grant;
+  const claim = (): Promise<ClaimAnswer> => tasks.claim({ id: task.id, ...by });
+  const answer = await claim().catch(async (): Promise<ClaimAnswer> => {
+    await sleep(clock, RETRY_DELAY_MS);
+    // If the claim was granted but its response lost, use that grant: with `redelivered`, a second claim would end the
+    // attempt that the first one started.
+    const grant = await held();
+    return grant !== undefined && grant.attempt > task.attempt ? { outcome: 'granted' as const, ...grant } : claim();
+  });
+  if (answer.ready !== undefined) taskCommands.release(answer.ready);
+  // Another manager claimed this attempt for the same agent since `task` was read.
+  if (answer.outcome === 'held' && answer.by === holder && answer.second !== true) return held();
+  if (answer.outcome !== 'granted') return undefined;
+  announceStart(emitter, answer, task, agentOf(holder), task.root);
+  return answer;
+}
+
+/** Reads the attempt that `holder` is running. Returns undefined if `holder` no longer holds the task. */
+export async function heldTask(
+  tasks: TaskStore,
+  id: string,
+  holder: string,
+): Promise<Omit<ClaimedTask, 'hops'> | undefined> {
+  const [task, body, token] = await Promise.all([tasks.find(id), tasks.body(id), tasks.token(id, holder)]);
+  if (task === undefined || token === undefined) return undefined;
+  return {
+    grant: grantOf(task, token),
+    message: JSON.parse(body ?? '{}') as TaskMessage,
+    traceparent: task.traceparent ?? '',
+    root: task.root ?? task.run,
+  };
+}
+
+function grantOf(task: Task, token: number): Grant {
+  const { id, attempt, failed_attempts: failedAttempts, max_attempts: maxAttempts, deadline_at: deadline } = task;
+  const waitedMs = Math.max(0, Date.parse(task.started_at ?? '') - Date.parse(task.ready_at ?? '') || 0);
+  const deadlineAt = deadline === undefined ? undefined : Date.parse(deadline);
+  // The record does not show whether an earlier attempt has chunks, so the agent must check.
+  return {
+    id,
+    attempt,
+    token,
+    failedAttempts,
+    maxAttempts,
+    waitedMs,
+    deadlineAt,
+    ...levelField(task.defaults),
+    ...(task.limits && { limits: task.limits }),
+    ...(task.untrusted && { untrusted: task.untrusted }),
+    ...(attempt > 1 && { emitted: true }),
+  };
+}
+
+/** The task that the store granted to an agent when it settled the previous one. This task bypasses RabbitMQ. */
+export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next']>): ClaimedTask {
+  const { body, traceparent, root, hops } = task;
+  return { grant, message: JSON.parse(body) as TaskMessage, traceparent, root, hops };
+}
+
+/** Emits task.started. Capability and priority come from the task's message or record. */
+export function announceStart(
+  emitter: Emitter,
+  { id: task, attempt, waitedMs: waited_ms }: Grant,
+  message: Pick<TaskMessage, 'capability' | 'priority' | 'step' | 'labels'>,
+  agent: string,
+  root: string | undefined,
+): void {
+  const { capability, priority } = message;
+  const place = attemptFields(task, root, message);
+  emitter.emit('task.started', {
+    task,
+    capability,
+    agent,
+    attempt,
+    waited_ms,
+    priority: toPriority(priority),
+    ...place,
+  });
+}
+
+// ---------------------------------------------------------------- messages
+
+/** Throws INVALID_INPUT. */
+export function toClaim(
+  { emitter, ports }: ClaimDeps,
+  { headers, redelivered }: IncomingMessage,
+  { id, otherId, task, stated, unknown }: DecodedTask,
+): TaskToClaim {
+  if (unknown.length > 0) warn(emitter, task.capability, unknown);
+  const place = placeOf(id, task);
+  return {
+    id,
+    otherId,
+    stated,
+    redelivered,
+    deaths: countOf(headers, 'x-muster-deaths'),
+    attempt: numberIn(headers['x-muster-attempt'], 1),
+    copy: numberIn(headers[COPY_HEADER], 0),
+    message: task,
+    traceparent: text(headers.traceparent) ?? task.traceparent ?? newTraceparent(ports.random, true),
+    root: text(headers['x-muster-root']) ?? place.root,
+    hops: countOf(headers, 'x-muster-hops') || place.hops,
+  };
+}
+
+const warned = new WeakMap<Emitter, Set<string>>();
+
+/** Warns once per unknown field. A newer version of Muster submitted the task, and this version ignores the field. */
+function warn(emitter: Emitter, capability: string, fields: readonly string[]): void {
+  const known = warned.get(emitter) ?? new Set();
+  warned.set(emitter, known);
+  const fresh = fields.filter((name) => !known.has(name) && known.size < 100);
+  for (const name of fresh) known.add(name);
+  if (fresh.length > 0) emitter.emit('message.newer', { capability, fields: fresh.join(', ').slice(0, 500) });
+}
+
+/** Other programs can put anything in a header. An invalid count would disable the hop limit, so it is rejected. */
+function countOf(headers: IncomingMessage['headers'], name: string): number {
+  const count = Number(headers[name] ?? 0);
+  if (!Number.isSafeInteger(count) || count < 0)
+    throw InvalidInput('The task message', `its header '${name}' must be a whole number from 0`);
+  return count;
+}
+
+function numberIn(value: unknown, unset: number): number {
+  return typeof value === 'number' ? value : unset;
+}
+
+function text(value: unknown): string | undefined {
+  return typeof value === 'string' && value !== '' ? value : undefined;
+}
+
+/**
+ * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
+ * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
+ * another task has its id. `hasMessage`: the message is still queued, and the task can start from it.
+ */
+export async function storeTask(
+  { config, taskCommands }: ClaimDeps,
+  task: TaskToClaim,
+  message: IncomingMessage,
+  hasMessage = false,
+): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
+  const { otherId, stated, traceparent, hops } = task;
+  const isOwn = message.appId === 'muster';
+  // Runs the checks that decodeTask() skips for messages with this app id.
+  if (isOwn) parseBody(message);
+  for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
+    const root = id === task.id ? task.root : id;
+    const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
+    const adopted = await taskCommands.submissions.adopt(
+      isOwn ? withoutDebounce(record) : { ...record, hasMessage },
+      { traceparent, root, hops, isAccepted: isOwn },
+      stated,
+    );
+    if (adopted.outcome === 'deduplicated') return undefined;
+    // For a message without a trace, each reader makes up its own.
+    if (adopted.outcome === 'stored')
+      return {
+        task: { ...task, id, root, traceparent: adopted.earlier?.traceparent ?? traceparent },
+        ready: adopted.ready,
+      };
+  }
+  throw IdempotencyConflict(task.id);
+}
+
+/**
+ * Stores the task of a delivery. If there is nothing to claim, settles the delivery and resolves to undefined. Rejects
+ * only with retryable errors.
+ */
+async function store(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery): Promise<TaskToClaim | undefined> {
+  try {
+    const stored = await storeTask(deps, task, delivery.message);
+    if (stored !== undefined && !(await isReplaced(deps, task.message, delivery.message))) return stored.task;
+    if (stored?.ready !== undefined) deps.dispatcher.dispatch([stored.ready]);
+    else if (stored !== undefined) await announceDropped(deps, stored.task.id);
+    delivery.ack();
+  } catch (error) {
+    // A deferred task would lose its position, so one whose position matters is held and retried instead.
+    if (isStoreFull(error) && orderedBy(task.message).length === 0) await defer(deps, delivery);
+    else if (isWorthRetrying(error)) throw error;
+    else await deadLetter(deps, delivery, error);
+  }
+  return undefined;
+}
+
+/** Lets a published task wait in RabbitMQ while Redis is full. Held here, it would block the accepted tasks behind it. */
+async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery): Promise<void> {
+  const { MUSTER_PREFIX: prefix } = config;
+  const { queue, routingKey } = delivery.message;
+  const inboxes = inboxQueue(prefix, '');
+  const key = queue.startsWith(inboxes) ? agentKey(queue.slice(inboxes.length)) : plainKey(routingKey);
+  const later = ladderEntrance(prefix, DEFERRED_MS, key);
+  await dispatcher.openLadder();
+  await ports.bus.publish(copyOf(delivery, later.exchange, later.routingKey));
+  delivery.ack();
+}
+
+async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {
+  const task = await ports.tasks.find(id);
+  if (task !== undefined) emitter.emit('task.duplicate', { task: id, capability: task.capability, state: task.status });
+}
+
+/** Retrying until a full order key has room would delay the tasks of other keys. */
+export function isWorthRetrying(error: unknown): boolean {
+  const { retryable, code } = error as { retryable?: boolean; code?: string };
+  return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL';
+}
+
+/**
+ * Whether the task must start from a message of Muster instead of the published one, which may have outdated parameters
+ * or may have reached the wrong agent.
+ */
+async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, message: IncomingMessage): Promise<boolean> {
+  if (message.appId === 'muster') return false;
+  if (task.unique?.debounce_ms !== undefined) return true;
+  if (message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
+  if (task.assigned_to !== undefined) return true;
+  // Only a manager keeps looking for a free agent.
+  return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;
+}
+
+/** Moves a malformed message to its dead-letter queue. Never rejects. */
+async function deadLetter(
+  { id, ports, config, emitter }: ClaimDeps,
+  delivery: Delivery,
+  error: unknown,
+): Promise<void> {
+  emitter.emit('message.malformed', { queue: delivery.message.queue, problem: errorMessage(error) });
+  const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
+  try {
+    await deadLetterMalformed({ ...ports, prefix, maxPayload, by: id }, delivery, 'task', error);
+  } catch (failed) {
+    // The message is redelivered until it reaches the queue's delivery limit.
+    await reportAndWait(ports.clock, emitter, 'put aside', failed);
+    delivery.requeue('failed');
+  }
+}

@@ -1,0 +1,204 @@
+// Cancels trees: stores a mark (store.ts), and then sweeps the tasks that it covers. Every step is idempotent, and a
+// manager repeats each sweep, so the caller may die at any point after the mark is stored.
+
+import { reportFailure } from '../../../../base/async/service.js';
+import { waitForAll } from '../../../../base/async/wait-for-all.js';
+import { NotSupported } from '../../../../base/errors/errors.js';
+import { errorRecord } from '../../../../base/errors/record.js';
+import { splitTaskId } from '../../../../base/names.js';
+import type { Emitter } from '../../../emitter.js';
+import { isFinal, type TaskReason } from '../contract.js';
+import { TaskNotFound } from '../errors.js';
+import type { TaskBackup } from '../recovery/backup.js';
+import type { TaskStore } from '../store.js';
+import { membersOf } from './members.js';
+import { cancelledText, cancelOrder, exemptTask, isNamed, runOfTop } from './rules.js';
+import type { CancelMark, CoveredTask, MarkAnswer, MarkRequest, Sweep } from './store.js';
+
+export interface Cancelled {
+  /** False if the task had already finished. */
+  readonly cancelled: boolean;
+  /** The state of the task after the call. */
+  readonly state: string;
+}
+
+export interface CancelledTree extends Cancelled {
+  /** The number of descendants that this call cancelled. */
+  readonly descendants: number;
+}
+
+export interface CancelledRun {
+  /** The number of the run's own tasks that this call cancelled. */
+  readonly cancelled: number;
+  /** The number of their descendants outside the run that this call cancelled. */
+  readonly descendants: number;
+}
+
+export interface TreeCancellerDeps {
+  readonly tasks: TaskStore;
+  readonly emitter: Emitter;
+  readonly backup?: TaskBackup | undefined;
+  /** Cancels one task. Rejects with TASK_NOT_FOUND. */
+  readonly cancel: (id: string, reason: TaskReason, note?: string, by?: string) => Promise<Cancelled>;
+}
+
+/** The number of tasks that are cancelled concurrently. */
+const BATCH = 100;
+
+const NoAccess = () =>
+  NotSupported(
+    'This Redis user was created by an earlier version, and cannot cancel descendants',
+    "Update the users with 'muster access apply'",
+  );
+
+export class TreeCanceller {
+  readonly #deps: TreeCancellerDeps;
+
+  constructor(deps: TreeCancellerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Cancels a task, unless it has finished, and its descendants. */
+  async cancelTask(id: string, by?: string): Promise<CancelledTree> {
+    const { backup, cancel } = this.#deps;
+    const request = { id, isRun: false, by: by ?? '' };
+    let marked = await this.#mark(request);
+    if (marked.outcome === 'unknown' && (await backup?.recover(id))) marked = await this.#mark(request);
+    if (marked.outcome !== 'marked') throw marked.outcome === 'denied' ? NoAccess() : TaskNotFound(id);
+    const own = await cancel(id, 'cancelled_by_request', undefined, by);
+    return { ...own, descendants: (await this.#sweep(marked.root, marked.mark)).length };
+  }
+
+  /** Cancels the tasks of a run and their descendants. */
+  async cancelRun(run: string, by?: string): Promise<CancelledRun> {
+    const { tasks, backup, emitter, cancel } = this.#deps;
+    if (backup !== undefined && (await tasks.runTasks(run)).length === 0) await backup.recoverUnfinished(run);
+    const marked = await this.#mark({ id: run, isRun: true, by: by ?? '' });
+    if (marked.outcome === 'marked') {
+      const ended = await this.#sweep(marked.root, marked.mark);
+      const cancelled = ended.filter((id) => id === run || splitTaskId(id).run === run).length;
+      return { cancelled, descendants: ended.length - cancelled };
+    }
+    if (marked.outcome === 'unknown') throw TaskNotFound(run);
+    reportFailure(emitter, 'cancel descendants', NoAccess());
+    // In reverse order: cancelling a task may release its dependents, and most of them were submitted later.
+    let count = 0;
+    for (const id of [...(await tasks.runTasks(run))].reverse())
+      if ((await cancel(id, 'cancelled_by_request', undefined, by)).cancelled) count += 1;
+    return { cancelled: count, descendants: 0 };
+  }
+
+  /** Carries out a sweep that a manager has reserved. The marks are kept as long as a task that they cover. */
+  async finish(sweep: Sweep): Promise<void> {
+    const { tasks } = this.#deps;
+    const { root } = sweep;
+    const entries = await tasks.marks(root);
+    const marks = entries.filter((entry) => exemptTask(entry) === undefined);
+    const named = await this.#named(root, marks);
+    // The caller may have died before every partition had the mark.
+    await this.#spread(root, named);
+    const covered = await this.#covered(root, named, true);
+    await this.#cancelAll(covered);
+    // Another root may have the same mark, so an exemption must last as long as its task.
+    const exempt = entries.flatMap((entry) => exemptTask(entry) ?? []);
+    const isNeeded = covered.length > 0 || (exempt.length > 0 && (await tasks.missing(exempt)).length < exempt.length);
+    await tasks.finishSweep(sweep, isNeeded);
+  }
+
+  /**
+   * Cancels a running task whose submission was refused, before the sweep reaches it. Its handler would otherwise fail
+   * with the refusal, and leave a dead letter.
+   */
+  async cancelRefused(root: string, parent: string): Promise<void> {
+    await this.#cancelAll(await this.#deps.tasks.covered(root, [parent]));
+  }
+
+  async #mark(request: MarkRequest): Promise<MarkAnswer> {
+    const { tasks, emitter } = this.#deps;
+    const marked = await tasks.markCancelled(request);
+    if (marked.outcome !== 'marked') return marked;
+    try {
+      await tasks.copyMarks(marked.root, [marked.mark]);
+    } catch (error) {
+      // No sweep succeeds while a partition is unavailable, but the named tasks need only their own partition.
+      await this.#cancelAll(await this.#named(marked.root, [marked.mark]));
+      throw error;
+    }
+    const { id: top, by } = request;
+    emitter.emit('tree.cancelled', { root: marked.root, top, ...(by !== '' && { by }) });
+    return marked;
+  }
+
+  /** Resolves to the ids of the tasks that it cancelled. */
+  async #sweep(root: string, mark: CancelMark): Promise<readonly string[]> {
+    const named = await this.#named(root, [mark]);
+    const ended: (readonly string[])[] = [];
+    for (const each of await this.#spread(root, named)) {
+      const covered = await this.#covered(each, named, false);
+      const own = covered.filter((task) => task.root === each);
+      ended.push(await this.#cancelAll(own, () => this.#deps.tasks.postponeSweep(each)));
+    }
+    return ended.flat();
+  }
+
+  /** The tasks that the marks name. They need not be in the index of the root. */
+  async #named(root: string, marks: readonly CancelMark[]): Promise<readonly CoveredTask[]> {
+    const { tasks } = this.#deps;
+    const ids = await waitForAll(
+      marks.map(async ({ top }) => {
+        const run = runOfTop(top);
+        return run === undefined ? [top] : tasks.runTasks(run);
+      }),
+    );
+    return tasks.covered(root, [...new Set(ids.flat())]);
+  }
+
+  /**
+   * Copies the marks to every partition, and to the root of each named task: a handler may add tasks to any run, and
+   * they stay in the handler's tree. Resolves to all roots.
+   */
+  async #spread(root: string, named: readonly CoveredTask[]): Promise<readonly string[]> {
+    const byRoot = new Map([[root, new Map<string, CancelMark>()]]);
+    for (const { root: own, mark } of named)
+      for (const each of [root, own]) byRoot.set(each, (byRoot.get(each) ?? new Map()).set(mark.top, mark));
+    for (const [each, marks] of byRoot) await this.#deps.tasks.copyMarks(each, [...marks.values()]);
+    return [...byRoot.keys()];
+  }
+
+  /** No covered task can be added once every partition has the mark, so one pass finds them all. */
+  async #covered(root: string, named: readonly CoveredTask[], withFinished: boolean): Promise<readonly CoveredTask[]> {
+    const { tasks } = this.#deps;
+    const known = new Set(named.map(({ id }) => id));
+    const others = (await membersOf(tasks, root))
+      .filter(({ id, status }) => !known.has(id) && (withFinished || !isFinal(status)))
+      .map(({ id }) => id);
+    return [...named, ...(await tasks.covered(root, others))];
+  }
+
+  async #cancelAll(covered: readonly CoveredTask[], beforeBatch?: () => Promise<void>): Promise<readonly string[]> {
+    const ordered = cancelOrder(covered);
+    const ended: string[] = [];
+    for (let from = 0; from < ordered.length; from += BATCH) {
+      await beforeBatch?.();
+      const batch = ordered.slice(from, from + BATCH);
+      const answers = await waitForAll(batch.map((task) => this.#cancel(task)));
+      ended.push(...batch.filter((_, i) => answers[i]).map(({ id }) => id));
+    }
+    return ended;
+  }
+
+  async #cancel(task: CoveredTask): Promise<boolean> {
+    const { id, mark } = task;
+    const { cancel } = this.#deps;
+    const answer = isNamed(task)
+      ? cancel(id, 'cancelled_by_request', undefined, mark.by || undefined)
+      : cancel(id, 'tree_cancelled', `Its tree is cancelled: ${cancelledText(mark)}.`);
+    try {
+      return (await answer).cancelled;
+    } catch (error) {
+      // It has finished since it was read, and retention has deleted it.
+      if (errorRecord(error).code === 'TASK_NOT_FOUND') return false;
+      throw error;
+    }
+  }
+}

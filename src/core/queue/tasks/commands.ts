@@ -1,0 +1,221 @@
+// Cancels, redrives and releases stored tasks, and holds the commands for submissions, approvals and trees. Available in
+// every process with a Redis connection. Processes may run these commands concurrently and may crash at any point: each
+// step is atomic in the store, and a manager finishes incomplete work.
+
+import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
+import type { Bus } from '../../../base/bus/port.js';
+import { errorRecord } from '../../../base/errors/record.js';
+import { PRIORITIES, type Priority, toClass } from '../../../base/priority.js';
+import type { Emitter } from '../../emitter.js';
+import type { BudgetStore } from '../budgets/store.js';
+import type { ChargeStore } from '../costs/store.js';
+import type { Journal } from '../journal/store.js';
+import type { Values } from '../values/values.js';
+import { TaskApprovals } from './approvals/approvals.js';
+import { TreeCanceller } from './cancellation/sweep.js';
+import type { TaskReason } from './contract.js';
+import type { Dispatcher } from './dispatch/dispatcher.js';
+import { PriorityFixed, TaskNotFound } from './errors.js';
+import type { Outcomes } from './outcomes.js';
+import type { PlacementDeps } from './placement.js';
+import type { Limits } from './prepare.js';
+import type { TaskBackup } from './recovery/backup.js';
+import type { TaskStore } from './store.js';
+import type { ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
+import { Submissions } from './submissions.js';
+import type { Watermark } from './watermark.js';
+
+/** Copies decisions from the task store to the task's history, so that they survive the loss of the task store. */
+export interface HistoryRecorder {
+  answers(id: string, answers: readonly { key: string; text: string; isRefusal: boolean }[]): Promise<void>;
+  /** Call before a task is cancelled, so that a workflow that has completed in PostgreSQL stays completed. Never rejects. */
+  restoreCompletion(id: string): Promise<void>;
+  /** Never rejects: a task can be cancelled while the history store is unavailable. */
+  end(id: string): Promise<void>;
+}
+
+export interface TaskCommandsDeps extends PlacementDeps {
+  readonly bus: Bus;
+  readonly tasks: TaskStore;
+  readonly dispatcher: Dispatcher;
+  readonly outcomes: Outcomes;
+  readonly emitter: Emitter;
+  /** The id of this instance, which is notified when its tasks finish. */
+  readonly instance: string;
+  readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
+  readonly budgets: BudgetStore;
+  readonly charges?: ChargeStore | undefined;
+  readonly journal: Journal;
+  readonly values: Values;
+  readonly watermark: Watermark;
+  readonly history: HistoryRecorder;
+  /** Closes the threads of a finished task's pending handoffs. Never rejects. */
+  readonly closeHandoffs: (task: string) => Promise<void>;
+  /** Set with PostgreSQL. */
+  readonly backup?: TaskBackup | undefined;
+}
+
+/** The number of dependents released per store call. */
+const RELEASE = 250;
+
+export class TaskCommands {
+  readonly #deps: TaskCommandsDeps;
+  readonly submissions: Submissions;
+  readonly approvals: TaskApprovals;
+  readonly trees: TreeCanceller;
+  // Released programs reach these through `client.instance`.
+  /** @deprecated Use `submissions`. */
+  readonly submit: Submissions['submit'] = (...given) => this.submissions.submit(...given);
+  /** @deprecated Use `submissions`. */
+  readonly submitRun: Submissions['submitRun'] = (...given) => this.submissions.submitRun(...given);
+  /** @deprecated Use `approvals`. */
+  readonly approve: TaskApprovals['approve'] = (...given) => this.approvals.approve(...given);
+  /** @deprecated Use `approvals`. */
+  readonly refuse: TaskApprovals['refuse'] = (...given) => this.approvals.refuse(...given);
+
+  constructor(deps: TaskCommandsDeps) {
+    this.#deps = deps;
+    const { tasks, emitter, backup } = deps;
+    this.submissions = new Submissions(deps, this);
+    this.approvals = new TaskApprovals(deps, this);
+    this.trees = new TreeCanceller({ tasks, emitter, backup, cancel: (...args) => this.cancel(...args) });
+  }
+
+  /**
+   * Ends an unfinished task. Its dependents fail, are skipped or continue according to their failure rules. `by` is the
+   * requester.
+   */
+  async cancel(
+    id: string,
+    reason: TaskReason = 'cancelled_by_request',
+    note?: string,
+    by?: string,
+  ): Promise<{ cancelled: boolean; state: string }> {
+    const state = reason === 'deadline' || reason === 'timeout' ? 'dead' : 'cancelled';
+    const { tasks, backup } = this.#deps;
+    if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
+    let answer = await tasks.cancel(id, { state, reason, note });
+    if (answer.outcome === 'unknown' && backup !== undefined) {
+      if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };
+      if (await backup.recover(id)) answer = await tasks.cancel(id, { state, reason, note });
+    }
+    if (answer.outcome === 'unknown') throw TaskNotFound(id);
+    if (answer.outcome === 'already_final') return { cancelled: false, state: answer.state };
+    const capability = answer.capability ?? '';
+    if (state === 'cancelled')
+      this.#deps.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
+    else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
+    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released)]);
+    if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
+    return { cancelled: true, state };
+  }
+
+  /** Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
+  async setPriority(id: string, priority: Priority, by: string): Promise<Priority> {
+    const { tasks, backup, emitter } = this.#deps;
+    let answer = await tasks.setPriority(id, toClass(priority));
+    if (answer.outcome === 'unknown' && (await backup?.recover(id)))
+      answer = await tasks.setPriority(id, toClass(priority));
+    if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
+    if (answer.outcome !== 'set')
+      throw answer.outcome === 'unknown' ? TaskNotFound(id) : PriorityFixed(id, 'published');
+    const { capability, ready, delayed } = answer;
+    if (delayed !== undefined) this.#deps.dispatcher.delay(delayed.task, ladderAtLeastMs(delayed.afterMs));
+    this.release(ready);
+    const previous = PRIORITIES[answer.previous];
+    if (previous !== priority) emitter.emit('task.priority_changed', { task: id, capability, priority, previous, by });
+    return previous;
+  }
+
+  /**
+   * Marks a task that can never start as dead, with `error` in its dead letter: a ready task whose message RabbitMQ
+   * always refuses, or a limited task in a deadlock. No-op if the task is not in `state`.
+   */
+  async giveUp(id: string, error: unknown, state: 'ready' | 'limited' = 'ready'): Promise<void> {
+    const { code, message: note } = errorRecord(error);
+    const reason = 'not_retryable';
+    const only = state === 'ready' ? { onlyReady: true } : { onlyLimited: true };
+    const answer = await this.#deps.tasks.cancel(id, { state: 'dead', reason, code, note, ...only });
+    if (answer.outcome !== 'cancelled') return;
+    const capability = answer.capability ?? '';
+    this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: note });
+    await this.dispatchReleased(answer.released);
+  }
+
+  /**
+   * Makes a dead task ready again and dispatches it. Dependents that ended because of it are blocked on it again.
+   * Rejects with TASK_NOT_FOUND, and resolves to any other store result.
+   */
+  async redrive(redrive: Redrive): Promise<Exclude<RedriveAnswer, { outcome: 'more' | 'unknown' }>> {
+    const { tasks, emitter, dispatcher } = this.#deps;
+    await dispatcher.waitForCapacity();
+    for (;;) {
+      const answer = await tasks.redrive(redrive);
+      if (answer.outcome === 'unknown') throw TaskNotFound(redrive.id);
+      if (answer.outcome === 'more') continue;
+      if (answer.outcome === 'redriven') {
+        // If the task's limit is reached, the task waits and `ready` is empty.
+        const [{ capability, attempt } = await this.#waiting(redrive.id)] = answer.ready;
+        emitter.emit('task.redriven', { task: redrive.id, capability, attempt });
+        this.release(answer.ready);
+        await this.#deps.backup?.replayed(redrive.id, capability);
+      }
+      return answer;
+    }
+  }
+
+  /**
+   * Call this before `workflow` submits a new task for a step whose task `id` failed. Idempotent.
+   * 'replayed': an operator replayed the task first, so wait for it instead.
+   * 'retired': the task will not run again, and its dead letter is removed.
+   */
+  async retire(id: string, workflow: string): Promise<'retired' | 'replayed'> {
+    const answer = await this.#deps.tasks.retire(id, workflow);
+    return answer.outcome === 'not_dead' && answer.state !== 'cancelled' ? 'replayed' : 'retired';
+  }
+
+  async #waiting(id: string): Promise<{ capability: string; attempt: number }> {
+    const task = await this.#deps.tasks.find(id);
+    return { capability: task?.capability ?? '', attempt: (task?.attempt ?? 0) + 1 };
+  }
+
+  /** Emits task.ready and dispatches the tasks. `elsewhere` avoids their previous agent, which is unresponsive. */
+  release(ready: readonly ReadyTask[], { elsewhere = false } = {}): void {
+    if (ready.length === 0) return;
+    const { emitter, dispatcher } = this.#deps;
+    for (const task of ready) emitter.emit('task.ready', { task: task.id, capability: task.capability });
+    dispatcher.dispatch(elsewhere ? ready.map((task) => ({ ...task, elsewhere })) : ready);
+  }
+
+  /**
+   * Carries out the consequences of a settlement: publishes a delayed retry, dispatches dependents that became ready,
+   * emits events for those that failed with the task, and releases the remaining dependents in batches.
+   */
+  async dispatchReleased(answer: SettleAnswer): Promise<void> {
+    if (answer.delayed !== undefined) this.#deps.dispatcher.delay(answer.delayed.task, answer.delayed.afterMs);
+    const { tasks, dispatcher } = this.#deps;
+    for (let step: SettleAnswer = answer; ; step = await tasks.release(RELEASE, dispatcher.assigns)) {
+      this.release(step.ready);
+      for (const end of step.ended) {
+        const { id: task, capability, reason } = end;
+        this.#deps.backup?.ended(task, capability);
+        if (end.state === 'dead')
+          this.#deps.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });
+        else this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+      }
+      if (!step.more) return;
+      // Backpressure: while RabbitMQ confirms slowly, the remaining dependents wait in Redis, not in memory.
+      await dispatcher.waitForCapacity();
+    }
+  }
+
+  /** Releases the tasks that are due now, such as those of a gate that has opened, without waiting for a manager. */
+  releaseDue(): Promise<void> {
+    return this.dispatchReleased({ outcome: 'settled', ready: [], ended: [], more: true });
+  }
+
+  /** Whether the store may assign newly ready tasks to agents with free slots. */
+  get assigns(): boolean {
+    return this.#deps.dispatcher.assigns;
+  }
+}

@@ -1,0 +1,195 @@
+// Declares the RabbitMQ queues that an agent consumes: those of its capabilities, and its inbox. Agents normally
+// declare them. Managers do it for bus-only agents and for agents whose RabbitMQ user lacks the permission. Every
+// manager checks each agent that joins; declarations are idempotent.
+
+import { inBackground, listener, type Service } from '../../../../base/async/service.js';
+import type { Bus, Topology } from '../../../../base/bus/port.js';
+import {
+  capabilityReturns,
+  capabilityTaps,
+  capabilityTopology,
+  inboxQueue,
+  inboxReturns,
+  inboxTopology,
+} from '../../../../base/bus/topology.js';
+import { type Cancel, type Clock, sleep } from '../../../../base/time/clock.js';
+import type { Emitter } from '../../../emitter.js';
+import type { CoreInstance } from '../../../instance.js';
+import type { AgentStore } from '../../registry/store.js';
+
+export interface QueuePorts {
+  readonly bus: Bus;
+  readonly agents: AgentStore;
+  readonly clock: Clock;
+  readonly prefix: string;
+}
+
+export interface AgentQueuesDeps extends QueuePorts {
+  readonly emitter: Emitter;
+}
+
+/** The name of an agent's inbox in capability lists. Capability names cannot contain a colon. */
+export const inboxName = (agentId: string): string => `inbox:${agentId}`;
+
+/** The agent whose inbox has this name, or undefined for a capability name. */
+export const agentOfInbox = (name: string): string | undefined => /^inbox:(.*)$/.exec(name)?.[1];
+
+/** The queues of a capability or of an inbox, with their bindings. */
+export function topologiesOf(prefix: string, name: string): Topology[] {
+  const agentId = agentOfInbox(name);
+  return agentId === undefined
+    ? [capabilityTopology(prefix, name), capabilityReturns(prefix, name)]
+    : [inboxTopology(prefix, agentId), inboxReturns(prefix, agentId)];
+}
+
+/** The poll interval while a manager removes a capability's queues, which takes about a second. */
+const REMOVAL_POLL_MS = 100;
+/** Concurrent declarations take turns on one channel, so they all end at about the same time. */
+const DECLARED_TOGETHER = 10;
+/** How long a declared tap is assumed to exist. */
+const TAPPED_MS = 10_000;
+
+/**
+ * Marks the queues of these capabilities as needed. Call it before declaring them. Resolves once no manager is removing
+ * them (manager/unused-queues.ts). Resolves to false if a capability has no queues yet and `max` other capabilities
+ * do.
+ */
+export async function needQueues(
+  { agents, clock }: QueuePorts,
+  capabilities: readonly string[],
+  max?: number,
+): Promise<boolean> {
+  for (let left = capabilities; left.length > 0; ) {
+    // While Redis is unavailable, managers remove no queues.
+    const refused = await agents.needQueues(left, max).catch(() => []);
+    if (refused.some(({ why }) => why === 'too_many')) return false;
+    left = refused.map(({ capability }) => capability);
+    if (left.length > 0) await sleep(clock, REMOVAL_POLL_MS);
+  }
+  return true;
+}
+
+/**
+ * Declares the queues of an agent's capabilities and its inbox. By default this process redeclares them after a
+ * reconnect; pass 'once' if another process does. `onProgress` receives the number of capabilities declared so far.
+ */
+export async function declareQueues(
+  where: QueuePorts,
+  agentId: string,
+  names: readonly string[],
+  how?: 'once',
+  onProgress?: (declared: number) => void,
+): Promise<void> {
+  const { bus, prefix } = where;
+  await needQueues(where, [...names, inboxName(agentId)]);
+  const queues = [inboxTopology(prefix, agentId), ...names.map((name) => capabilityTopology(prefix, name))];
+  for (let done = 0; done < queues.length; done += DECLARED_TOGETHER) {
+    if (done > 0) onProgress?.(done - 1);
+    await Promise.all(queues.slice(done, done + DECLARED_TOGETHER).map((topology) => bus.declare(topology, how)));
+  }
+}
+
+/** Declares the bindings that return retry messages to these queues after their delay. */
+export async function declareReturns(
+  { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
+  agentId: string,
+  names: readonly string[],
+  how?: 'once',
+): Promise<void> {
+  const returns = [inboxReturns(prefix, agentId), ...names.map((name) => capabilityReturns(prefix, name))];
+  await Promise.all(returns.map((topology) => bus.declare(topology, how)));
+}
+
+/** Declares all queues and bindings for an agent in another process. */
+export async function openAgentQueues(
+  where: QueuePorts,
+  agentId: string,
+  capabilities: readonly string[],
+): Promise<void> {
+  await declareQueues(where, agentId, capabilities, 'once');
+  await declareReturns(where, agentId, capabilities, 'once');
+}
+
+/** Adds taps to the queues of a capability, or to `only` these. An earlier version declares queues without them. */
+export async function tapQueues(
+  { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
+  capability: string,
+  only?: readonly string[],
+): Promise<void> {
+  const taps = capabilityTaps(prefix, capability).filter(({ queue }) => only?.includes(queue) ?? true);
+  await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
+}
+
+/** The manager's service that declares missing queues of agents. */
+export function agentQueues({ ports, emitter, config }: CoreInstance): Service {
+  return listener(() => keepAgentQueues({ ...ports, emitter, prefix: config.MUSTER_PREFIX }));
+}
+
+/**
+ * Declares the missing queues of registered agents: at startup, whenever an agent joins or changes, and after a
+ * reconnect, because RabbitMQ may have lost them. Resolves once it has subscribed to the registry.
+ */
+async function keepAgentQueues(deps: AgentQueuesDeps): Promise<Cancel> {
+  const { agents, bus, clock, emitter } = deps;
+  /** Capabilities whose taps were declared since `tappedAt`. Many agents with the same ones may join together. */
+  const tapped = new Set<string>();
+  let tappedAt = clock.monotonic();
+  const open = async (agentId: string, names: readonly string[]): Promise<void> => {
+    await openWhereMissing(deps, agentId, names);
+    if (clock.monotonic() - tappedAt > TAPPED_MS) {
+      tapped.clear();
+      tappedAt = clock.monotonic();
+    }
+    for (const name of names) {
+      if (tapped.has(name)) continue;
+      tapped.add(name);
+      await tapQueues(deps, name);
+    }
+  };
+  const keep = (agentId: string, capabilities: readonly { readonly name: string }[]): void => {
+    const names = capabilities.map(({ name }) => name);
+    inBackground(emitter, 'places', open(agentId, names));
+  };
+  const keepAll = async (): Promise<void> => {
+    for (const agent of await agents.all()) if (agent.status !== 'offline') keep(agent.agent_id, agent.capabilities);
+  };
+  const off = await agents.onChange((change) => {
+    if (change.kind === 'joined' || change.kind === 'changed') keep(change.agent.agent_id, change.agent.capabilities);
+  });
+  let wasDisconnected = false;
+  const offState = bus.onState((state) => {
+    if (state === 'connecting') wasDisconnected = true;
+    if (state !== 'ready' || !wasDisconnected) return;
+    wasDisconnected = false;
+    inBackground(emitter, 'places', keepAll());
+  });
+  const stop = (): void => {
+    off();
+    offState();
+  };
+  try {
+    // Agents may have joined while no manager was running.
+    await keepAll();
+  } catch (error) {
+    stop();
+    throw error;
+  }
+  return stop;
+}
+
+/** Most agents declare their queues before joining, so check first whether any queue is missing. */
+async function openWhereMissing(
+  deps: AgentQueuesDeps,
+  agentId: string,
+  capabilities: readonly string[],
+): Promise<void> {
+  const { bus, prefix } = deps;
+  await needQueues(deps, [...capabilities, inboxName(agentId)]);
+  const queues = [
+    inboxQueue(prefix, agentId),
+    ...capabilities.flatMap((name) => capabilityTopology(prefix, name).queues.map((queue) => queue.name)),
+  ];
+  for (const queue of queues) {
+    if ((await bus.inspect(queue)) === undefined) return openAgentQueues(deps, agentId, capabilities);
+  }
+}

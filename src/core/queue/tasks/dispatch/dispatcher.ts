@@ -1,0 +1,412 @@
+// Publishes ready tasks to the broker, then records the publisher confirm in the store. After a crash between the two
+// steps the task is republished, and the claim drops the duplicate. A task that cannot be published stays due in the
+// store, and a manager's relay (relay() below) publishes it later. takers.ts has the rule for agents that do not claim.
+
+import { Memoized } from '../../../../base/async/memoized.js';
+import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
+import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
+import {
+  agentKey,
+  exchangeName,
+  inboxQueue,
+  ladderEntrance,
+  ladderTopology,
+  taskKey,
+  taskQueue,
+} from '../../../../base/bus/topology.js';
+import { agentOf, BUS_ONLY } from '../../../../base/instances.js';
+import { splitTaskId } from '../../../../base/names.js';
+import { PRIORITIES, toClass } from '../../../../base/priority.js';
+import type { Clock } from '../../../../base/time/clock.js';
+import type { Emitter } from '../../../emitter.js';
+import { dispatchSpan } from '../../../spans.js';
+import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
+import type { Registry } from '../../registry/registry.js';
+import type { AgentStore } from '../../registry/store.js';
+import type { TaskMessage } from '../contract.js';
+import { placeOf } from '../lineage.js';
+import { recheck } from '../rules/outbox.js';
+import type { TaskStore } from '../store.js';
+import type { ReadyTask } from '../store-types.js';
+import type { AssignedTask } from './assigned/message.js';
+import type { AssignedSender } from './assigned/sender.js';
+import { Confirmations, messageOf } from './confirmations.js';
+import { type DueTask, LossWatch } from './loss-watch.js';
+import { Packer } from './packs/packer.js';
+import { routeOf, type Takers, takersOf } from './takers.js';
+
+/** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
+const MAX_ACTIVE = 1024;
+const RELAY_MS = 250;
+const RELAY_BATCH = 256;
+/** The retry delay when all agents are busy or the addressed agent is not connected. */
+const NO_SLOT_MS = 300;
+/** After this many retries the task is left to the relays. A task that a relay cannot publish becomes due again. */
+const LAST_TRY = 4;
+
+export interface DispatcherDeps {
+  readonly bus: Bus;
+  readonly tasks: TaskStore;
+  readonly agents: AgentStore;
+  readonly registry: () => Promise<Registry>;
+  readonly clock: Clock;
+  readonly prefix: string;
+  /** Whether task messages carry CloudEvents binary-mode headers. */
+  readonly cloudEvents: boolean;
+  readonly emitter: Emitter;
+  /** Ends a task whose message the broker will never accept. */
+  readonly giveUp: (id: string, error: unknown) => Promise<void>;
+  /** Sends tasks that are already assigned to an agent. */
+  readonly assigned: AssignedSender;
+  /** Whether the tasks of a capability may share a message. */
+  readonly packs: (capability: string) => boolean;
+}
+
+/**
+ * checks: how many times the task was checked for a lost message before this copy (core/queue/tasks/rules/outbox.ts).
+ * elsewhere: the task's agent is unresponsive but still connected, so the broker could redeliver the task to it. The
+ * task is therefore sent to the inbox of a free agent, if there is one.
+ * isLost: its earlier message is known to be gone.
+ */
+type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };
+
+export class Dispatcher {
+  readonly #deps: DispatcherDeps;
+  readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
+  readonly #confirmations: Confirmations;
+  readonly #lossWatch: LossWatch;
+  readonly #packer: Packer;
+  /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
+  readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
+  /** Tasks passed to this dispatcher that are neither confirmed nor abandoned. */
+  #inFlight = 0;
+  /** How many of these are being published now. */
+  #active = 0;
+  #idle: (() => void)[] = [];
+  #capacityWaiters: (() => void)[] = [];
+  readonly #ladder = new Memoized(() => this.#deps.bus.declare(ladderTopology(this.#deps.prefix)));
+  #stopped = false;
+
+  constructor(deps: DispatcherDeps) {
+    this.#deps = deps;
+    this.#confirmations = new Confirmations(deps);
+    this.#lossWatch = new LossWatch(deps, this.#confirmations, (id) => this.replaceMessage(id));
+    this.#packer = new Packer(deps.bus);
+  }
+
+  /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */
+  dispatch(tasks: readonly Sending[], tries = 0): void {
+    for (const task of tasks) {
+      if (isAssigned(task)) {
+        this.#deps.assigned.send(task);
+        continue;
+      }
+      this.#inFlight += 1;
+      if (this.#active < MAX_ACTIVE) this.#start(task, tries);
+      else this.#waiting.push({ task, tries });
+    }
+  }
+
+  /** Publishes a task whose message was lost or dropped, unless it no longer waits for an agent. */
+  async replaceMessage(id: string): Promise<void> {
+    const { tasks } = this.#deps;
+    const [task, body] = await Promise.all([tasks.find(id), tasks.body(id)]);
+    if (task === undefined || body === undefined || !['ready', 'dispatched', 'retrying'].includes(task.status)) return;
+    const message = JSON.parse(body) as TaskMessage;
+    const replacement: Sending = {
+      id,
+      capability: task.capability,
+      priority: toClass(task.priority),
+      attempt: task.attempt + 1,
+      body,
+      traceparent: task.traceparent ?? '',
+      ...placeOf(id, message),
+      assignedTo: task.assigned_to,
+      leastConnections: message.route === 'least-connections',
+      deaths: task.deaths,
+      isLost: true,
+    };
+    this.dispatch([replacement], 1);
+  }
+
+  /** Records that RabbitMQ has a message for this task that this dispatcher did not publish. */
+  queued(task: ReadyTask): void {
+    this.#confirmations.add(messageOf(task));
+  }
+
+  /** Resolves once no task is waiting for a publish slot. Await it before dispatching more, to bound memory. */
+  waitForCapacity(): Promise<void> {
+    return this.#waiting.length === 0
+      ? Promise.resolve()
+      : new Promise((resolve) => this.#capacityWaiters.push(resolve));
+  }
+
+  /**
+   * Schedules a task's next attempt. The message waits in the delay ladder (broker queues with a TTL), which returns it
+   * to the task's queue even if no manager is running. Returns immediately. If the message is lost, the store's timer
+   * makes the task ready 2 s after it was due.
+   */
+  delay(task: ReadyTask, afterMs: number): void {
+    this.#inFlight += 1;
+    this.#track(this.#publishDelayed(task, afterMs));
+  }
+
+  /** Declares the delay ladder once. Managers do so at startup; agents wait until the first retry, to start faster. */
+  openLadder(): Promise<void> {
+    return this.#ladder.get();
+  }
+
+  async #publishDelayed(task: ReadyTask, afterMs: number): Promise<void> {
+    const { bus, prefix, emitter, cloudEvents } = this.#deps;
+    await this.openLadder();
+    const key = task.assignedTo === undefined ? taskKey(task.capability, task.priority) : agentKey(task.assignedTo);
+    const { exchange, routingKey } = ladderEntrance(prefix, afterMs, key);
+    await dispatchSpan(task, exchange, routingKey, () =>
+      bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents)),
+    );
+    emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
+    // Record the confirm, so that the store can distinguish a message in a long queue from one that was never sent.
+    this.#confirmations.add({ ...messageOf(task), waits: true });
+  }
+
+  #start(task: Sending, tries: number): void {
+    this.#track(this.#publish(task, tries));
+  }
+
+  #track(published: Promise<void>): void {
+    this.#active += 1;
+    published.then(
+      () => this.#done(),
+      (error) => {
+        // Shutdown waits only briefly for confirms. Managers publish the remaining tasks.
+        if (!this.#stopped) reportFailure(this.#deps.emitter, 'dispatch', error);
+        this.#done();
+      },
+    );
+  }
+
+  #done(): void {
+    this.#active -= 1;
+    const next = this.#waiting.shift() ?? this.#retries.shift();
+    if (next !== undefined) this.#start(next.task, next.tries);
+    if (this.#waiting.length === 0 && this.#capacityWaiters.length > 0)
+      for (const resolve of this.#capacityWaiters.splice(0)) resolve();
+    this.#leave();
+  }
+
+  #leave(): void {
+    this.#inFlight -= 1;
+    if (this.#inFlight === 0) for (const resolve of this.#idle.splice(0)) resolve();
+  }
+
+  /** The task has finished, so its publisher confirm need not be stored. */
+  ended(id: string): void {
+    this.#confirmations.ended(id);
+    this.#deps.assigned.ended(id);
+  }
+
+  async #publish(task: Sending, tries: number): Promise<void> {
+    const { bus, agents, clock, prefix, emitter, cloudEvents } = this.#deps;
+    const mayHaveMessage = tries === 0 && (task.hasMessage === true || task.elsewhere === true);
+    if (mayHaveMessage && (await this.#hasEarlierMessage(task))) return this.queued(task);
+    // On a retry the broker may already have the message, so it is marked as a copy.
+    const copy = tries === 0 ? undefined : clock.now();
+    let exchange = exchangeName(prefix, 'task');
+    let routingKey = taskKey(task.capability, task.priority);
+    const isAddressed = task.assignedTo !== undefined || task.leastConnections === true;
+    if (isAddressed || task.elsewhere === true) {
+      const { assignedTo: agent } = task;
+      const choice = agent === undefined ? await agents.reserve(task.capability, task.id, task.isLost) : { agent };
+      if ('agent' in choice) {
+        exchange = exchangeName(prefix, 'agent');
+        routingKey = choice.agent;
+      } else if (choice.none === 'reserved') {
+        return this.#lossWatch.isConfirmOverdue(task) ? this.#publish({ ...task, isLost: true }, tries) : undefined;
+      } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
+    }
+    // Only a task's first message is packed. A task that has failed before is sent individually.
+    const isFirst = tries === 0 && task.attempt === 1 && task.deaths === undefined && task.elsewhere !== true;
+    const publisher = isFirst && !isAddressed && !cloudEvents && this.#deps.packs(task.capability) ? this.#packer : bus;
+    try {
+      await dispatchSpan(task, exchange, routingKey, () =>
+        publisher.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
+      );
+    } catch (error) {
+      if (this.#stopped) throw error;
+      const { code } = error as { code?: unknown };
+      if (code === 'MESSAGE_REFUSED') return this.#deps.giveUp(task.id, error);
+      // Too large for this process's limit. A manager's relay may have a higher one. A relay gives up, because it would
+      // otherwise retry forever.
+      if (code === 'PAYLOAD_TOO_LARGE' && tries >= LAST_TRY) return this.#deps.giveUp(task.id, error);
+      // This process may lack a permission or limit that a manager's relay has.
+      if (code === 'BROKER_REFUSED' || code === 'PAYLOAD_TOO_LARGE') throw error;
+      // UNROUTABLE means that the inbox does not exist: the agent never joined or has left. Retry later, possibly with
+      // another agent.
+      return this.#later(
+        { ...task, isLost: code !== 'CONFIRM_TIMEOUT' },
+        tries,
+        code === 'UNROUTABLE' ? undefined : error,
+      );
+    }
+    emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
+    this.#confirmations.add(messageOf(task, task.checks));
+  }
+
+  /** Whether an eager agent could run the task from a message that RabbitMQ already has. */
+  async #hasEarlierMessage(task: Sending): Promise<boolean> {
+    const { registry, tasks, bus, prefix } = this.#deps;
+    const { kind } = takersOf(await registry(), task);
+    if (task.hasMessage === true) return kind !== 'claiming';
+    if (kind !== 'eager') return false;
+    // The message of a lost eager agent has returned to its queue, unless that agent is still connected.
+    const holder = (await tasks.find(task.id))?.agent;
+    if (holder?.startsWith(BUS_ONLY) !== true) return false;
+    const queues = [taskQueue(prefix, task.capability, task.priority), inboxQueue(prefix, agentOf(holder))];
+    const states = await Promise.all(queues.map((queue) => bus.inspect(queue)));
+    return states.some((state) => state !== undefined && state.messages > 0);
+  }
+
+  /**
+   * Retries after NO_SLOT_MS, up to LAST_TRY times. After that, the managers' relays publish the task. It holds no
+   * publish slot meanwhile, so that tasks that wait for a free agent do not delay others.
+   */
+  #later(task: Sending, tries: number, error?: unknown): void {
+    if (tries >= LAST_TRY || this.#stopped) {
+      if (error === undefined) return;
+      throw error;
+    }
+    this.#inFlight += 1;
+    this.#deps.clock.after(NO_SLOT_MS, () => {
+      if (this.#stopped) this.#leave();
+      else if (this.#active < MAX_ACTIVE) this.#start(task, tries + 1);
+      else (error === undefined ? this.#retries : this.#waiting).push({ task, tries: tries + 1 });
+    });
+  }
+
+  /** Resolves once every task passed in so far has been confirmed or abandoned. */
+  async flushed(): Promise<void> {
+    this.#deps.assigned.flush();
+    if (this.#inFlight > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
+    await this.#confirmations.flush();
+  }
+
+  /**
+   * Publishes due tasks that other processes failed to publish. Runs in every manager; the store gives each task to
+   * only one relay.
+   */
+  relay(pending?: PendingWork): Service {
+    const turn = async (signal: AbortSignal): Promise<void> => {
+      while (await this.#relayOnce()) if (signal.aborted) return;
+    };
+    return repeat('relay', whenPending(pending, 'ready', turn), { ...this.#deps, everyMs: RELAY_MS });
+  }
+
+  async #relayOnce(): Promise<boolean> {
+    const { tasks, bus } = this.#deps;
+    // Tasks waiting in this dispatcher go first. Tasks in the store stay due until the next iteration.
+    if (bus.state !== 'ready' || this.#waiting.length > 0) return false;
+    const due = await tasks.due(RELAY_BATCH);
+    if (due.length === 0) return false;
+    const registry = await this.#deps.registry();
+    const routes = new Map<string, { readonly takers: Takers; readonly queue: Memoized<QueueState | undefined> }>();
+    const send: Sending[] = [];
+    const watch: DueTask[] = [];
+    for (const one of due) {
+      const { task } = one;
+      const route = routes.get(routeOf(task)) ?? {
+        takers: takersOf(registry, task),
+        queue: new Memoized(() => bus.inspect(taskQueue(this.#deps.prefix, task.capability, task.priority))),
+      };
+      routes.set(routeOf(task), route);
+      const action = await relayAction(one, route.takers, () => route.queue.get());
+      const { checks, copy, nextInMs } = recheck(one.checks);
+      if (action === 'await confirm' && !this.#lossWatch.isConfirmOverdue(task)) continue;
+      if (action === 'watch' || action === 'await confirm') watch.push(one);
+      else if (action !== 'recheck') send.push(task);
+      else if (copy) send.push({ ...task, checks });
+      else this.#confirmations.add(messageOf(task, checks), nextInMs);
+    }
+    this.dispatch(send, LAST_TRY);
+    await this.#lossWatch.add(watch);
+    return due.length === RELAY_BATCH;
+  }
+
+  /** Whether the store may assign tasks to agents with free slots. CloudEvents consumers expect all tasks in queues. */
+  get assigns(): boolean {
+    return !this.#deps.cloudEvents && this.#deps.assigned.isPossible;
+  }
+
+  stop(): void {
+    this.#deps.assigned.stop();
+    this.#stopped = true;
+    this.#inFlight -= this.#waiting.splice(0).length + this.#retries.splice(0).length;
+    this.#lossWatch.stop();
+    this.#confirmations.stop();
+  }
+}
+
+/** What a relay does with a due task. 'recheck': its message is probably queued, and a spare one does no harm. */
+async function relayAction(
+  { task, confirmed }: DueTask,
+  { kind }: Takers,
+  readQueue: () => Promise<QueueState | undefined>,
+): Promise<'send' | 'await confirm' | 'recheck' | 'watch'> {
+  const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
+  // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
+  const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
+  if (kind === 'eager' && isSent) return 'watch';
+  if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
+  if (!isSent || needsAgent || task.assignedTo !== undefined) return 'send';
+  const queue = await readQueue();
+  if (queue === undefined) return 'recheck';
+  if (kind === 'claiming') return queue.messages > 0 ? 'recheck' : 'send';
+  return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
+}
+
+const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
+
+/**
+ * The AMQP message of a ready task. All headers are scalars, and those with a default value are left out, because each
+ * header costs the broker about 3 us (docs/internals/adr/0006).
+ */
+function taskMessageOf(
+  task: ReadyTask,
+  exchange: string,
+  routingKey: string,
+  cloudEvents: boolean,
+  copy?: number,
+): OutgoingMessage {
+  const headers: Record<string, HeaderValue> = { traceparent: task.traceparent, [STORED_HEADER]: true };
+  if (task.attempt > 1) headers['x-muster-attempt'] = task.attempt;
+  if (task.deaths !== undefined) headers['x-muster-deaths'] = task.deaths;
+  if (copy !== undefined) headers[COPY_HEADER] = copy;
+  if (task.hops > 0) {
+    headers['x-muster-hops'] = task.hops;
+    headers['x-muster-root'] = task.root;
+  }
+  const key = taskKey(task.capability, task.priority);
+  if (routingKey !== key) {
+    // An inbox holds all priority classes. If it is deleted, these headers route its messages back to the queue of
+    // their capability and class.
+    headers['x-muster-key'] = key;
+    headers['x-muster-priority'] = PRIORITIES[task.priority];
+  }
+  if (cloudEvents) {
+    headers.cloudEvents_specversion = '1.0';
+    headers.cloudEvents_id = task.id;
+    headers.cloudEvents_type = 'muster.task.ready';
+    headers.cloudEvents_source = '/muster';
+  }
+  return {
+    exchange,
+    routingKey,
+    body: Buffer.from(task.body),
+    messageId: task.id,
+    correlationId: splitTaskId(task.id).run,
+    type: 'task',
+    appId: 'muster',
+    contentType: 'application/json',
+    headers,
+  };
+}

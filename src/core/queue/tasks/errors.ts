@@ -1,0 +1,136 @@
+// Errors of tasks and runs.
+import { defineError } from '../../../base/errors/muster-error.js';
+
+export const CyclicRun = defineError(
+  'CYCLIC_RUN',
+  { status: 422, retryable: false },
+  (path: readonly string[]) =>
+    `The run has a dependency cycle: ${path.join(' -> ')}. Nothing was stored; remove one of these dependencies.`,
+);
+export const DecisionNotSaved = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (id: string) =>
+    `The decision about task '${id}' has taken effect, but could not be saved in PostgreSQL, so a loss of Redis may undo it. Next: run 'muster doctor'. The decision need not be repeated.`,
+);
+export const UnknownDependency = defineError(
+  'UNKNOWN_DEPENDENCY',
+  { status: 422, retryable: false },
+  (task: string, dependency: string) =>
+    `Task '${task}' depends on '${dependency}', which is not a task of this run. Nothing was stored; use the key of a task in the same run.`,
+);
+export const DuplicateTask = defineError(
+  'DUPLICATE_TASK',
+  { status: 409, retryable: false, exit: 'usage' },
+  (key: string) => `The run has two tasks named '${key}'. Nothing was stored; give each task a unique key.`,
+);
+export const IdempotencyConflict = defineError(
+  'IDEMPOTENCY_CONFLICT',
+  { status: 409, retryable: false },
+  (key: string) =>
+    `Idempotency key '${key}' was already used with a different body. The first submission is unchanged; use a new key for different work.`,
+);
+export const SubmissionInProgress = defineError(
+  'SUBMISSION_IN_PROGRESS',
+  { status: 409, retryable: true },
+  (run: string) => `Run '${run}' is being submitted by another process right now. Retry in a second.`,
+);
+
+export const OrderKeyFull = defineError(
+  'ORDER_KEY_FULL',
+  { status: 429, retryable: true },
+  (key: string, max: number) =>
+    `Order key '${key}' would exceed its limit of ${max} unfinished tasks. Nothing was stored. Retry when some have finished; 'muster task why' on one of them shows what they wait for.`,
+);
+
+export const TaskNotFound = defineError(
+  'TASK_NOT_FOUND',
+  { status: 404, retryable: false },
+  (id: string) =>
+    `No task or run '${id}' is stored. It was never accepted, or its retention period has expired. Run 'muster task list' to see the stored tasks.`,
+);
+export const TaskDead = defineError(
+  'TASK_DEAD',
+  { status: 424, retryable: false },
+  (id: string, reason: string, message: string, name: string) =>
+    `Task '${name}' is dead (${reason}): ${message}. Run 'muster task why ${id}' for details and the next step.`,
+);
+export const TaskCancelled = defineError(
+  'TASK_CANCELLED',
+  { status: 409, retryable: false, exit: 'failed' },
+  (id: string, reason: string) =>
+    `Task '${id}' was cancelled (${reason}), so it has no result. Submit it again if you need one.`,
+);
+export const TreeCancelled = defineError(
+  'TREE_CANCELLED',
+  { status: 409, retryable: false, exit: 'failed' },
+  (parent: string, cause: string) =>
+    `Task '${parent}' cannot submit tasks, because ${cause}. Nothing was stored; stop working on it.`,
+);
+export const ClaimReplaced = defineError(
+  'CLAIM_REPLACED',
+  { status: 409, retryable: false },
+  (id: string) =>
+    `Agent '${id}' sent another claim, which replaces this one and receives its tasks. Nothing was lost. Keep one claim open at a time, and use 'max' to ask for several tasks.`,
+);
+export const WaitTimeout = defineError(
+  'WAIT_TIMEOUT',
+  { status: 504, retryable: true },
+  (id: string, timeoutMs: number, state: string) =>
+    `'${id}' did not finish within ${timeoutMs} ms and is still in progress. ${state} Wait for it again, or cancel it.`,
+);
+export const LeaseLost = defineError(
+  'LEASE_LOST',
+  { status: 409, retryable: false },
+  (id: string) =>
+    `This attempt at task '${id}' is no longer valid: its lease has expired, and the task has finished or is running elsewhere. Its result was ignored; stop working on it.`,
+);
+export const HandlerFailed = defineError(
+  'HANDLER_FAILED',
+  { status: 500, retryable: true },
+  (capability: string, message: string) => `The handler of '${capability}' failed: ${message}`,
+);
+export const Suspended = defineError(
+  'SUSPENDED',
+  { status: 409, retryable: true, exit: 'failed' },
+  (id: string, what: string) =>
+    `The handler of task '${id}' is waiting for ${what}, so this attempt is suspended. The handler reruns from the start when the wait completes. Let this error propagate.`,
+);
+export const CallNotRepeatable = defineError(
+  'CALL_NOT_REPEATABLE',
+  { status: 409, retryable: false },
+  (id: string, call: string, attempts: number) =>
+    `The handler of task '${id}' called ${call}() with different arguments in each of ${attempts} attempts, so it starts new work whenever it resumes. Make the call inside context.once(), or pass arguments that do not depend on the time or on random values.`,
+);
+export const WaitCycle = defineError(
+  'WAIT_CIRCLE',
+  { status: 409, retryable: false },
+  (id: string, cycle: string) =>
+    `Waiting for task '${id}' would deadlock: ${cycle}. The wait was rejected; continue without that result, or change what the other tasks wait for.`,
+);
+export const TooManyWaiting = defineError(
+  'TOO_MANY_WAITING',
+  { status: 503, retryable: true, exit: 'failed' },
+  (agent: string, max: number) =>
+    `${max} handlers of agent '${agent}' are already waiting for other tasks, which is the agent's limit. Submit the tasks as a run that uses 'after', or raise the agent's 'waiting' option.`,
+);
+
+export const UntrustedRefused = defineError(
+  'UNTRUSTED_REFUSED',
+  { status: 403, retryable: false },
+  (capability: string, chain: string, isRequest?: boolean) =>
+    `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? 'A request cannot wait for an approval: submit a task instead' : 'Review the input, and submit it yourself if it is safe'}.`,
+);
+
+const WHY_FIXED: Readonly<Record<string, string>> = {
+  running: 'an agent is running it. Try again when it is suspended or waits for a retry',
+  published:
+    'its message is in RabbitMQ, and an agent that consumes the queues itself would run it twice. Cancel it, and submit it again with the new priority',
+};
+/** `why`: 'published', or the state of the task. */
+export const PriorityFixed = defineError(
+  'PRIORITY_FIXED',
+  { status: 409, retryable: false },
+  (id: string, why: string) =>
+    `The priority of task '${id}' cannot be changed: ${WHY_FIXED[why] ?? `it is ${why}. Submit a new task with that priority`}.`,
+);

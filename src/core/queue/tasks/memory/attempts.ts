@@ -1,0 +1,399 @@
+// Claims, settles and rescues attempts, and finds overdue ones. The model of claim.lua, settle.lua and rescue.lua.
+
+import { LADDER_TOP_MS, ladderMs } from '../../../../base/bus/delay-ladder.js';
+import { BUS_ONLY } from '../../../../base/instances.js';
+import { applyDeclared } from '../../admission/memory/declared.js';
+import { blockingStart, withhold } from '../../admission/memory/gates.js';
+import { admitFreed, admitLater } from '../../admission/memory/limits.js';
+import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
+import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
+import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
+import type { TaskStore } from '../store.js';
+import type {
+  ClaimAnswer,
+  ClaimRequest,
+  Grant,
+  Heartbeat,
+  Overdue,
+  ReadyTask,
+  SettleAnswer,
+  Settlement,
+  WaitingTaskFilter,
+} from '../store-types.js';
+import { agentsOf, assignReady, useQueues } from './assign.js';
+import { isStopped } from './cancel-marks.js';
+import { releaseDependents } from './dependents.js';
+import { leaveAttemptLocks, takeLocksOrWait } from './locks.js';
+import { BACKSTOP_MS, DEPENDENT_BATCH_SIZE, EARLY_MS, earliest, type TaskModel, type TaskRecord } from './model.js';
+import {
+  addToHistory,
+  type Changes,
+  describe,
+  endAttempt,
+  endTask,
+  isLate,
+  makeReady,
+  moveTo,
+  newChanges,
+  runOf,
+} from './moves.js';
+import { hasOldPriority } from './set-priority.js';
+import { resumeWaiters, suspend } from './suspended.js';
+
+/** After a bus-only agent starts a task, all tasks of that capability go through queues for this long. */
+const QUEUED_MS = 60_000;
+/** For this long, the store assumes that an eager agent may take any task of the capability. */
+const BUS_ONLY_MS = 3_600_000;
+
+/** The last response lists the tasks that were admitted into the room that the whole batch made. */
+export function claim(model: TaskModel, requests: readonly ClaimRequest[]): ClaimAnswer[] {
+  const answers = requests.map((request) => answerClaim(model, request));
+  const changes = newChanges();
+  admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
+  return changes.ready.length === 0 ? answers : [...answers.slice(0, -1), { ...answers.at(-1)!, ready: changes.ready }];
+}
+
+function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
+  const { id, holder, deaths, attempt, copy, nonce } = request;
+  const record = model.tasks.get(id);
+  if (record === undefined) return { outcome: 'unknown' };
+  // The task was redriven after the message was published, possibly with another payload, capability or agent.
+  if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
+  if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
+  const isOwn = record.state === 'running' && record.holder === holder;
+  if (record.finishedAt === undefined && !isOwn && isDraining(model, holder)) return { outcome: 'draining' };
+  // The claim uses up the message, unless an eager agent runs the task from it whatever the reply.
+  if (!hasStarted(request)) record.queuedFor = undefined;
+  const isReady =
+    record.state === 'ready' ||
+    (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
+  const grant = isReady ? start(model, record, request) : undefined;
+  // An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
+  const source = nonce === undefined ? { attempt, copy } : { attempt: grant?.attempt, copy: nonce };
+  if (grant === undefined) {
+    if (record.state !== 'running') return { outcome: 'obsolete', state: record.state };
+    return {
+      outcome: 'held',
+      by: record.holder!,
+      ...(isSecondCopy(record, { ...request, ...source }) ? { second: true } : {}),
+    };
+  }
+  if (holder.startsWith(BUS_ONLY)) {
+    record.beganWith = source;
+    model.queued.set(record.task.capability, model.now + QUEUED_MS);
+    if (hasStarted(request)) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
+  }
+  return { outcome: 'granted', ...grant };
+}
+
+/** A message can also start a task that is not stored as ready. Makes such a task ready. */
+function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimRequest): boolean {
+  if (record.state === 'running' && isAbandoned(record, request)) {
+    endAttempt(model, record);
+    record.lost += 1;
+    const message = 'It was delivered again: its agent gave it up without a report.';
+    addToHistory(model, record, { code: 'AGENT_LOST', message });
+  } else if (isReturnedRetry(model, record)) {
+    model.timers.delete(request.id);
+    record.readyAt = Math.min(model.now, record.dueAt!);
+  } else if (record.state === 'limited' && record.task.locks === undefined && hasStarted(request)) {
+    // The agent has started it. Rejecting the claim would run the task twice.
+    stopWaiting(model, record);
+    record.readyAt = model.now;
+  } else if (record.state === 'scheduled' && record.task.locks === undefined && hasStarted(request)) {
+    // Likewise, from the message of another publisher.
+    model.timers.delete(request.id);
+    record.readyAt = model.now;
+  } else return false;
+  moveTo(record, 'ready');
+  return true;
+}
+
+/** Starts a ready task, or makes it wait for what it lacks. */
+function start(model: TaskModel, record: TaskRecord, agent: Starter): Grant | undefined {
+  let started = tryStart(model, record, agent);
+  if (started === 'outdated') {
+    giveBack(model, record);
+    applyDeclared(model, record);
+    started = tryStart(model, record, agent);
+  }
+  if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy!);
+  if (started === 'limit' || started === 'locks') {
+    if ((started === 'locks' && takeLocksOrWait(model, record)) || stepBack(model, record)) {
+      started = tryStart(model, record, agent);
+    } else {
+      record.withheldBy = undefined;
+      moveTo(record, 'limited');
+      // An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
+      if (hasStarted(agent)) record.queuedFor = record.attempt + 1;
+      model.ready[record.task.priority].delete(record.task.id);
+      model.slotsFreed.push(record.task.id);
+    }
+  }
+  return typeof started === 'object' ? started.grant : undefined;
+}
+
+/**
+ * Whether a bus-only agent has abandoned the task. Such an agent acknowledges a message only when the task is done, so
+ * a redelivery means that the attempt is over, even with a valid lease: the agent may have restarted. Redelivery of a
+ * different copy proves nothing.
+ */
+function isAbandoned({ holder, beganWith = {} }: TaskRecord, { redelivered, attempt, copy }: ClaimRequest): boolean {
+  const isAnother = differ(beganWith.attempt, attempt) || differ(beganWith.copy, copy);
+  return redelivered && holder!.startsWith(BUS_ONLY) && !isAnother;
+}
+
+/** Whether the message was published twice and the same agent received both copies. */
+function isSecondCopy({ holder, beganWith = {} }: TaskRecord, by: ClaimRequest): boolean {
+  const isOwn = by.holder === holder && holder.startsWith(BUS_ONLY);
+  return isOwn && !differ(beganWith.attempt, by.attempt) && differ(beganWith.copy, by.copy);
+}
+
+const differ = (a: number | undefined, b: number | undefined): boolean => a !== undefined && b !== undefined && a !== b;
+
+/** Whether the message of a retry has returned from its delay in RabbitMQ. */
+function isReturnedRetry(model: TaskModel, { state, dueAt }: TaskRecord): boolean {
+  return state === 'retrying' && dueAt !== undefined && model.now + EARLY_MS >= dueAt;
+}
+
+/** Settles several attempts. Together they release at most DEPENDENT_BATCH_SIZE dependents. */
+export function settle(model: TaskModel, settlements: readonly Settlement[]): SettleAnswer[] {
+  let budget = DEPENDENT_BATCH_SIZE;
+  const declined = new Set<string>();
+  const answers = settlements.map((settlement): SettleAnswer => {
+    const nothing = { ready: [], ended: [], more: false };
+    const record = model.tasks.get(settlement.id);
+    if (record === undefined) return { outcome: 'unknown', ...nothing };
+    if (record.state !== 'running' || record.token !== settlement.token) return { outcome: 'stale', ...nothing };
+    const holder = record.holder!;
+    const changes = newChanges();
+    const maxAttempts = 'maxAttempts' in settlement.verdict ? settlement.verdict.maxAttempts : undefined;
+    if (maxAttempts !== undefined) record.task = { ...record.task, maxAttempts };
+    const verdict = checkDeadline(model, record, settlement.verdict);
+    if (verdict.do === 'decline') declined.add(settlement.id);
+    if (settlement.isUnstarted) giveBack(model, record);
+    const delayed = carryOut(model, record, verdict, changes);
+    const rest = releaseDependents(model, changes, budget);
+    budget = admitFreed(model, changes, rest.budget);
+    resumeWaiters(model, changes);
+    const next =
+      takeNext(model, changes.ready, settlement.takeNext ?? [], { holder, defaults: settlement.defaults }) ??
+      (settlement.takeWaiting && takeWaiting(model, { holder, defaults: settlement.defaults }, settlement.takeWaiting));
+    return {
+      outcome: 'settled',
+      ready: changes.ready,
+      ended: changes.ended,
+      more: rest.more,
+      next,
+      ...(verdict === settlement.verdict ? {} : { late: true }),
+      delayed,
+    };
+  });
+  // Assign last, after every settlement has freed its slot.
+  if (settlements.some(({ assigns }) => assigns === true))
+    for (const { ready } of answers) assignReady(model, ready as ReadyTask[], declined);
+  admitLater(model);
+  return answers;
+}
+
+/** Makes the task dead if its next attempt would miss the deadline, on the store's clock. */
+function checkDeadline(model: TaskModel, { task }: TaskRecord, verdict: Settlement['verdict']): Settlement['verdict'] {
+  if ((verdict.do !== 'retry' && verdict.do !== 'put_off') || task.deadlineAt === undefined) return verdict;
+  const isLate = model.now + Math.round(ladderMs(verdict.afterMs)) >= task.deadlineAt;
+  return isLate ? { do: 'die', reason: 'deadline', error: verdict.error } : verdict;
+}
+
+function carryOut(
+  model: TaskModel,
+  record: TaskRecord,
+  verdict: Settlement['verdict'],
+  changes: Changes,
+): SettleAnswer['delayed'] {
+  switch (verdict.do) {
+    case 'complete':
+      endTask(model, record, { state: 'completed', output: verdict.output, isBlob: verdict.isBlob }, changes);
+      break;
+    case 'die':
+      record.failed += 1;
+      addToHistory(model, record, verdict.error);
+      endTask(model, record, { state: 'dead', reason: verdict.reason, error: verdict.error }, changes);
+      break;
+    case 'retry':
+    case 'put_off':
+      if (verdict.do === 'retry') {
+        record.failed += 1;
+        addToHistory(model, record, verdict.error);
+      } else if (verdict.isRateLimited) record.rateLimited = (record.rateLimited ?? 0) + 1;
+      endAttempt(model, record);
+      leaveAttemptLocks(model, record);
+      freeSlots(model, record);
+      record.error = verdict.error;
+      return delay(model, record, Math.round(ladderMs(verdict.afterMs)));
+    case 'suspend':
+      record.suspensions = (record.suspensions ?? 0) + 1;
+      record.suspendedAt = model.now;
+      endAttempt(model, record);
+      leaveAttemptLocks(model, record, verdict.keepsLocks);
+      if (suspend(model, record, verdict)) freeSlots(model, record);
+      else {
+        record.resumes = true;
+        makeReady(model, record, changes);
+      }
+      break;
+    case 'hand_back':
+    case 'decline':
+      endAttempt(model, record);
+      leaveAttemptLocks(model, record);
+      if (verdict.do === 'decline') {
+        record.attempt -= 1;
+        giveBack(model, record);
+        useQueues(model, record.task.capability);
+      }
+      makeReady(model, record, changes);
+      break;
+  }
+  return undefined;
+}
+
+/**
+ * Schedules a task's next attempt. Its message waits in RabbitMQ's delay ladder and returns automatically. The task
+ * waits only in `timers` if the delay exceeds the ladder, or if its agent, limit or locks must be checked when it is
+ * due.
+ */
+function delay(model: TaskModel, record: TaskRecord, afterMs: number): SettleAnswer['delayed'] {
+  moveTo(record, 'retrying');
+  const dueAt = model.now + afterMs;
+  const { leastConnections, limit, locks } = record.task;
+  const needsCheck = leastConnections === true || limit !== undefined || locks !== undefined;
+  // A bus-only agent would take a returning message even behind a closed gate.
+  if (afterMs > LADDER_TOP_MS || needsCheck || record.holder!.startsWith(BUS_ONLY)) {
+    delete record.dueAt;
+    model.timers.set(record.task.id, dueAt);
+    return undefined;
+  }
+  record.dueAt = dueAt;
+  model.timers.set(record.task.id, dueAt + BACKSTOP_MS);
+  return { task: describe(record), afterMs };
+}
+
+/**
+ * Grants one released task directly to the settling agent, unless a more urgent task is ready. Skips tasks that are
+ * pinned to an agent or routed by load.
+ */
+function takeNext(
+  model: TaskModel,
+  released: ReadyTask[],
+  capabilities: readonly string[],
+  agent: Starter,
+): SettleAnswer['next'] {
+  const at = released.findIndex(
+    ({ capability, assignedTo, leastConnections }) =>
+      assignedTo === undefined && leastConnections === undefined && capabilities.includes(capability),
+  );
+  const task = released[at];
+  if (task === undefined) return undefined;
+  if (model.ready.slice(0, task.priority).some((index) => index.size > 0)) return undefined;
+  const started = tryStart(model, model.tasks.get(task.id)!, agent);
+  if (typeof started === 'string') return undefined;
+  released.splice(at, 1);
+  return { task, grant: started.grant };
+}
+
+/** The class whose turn it is among all ready tasks, and the most urgent one. Each call counts as a turn. */
+function takeClassTurn(model: TaskModel, capabilities: string): number[] {
+  const waits = model.ready.map((index) => index.size > 0);
+  const choice = nextClass(model.unplacedOrder.get(capabilities) ?? NEW_CLASS_ORDER, waits);
+  model.unplacedOrder.set(capabilities, choice?.state ?? NEW_CLASS_ORDER);
+  return choice === undefined ? [] : [choice.class, waits.indexOf(true)];
+}
+
+/** The model of take_waiting in settle.lua, for the agent that has just finished a task. */
+function takeWaiting(
+  model: TaskModel,
+  agent: Starter,
+  { capabilities, least, yields }: WaitingTaskFilter,
+): SettleAnswer['next'] {
+  const agents = agentsOf(model);
+  const line = agents.isEligible(agent.holder) ? capabilities.flatMap((name) => agents.unplaced(name)) : [];
+  if (line.length === 0) return undefined;
+  const classes = takeClassTurn(model, capabilities.join()).filter((priority) => priority <= least);
+  const records = line.map((id) => model.tasks.get(id)!).sort((a, b) => a.readyAt! - b.readyAt!);
+  for (const record of classes.flatMap((priority) => records.filter(({ task }) => task.priority === priority))) {
+    const index = model.ready[record.task.priority];
+    if (yields && index.size > line.filter((id) => index.has(id)).length) return undefined;
+    const task = describe(record);
+    const started = tryStart(model, record, agent);
+    if (typeof started === 'object') return { task, grant: started.grant };
+  }
+  return undefined;
+}
+
+/**
+ * Reclaims an instance's tasks and makes them ready, without counting a failed attempt. A task that has lost too many
+ * agents is dead.
+ */
+export function rescue(
+  model: TaskModel,
+  holder: string,
+  maxLost: number,
+  limit: number,
+  heartbeat?: Heartbeat,
+): Awaited<ReturnType<TaskStore['rescue']>> {
+  const changes = newChanges();
+  const held = [...(model.held.get(holder) ?? [])].sort();
+  const lost = heartbeat === undefined ? held : held.filter((id) => !renew(model, model.tasks.get(id)!, heartbeat));
+  for (const id of lost.slice(0, limit)) {
+    const record = model.tasks.get(id)!;
+    record.lost += 1;
+    addToHistory(model, record, { code: 'AGENT_LOST', message: 'Its agent vanished while running it.' });
+    if (record.lost > maxLost) {
+      const message = `${record.lost} agents vanished while running it, the last was ${holder}.`;
+      const end = { state: 'dead', reason: 'agents_lost' } as const;
+      endTask(model, record, { ...end, error: { code: 'AGENTS_LOST', message } }, changes);
+      changes.ended.push({ id, capability: record.task.capability, ...end });
+    } else {
+      endAttempt(model, record);
+      leaveAttemptLocks(model, record);
+      if (record.task.limit !== undefined) record.rescuedAt = model.now;
+      makeReady(model, record, changes);
+    }
+  }
+  const { more, budget } = releaseDependents(model, changes, DEPENDENT_BATCH_SIZE);
+  admitFreed(model, changes, budget);
+  resumeWaiters(model, changes);
+  return { rescued: changes.ready, ended: changes.ended, more: more || lost.length > limit };
+}
+
+/** Returns whether the attempt is still alive. */
+function renew({ now }: TaskModel, record: TaskRecord, { holding, leaseMs }: Heartbeat): boolean {
+  if (holding.includes(record.task.id)) record.renewedAt = now;
+  return now < Math.max(record.startedAt ?? 0, record.renewedAt ?? 0) + leaseMs;
+}
+
+export function overdue(model: TaskModel, graceMs: number, limit: number): Overdue[] {
+  const found: Overdue[] = [];
+  for (const id of earliest(model.deadlines, model.now, Number.POSITIVE_INFINITY)) {
+    if (found.length >= limit) break;
+    const record = model.tasks.get(id)!;
+    const { task } = record;
+    const cause = isLate(model, record) ? 'deadline' : 'timeout';
+    // Agents enforce timeouts themselves. This is the fallback for agents that did not.
+    if (cause === 'timeout' && model.deadlines.get(id)! + graceMs > model.now) continue;
+    // The tasks of a run that is still being submitted are not yet accepted and cannot be ended.
+    if (runOf(model, record)?.state === 'open') continue;
+    found.push({
+      id,
+      cause,
+      capability: task.capability,
+      token: record.token,
+      holder: record.holder ?? '',
+      attempt: record.attempt,
+      failedAttempts: record.failed,
+      maxAttempts: task.maxAttempts,
+      timeoutMs: task.timeoutMs ?? 0,
+      deadlineAt: task.deadlineAt,
+      body: task.body,
+    });
+  }
+  return found;
+}

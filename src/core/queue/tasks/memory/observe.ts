@@ -1,0 +1,57 @@
+// What a waiting handler reads from the task store. The model of observe.lua and task-times.lua.
+import { splitTaskId } from '../../../../base/names.js';
+import { REQUESTED, requestFields, requestList } from '../rules/approvals.js';
+import { isFinalState } from '../rules/states.js';
+import type { Observation, Observed, TaskReader, TaskTimes } from '../store-types.js';
+import { addTo, type TaskModel } from './model.js';
+import { accepted } from './moves.js';
+import { keepFor } from './suspended.js';
+
+export function observe(model: TaskModel, { id, token, keys = [], approvals }: Observation): Observed {
+  const record = accepted(model, id);
+  if (record === undefined) return { outcome: 'unknown' };
+  const isWoken = record.wake === 'due';
+  if (token !== undefined) {
+    if (record.state !== 'running' || record.token !== token) return { outcome: 'stale' };
+    record.wake = token;
+    if (approvals?.length === 0) {
+      record.effects?.delete(REQUESTED);
+      delete record.asksSince;
+    } else if (approvals !== undefined) {
+      record.effects ??= new Map();
+      for (const [key, value] of requestFields(approvals))
+        if (value === '') record.effects.delete(key);
+        else record.effects.set(key, value);
+      const requested = requestList(approvals);
+      if (record.effects.get(REQUESTED) !== requested || record.asksSince === undefined) record.asksSince = model.now;
+      record.effects.set(REQUESTED, requested);
+    }
+  }
+  return {
+    outcome: 'seen',
+    now: model.now,
+    state: record.state,
+    capability: record.task.capability,
+    attempt: record.attempt,
+    submittedAt: record.submittedAt,
+    isWoken,
+    ...(record.lost > 0 && { hasLostAgents: true }),
+    values: keys.map((key) => record.effects?.get(key)),
+  };
+}
+
+export function taskTimes(
+  model: TaskModel,
+  { ids, reader }: { readonly ids: readonly string[]; readonly reader?: TaskReader | undefined },
+): (TaskTimes | undefined)[] {
+  return ids.map((id) => {
+    const record = model.tasks.get(id);
+    const hasEnded = record !== undefined && isFinalState(record.state);
+    if (reader !== undefined) {
+      if (record !== undefined) keepFor(model, record.digest === undefined ? record.run : id, reader.id);
+      else if (splitTaskId(id).key === '') keepFor(model, id, reader.id);
+      if (record !== undefined && !hasEnded) addTo(model.watchers, id, reader.instance);
+    }
+    return record && { submittedAt: record.submittedAt, ...(hasEnded && { finishedAt: record.finishedAt! }) };
+  });
+}

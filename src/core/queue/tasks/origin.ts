@@ -1,0 +1,62 @@
+// Who submits a task, and what the task inherits from its submitter.
+
+import type { DefaultsLevel } from '../../../base/defaults.js';
+import type { PriorityInput } from '../../../base/priority.js';
+import type { Scope } from '../access/contract.js';
+import type { Labels } from './contract.js';
+import type { Untrusted } from './untrusted/contract.js';
+
+/** The request or handler that submits a task. A handler's tasks inherit its root, with `hops` increased by one. */
+export interface Origin {
+  /** The level of defaults of the submitter. Only a compensation task inherits it. */
+  readonly defaults?: DefaultsLevel | undefined;
+  readonly traceparent: string;
+  readonly root?: string;
+  readonly hops?: number;
+  /** The length of the chain of nested requests that led to this one. */
+  readonly asked?: number;
+  /** In a request: the task for which it was sent, whose budget pays for its model calls and tasks. */
+  readonly payer?: string | undefined;
+  /** The HTTP caller that requests name as their `source_agent`. */
+  readonly source?: string;
+  /** Scopes idempotency keys to an HTTP caller. Unset for SDK clients, which share one scope. */
+  readonly caller?: string;
+  /**
+   * The name of an authenticated HTTP caller in sessions, votes and threads: its agent, or its credentials. Unset for
+   * SDK clients.
+   */
+  readonly author?: string;
+  /** The author is an agent without an instance: one that uses an API key or token, or a model over MCP. */
+  readonly isAgent?: boolean;
+  /** The scope of an HTTP caller, which restricts what it may submit. */
+  readonly scope?: Scope | undefined;
+  /** It is the origin of a request's handler, whose tenant applies even if it has none. */
+  readonly isResponder?: boolean;
+  /** The task whose handler makes the call. */
+  readonly parent?: string;
+  /** What the new tasks inherit from `parent`; see originBelow(). */
+  readonly ancestors?: string[] | undefined;
+  readonly detachedAncestor?: string | undefined;
+  readonly labels?: Labels | undefined;
+  readonly budgeted?: boolean | undefined;
+  readonly tenant?: string | undefined;
+  readonly priority?: PriorityInput | undefined;
+  /** Marks the new tasks; see untrustedFrom(). */
+  readonly untrusted?: Untrusted | undefined;
+  /** The task that a marked HTTP caller says it runs. Unlike `parent`, it passes nothing on to new tasks. */
+  readonly forTask?: string | undefined;
+  /** The submission belongs to accepted work although no task makes it, so a full Redis does not refuse it. */
+  readonly isAccepted?: boolean | undefined;
+  /** Called before the caller's client returns untrusted data. The client rejects if this does. */
+  readonly onUntrusted?: ((mark: Untrusted) => Promise<void>) | undefined;
+}
+
+/** What running work passes on through every client, even to tasks that do not join its tree. */
+export type Carried = Pick<Origin, 'untrusted' | 'tenant' | 'defaults' | 'payer'>;
+
+export const carriedBy = (origin: Origin | undefined, work: Carried): Carried => ({
+  untrusted: origin?.untrusted ?? work.untrusted,
+  tenant: origin?.tenant ?? work.tenant,
+  defaults: origin?.defaults ?? work.defaults,
+  payer: origin?.payer ?? work.payer,
+});

@@ -1,0 +1,67 @@
+// Submission on behalf of a task by a caller that has no handler context: an HTTP, MCP or bus-only agent, or a script.
+
+import { BASE_LEVEL, defaultsAt } from '../../../base/defaults.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { agentOf } from '../../../base/instances.js';
+import { taskId } from '../../../base/names.js';
+import { traceIdOf } from '../../../base/telemetry/tracing.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { Owners } from '../access/contract.js';
+import type { TaskMessage } from './contract.js';
+import { TaskNotFound } from './errors.js';
+import { originBelow, placeOf } from './lineage.js';
+import { findOrSurvivor } from './merged.js';
+import type { Origin } from './origin.js';
+import { rootOfTask } from './records.js';
+import { levelOfTask } from './rules/level.js';
+import type { TaskStore } from './store.js';
+import { markOfResult } from './untrusted/contract.js';
+
+/**
+ * The origin that the handler of `parent` would have, with the identity of `caller`. The parent may have finished,
+ * because a repeated submission can arrive late. Rejects with TASK_NOT_FOUND or INVALID_INPUT.
+ */
+export async function originOfParent(tasks: TaskStore, parent: string, caller: Origin | undefined): Promise<Origin> {
+  if (caller?.parent === parent) return caller;
+  validate(taskId, parent, 'The parent');
+  const [task, body] = await Promise.all([tasks.find(parent), tasks.body(parent)]);
+  const survivor = task === undefined ? await tasks.survivorOf(parent) : undefined;
+  if (survivor !== undefined) return originOfParent(tasks, survivor, caller);
+  if (caller?.parent !== undefined)
+    throw InvalidInput('The parent', `the handler of '${caller.parent}' cannot submit for another task; omit 'parent'`);
+  if (task === undefined || body === undefined) throw TaskNotFound(parent);
+  const message = JSON.parse(body) as TaskMessage;
+  const stored = task.traceparent ?? '';
+  // A span of the caller within the parent's trace is more precise.
+  const traceparent = traceIdOf(caller?.traceparent) === traceIdOf(stored) ? (caller?.traceparent ?? stored) : stored;
+  const { hops } = placeOf(parent, message);
+  const below = originBelow(parent, { message, traceparent, root: rootOfTask(task), hops });
+  return {
+    ...caller,
+    ...below,
+    defaults: levelOfTask(task.defaults, message),
+    untrusted: markOfResult(task) ?? caller?.untrusted,
+  };
+}
+
+/** Whether the handler of a request submits work that would otherwise draw on no tree's budget. */
+export const mayJoinPayer = ({ payer, parent, defaults = BASE_LEVEL }: Origin, spec: { budget?: unknown }): boolean =>
+  payer !== undefined && parent === undefined && spec.budget === undefined && defaultsAt(defaults).refusesBudgetEscapes;
+
+/** If the task for which the request was sent has a budget, the work becomes its child. Requires mayJoinPayer(). */
+export async function originBelowPayer(tasks: TaskStore, caller: Origin): Promise<Origin> {
+  const task = await tasks.find(caller.payer!);
+  if (task?.budgeted !== true || (caller.tenant ?? task.tenant) !== task.tenant) return caller;
+  const { traceparent, defaults } = caller;
+  return { ...(await originOfParent(tasks, task.id, caller)), traceparent, defaults };
+}
+
+/** A child draws on the budget of its parent, so an agent may name only a task that it runs or ran last. */
+export async function ownersOfParent(
+  { tasks }: { readonly tasks: TaskStore },
+  { parent }: { readonly parent?: string | undefined },
+): Promise<Owners | undefined> {
+  const task = parent === undefined ? undefined : await findOrSurvivor(tasks, parent);
+  if (task === undefined) return undefined;
+  return { agents: task.agent === undefined ? [] : [agentOf(task.agent)], are: 'the agent that runs the parent task' };
+}

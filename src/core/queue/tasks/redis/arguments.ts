@@ -1,0 +1,181 @@
+// Encodes tasks and runs as arguments for the scripts that store them. A large run is split into several calls.
+
+import { indexOfLevel } from '../../../../base/defaults.js';
+import { hashArguments } from '../../../../base/redis/fields.js';
+import type { Argument } from '../../../../base/redis/script.js';
+import { isRefusable } from '../cancellation/rules.js';
+import type { FailureRule } from '../contract.js';
+import { TASK } from '../keys.js';
+import { hasOwnBudget, pathOf } from '../lineage.js';
+import { lineageFields } from '../records.js';
+import { isAssignable } from '../rules/assignable.js';
+import { countByOrderKey } from '../rules/order.js';
+import type { Debounce, NewRun, NewTask, SubmitContext, UniqueClaim } from '../store-types.js';
+import { markJson } from '../untrusted/rules.js';
+import { rootOf } from './replies.js';
+import { indexNames } from './run-indexes.js';
+
+export const CHUNK_TASKS = 500;
+const CHUNK_EDGES = 5000;
+
+/** The position of a call among those that submit a run. */
+export interface RunPart {
+  readonly mode: 'new' | 'more' | 'append';
+  readonly last: boolean;
+  /** The number of tasks in the whole run; for 'append', in this call. */
+  readonly total: number;
+}
+
+const ruleLetter: Record<FailureRule, string> = { fail: 'f', skip: 's', continue: 'c' };
+
+/**
+ * Splits a run into script calls of at most 500 tasks and 5,000 dependencies, so that no call blocks Redis for 50 ms
+ * and no list exceeds Lua's unpack limit (8,000). Additions to an existing run always fit in one call (rules/graph.ts).
+ */
+export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
+  const chunks: Argument[][] = [[]];
+  let count = 0;
+  let edges = 0;
+  const room = (wanted: number): Argument[] => {
+    if (count >= CHUNK_TASKS || (edges > 0 && edges + wanted > CHUNK_EDGES)) {
+      chunks.push([]);
+      count = 0;
+      edges = 0;
+    }
+    count += 1;
+    edges += wanted;
+    return chunks[chunks.length - 1]!;
+  };
+  for (const task of tasks) {
+    const key = task.id.slice(task.id.indexOf('.') + 1);
+    const all = task.dependencies.map((dependency) => `${ruleLetter[dependency.rule]}:${dependency.key}`);
+    const first = all.slice(0, CHUNK_EDGES);
+    const fields = taskFields(task);
+    room(first.length).push(
+      ...['T', key, task.body, task.deadlineAt ?? '', task.requiresApproval ? 1 : '', task.orderKey ?? ''],
+      ...[fields.length, ...fields, first.length, ...first],
+    );
+    for (let from = CHUNK_EDGES; from < all.length; from += CHUNK_EDGES) {
+      const slice = all.slice(from, from + CHUNK_EDGES);
+      room(slice.length).push('D', key, slice.length, ...slice);
+    }
+  }
+  return chunks;
+}
+
+/** The fields of a task's hash: field, value, field, value, ... accept.lua needs the capability first. */
+export function taskFields(task: NewTask): (string | number)[] {
+  const fields = hashArguments(TASK, {
+    capability: task.capability,
+    priority: task.priority,
+    max_attempts: task.maxAttempts,
+    timeout: task.timeoutMs,
+    not_before: task.notBefore,
+    deadline_at: task.deadlineAt,
+    assigned_to: task.assignedTo,
+    least_connections: task.leastConnections,
+    limit: task.limit,
+    locks: task.locks?.join('\n'),
+    tenant: task.tenant,
+    approval: task.requiresApproval ? 0 : undefined,
+    risk: task.risk,
+    defaults: task.defaults && indexOfLevel(task.defaults),
+    order_key: task.orderKey,
+    queued_for: task.hasMessage === true ? 1 : undefined,
+    body_tail: task.unique?.debounce?.tail,
+    // Earlier versions do not compare a message with a task that has this field.
+    merged: task.hasPriorityOfKey === true ? 0 : undefined,
+  });
+  const { lineage } = task;
+  if (lineage === undefined) return fields;
+  const labels = lineage.labels && JSON.stringify(lineage.labels);
+  const untrusted = lineage.untrusted && markJson(lineage.untrusted);
+  return fields.concat(hashArguments(TASK, { ...lineageFields(lineage), labels, untrusted }));
+}
+
+/** The hash fields shared by all tasks of one call. `own` is their run. */
+export function contextFields({ owner, traceparent, root, hops }: SubmitContext, own: string): (string | number)[] {
+  return hashArguments(TASK, {
+    owner,
+    traceparent,
+    root: root === own || root === '' ? undefined : root,
+    hops: hops === 0 ? undefined : hops,
+  });
+}
+
+/** The first arguments of each call that submits a run. */
+export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Argument[] {
+  const shared = contextFields(context, run.run);
+  // A run with order keys is stored in one call (rules/order.ts).
+  const ordered = part.last ? [...countByOrderKey(run.tasks)] : [];
+  return [
+    run.run,
+    part.mode,
+    part.last ? 1 : 0,
+    part.total,
+    run.digest,
+    context.owner,
+    JSON.stringify(run.labels),
+    run.assigns === true ? 1 : 0,
+    part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels, run.tasks),
+    part.mode === 'new' ? countSameTenant(run.tasks) : 0,
+    part.mode === 'new' && hasOwnBudget(run.tasks[0]) ? 1 : 0,
+    lineageArgument(run.tasks?.[0], context, run.digest),
+    ordered.length === 0 ? '' : JSON.stringify(ordered),
+    // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
+    context.watermark === undefined ? '' : part.mode === 'more' ? 100 : context.watermark,
+    shared.length,
+    ...shared,
+  ];
+}
+
+/** The number of leading tasks with the same tenant. 0 if the first has none. */
+function countSameTenant(tasks: readonly NewTask[]): number {
+  const other = tasks.findIndex(({ tenant }) => tenant === undefined || tenant !== tasks[0]!.tenant);
+  return other < 0 ? tasks.length : other;
+}
+
+/**
+ * The arguments for a standalone task, as accept.lua reads them. With `assigns`, it may be assigned to an agent with a
+ * free slot.
+ */
+export function acceptedTask(task: NewTask, context: SubmitContext, digest: string, assigns = false): Argument[] {
+  const { unique } = task;
+  const record = taskFields(task);
+  record.push(...contextFields(context, rootOf(task.id)));
+  if (digest !== '') record.push(TASK.digest.stored, digest);
+  // A key held for a fixed window is not released when the task ends, so the task does not store it.
+  if (unique !== undefined && typeof unique.until === 'string')
+    record.push(TASK.unique.stored, `${unique.until[0]}:${unique.digest}`);
+  const options = [
+    task.notBefore ?? '',
+    task.deadlineAt ?? '',
+    task.limit ?? '',
+    task.tenant ?? '',
+    task.requiresApproval ? 1 : '',
+    digest,
+    unique?.digest ?? '',
+    unique === undefined ? '' : span(unique),
+    task.locks?.join('\n') ?? '',
+    task.timeoutMs ?? '',
+    indexNames(rootOf(task.id), context.root, task.lineage?.labels, [task]),
+    task.orderKey ?? '',
+    unique?.debounce === undefined ? '' : debounceText(unique.debounce),
+    context.mergeDigest ?? '',
+  ];
+  const sent = options.every((option) => option === '') ? [] : options;
+  const direct = assigns && isAssignable(task) ? task.capability : '';
+  return [task.id, task.body, task.priority, direct, sent.length, record.length].concat(sent, record);
+}
+
+const debounceText = ({ ms, maxWaitMs = 0, tail }: Debounce): string => `${ms} ${maxWaitMs} ${tail}`;
+
+export function span({ until }: UniqueClaim): string | number {
+  return typeof until === 'number' ? until : until[0]!;
+}
+
+/** '<root> <nearest detached ancestor> <ancestors from the top down>', or '' if the task cannot be refused. */
+export function lineageArgument(task: NewTask | undefined, context: SubmitContext, digest: string): string {
+  if (task === undefined || !isRefusable(task, context, digest)) return '';
+  return `${context.root} ${task.lineage!.detached_ancestor ?? ''} ${pathOf(task.lineage!).join(' ')}`;
+}

@@ -1,0 +1,77 @@
+// The cancellation methods of the Redis TaskStore. cancel-marks.lua describes the stored form of a mark.
+import type { Argument, Reply } from '../../../../base/redis/script.js';
+import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import type {
+  CancellationStore,
+  CancelMark,
+  CoveredTask,
+  MarkAnswer,
+  MarkRequest,
+  Sweep,
+} from '../cancellation/store.js';
+import type { StoredState } from '../rules/states.js';
+import type { TaskConnection } from './connection.js';
+import { CANCEL_GATE, taskScript } from './scripts.js';
+
+const scripts = {
+  mark: taskScript('mark-cancelled', ...CANCEL_GATE),
+  covered: taskScript('covered', ...CANCEL_GATE),
+  sweeps: taskScript('sweeps', ...CANCEL_GATE),
+};
+
+/** The number of tasks or marks per script call. */
+const BATCH = 250;
+
+const markText = ({ at, size, top, by }: CancelMark): string => `${at} ${size} ${top} ${by}`;
+
+function markOf(text: string): CancelMark {
+  const [at, size, top, ...by] = text.split(' ');
+  return { top: top!, at: Number(at), size: Number(size), by: by.join(' ') };
+}
+
+export function taskCancellation({ redis, keys, execute }: TaskConnection): CancellationStore {
+  function sweeps(...args: Argument[]): Promise<Reply> {
+    return execute(scripts.sweeps, args);
+  }
+
+  return {
+    async markCancelled({ id, isRun, by }: MarkRequest): Promise<MarkAnswer> {
+      const reply = await execute(scripts.mark, [id, isRun ? 1 : 0, by]);
+      const [outcome, root, mark] = reply as [MarkAnswer['outcome'], string, string];
+      return outcome === 'marked' ? { outcome, root, mark: markOf(mark) } : { outcome };
+    },
+
+    async copyMarks(root: string, marks: readonly CancelMark[]): Promise<void> {
+      for (let from = 0; from < marks.length; from += BATCH)
+        await sweeps('copy', root, ...marks.slice(from, from + BATCH).map(markText));
+    },
+
+    async marks(root: string): Promise<readonly CancelMark[]> {
+      const stored = await withStoreErrors(() => redis.hgetall(keys.cancelled(root)), 'marks');
+      return Object.values(stored).map(markOf);
+    },
+
+    async covered(root: string, ids: readonly string[]): Promise<readonly CoveredTask[]> {
+      const found: CoveredTask[] = [];
+      for (let from = 0; from < ids.length; from += BATCH) {
+        const reply = await execute(scripts.covered, [root, ...ids.slice(from, from + BATCH)]);
+        for (const [id, mark, state, own, hops] of reply as [string, string, StoredState, string, number][])
+          found.push({ id, mark: markOf(mark), state, root: own, hops });
+      }
+      return found;
+    },
+
+    async postponeSweep(root: string): Promise<void> {
+      await sweeps('postpone', root);
+    },
+
+    async dueSweeps(limit: number): Promise<readonly Sweep[]> {
+      const [until, roots] = (await sweeps('due', limit)) as [number, string[]];
+      return roots.map((root) => ({ root, until }));
+    },
+
+    async finishSweep({ root, until }: Sweep, keepsMarks: boolean): Promise<void> {
+      await sweeps('finish', root, until, keepsMarks ? 1 : 0);
+    },
+  };
+}

@@ -1,0 +1,75 @@
+#!lua flags=allow-oom
+-- Polled by managers. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
+-- by an earlier call, and admits tasks whose gate has opened, whose limit has capacity, or that have acquired their
+-- locks.
+--
+-- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
+-- Reply: {tasks that are now ready}, {dependents that ended}, 1 if work remains | 0, ms until the next timer | -1
+local LIMIT_BATCH_SIZE, EARLY_MS = 50, 50
+local max = tonumber(ARGV[4])
+if ARGV[5] == '1' then assign_directly = assign_task end
+-- A manager calls this script only while one of these indexes exists: see core/queue/pending-work/indexes.ts.
+local REFILLS, SUSPENDED = PREFIX .. ':refills', PREFIX .. ':suspended'
+local STOPPING, GATES = PREFIX .. ':waiters:#stopping', PREFIX .. ':waiters:#gates'
+local timers, releasing, UNLOCKED = PREFIX .. ':timers', PREFIX .. ':releasing', PREFIX .. ':unlocked'
+
+-- -> 0 if an entry is due | -1 if there is none
+local function ms_until_first(indexes)
+  local first
+  for _, index in ipairs(indexes) do
+    local at = tonumber(redis.call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
+    if at and at < (first or math.huge) then first = at end
+  end
+  return first and math.max(0, math.ceil(first - now)) or -1
+end
+
+-- Most calls find only tasks that wait for a later time.
+if redis.call('EXISTS', releasing, STOPPING, GATES, UNLOCKED) == 0 then
+  local wait = ms_until_first({ timers, SUSPENDED, REFILLS })
+  if wait ~= 0 then return { {}, {}, 0, wait } end
+end
+
+local ready, ended = {}, {}
+local due = redis.call('ZRANGEBYSCORE', timers, '-inf', now, 'LIMIT', 0, max)
+-- If Redis lost recent writes, tasks may have been claimed without a trace.
+local lost_until = tonumber(redis.call('HGET', PREFIX .. ':epoch', EPOCH.noticed_at) or '') or -1
+for _, id in ipairs(due) do
+  redis.call('ZREM', timers, id)
+  local key = key_of('task', id)
+  local task = HMGET(key, TASK.state, TASK.due_at, TASK.priority, TASK.confirmed_due_at)
+  if task.state == 'retrying' and task.due_at then
+    -- This retry should have returned from the broker by now. If the broker confirmed its message, the message is lost
+    -- or still queued, and a manager checks the queue before republishing (0.5 means confirmed: rules/outbox.ts).
+    -- Otherwise it was never published or its claim was lost, and it is sent immediately.
+    local is_sent = task.confirmed_due_at == task.due_at and tonumber(task.due_at) > lost_until + EARLY_MS
+    redis.call('HSET', key, TASK.state, 'ready', TASK.ready_at, now)
+    redis.call('ZADD', ready_key(task.priority), is_sent and now + 0.5 or now, id)
+  elseif task.state == 'scheduled' or task.state == 'retrying' then
+    make_ready(id, ready)
+  end
+end
+local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
+local budget = max - #due
+if #parents > 0 then budget = select(2, release_dependents(parents, budget, ready, ended)) end
+local has_stopping = redis.call('EXISTS', STOPPING) == 1
+if has_stopping then module(load_grace).finish_due(max) end
+local has_gate_checks = redis.call('EXISTS', GATES) == 1
+if has_gate_checks then budget = gates().release_due(budget, ready) end
+for _, limit in ipairs(redis.call('ZRANGEBYSCORE', REFILLS, '-inf', now, 'LIMIT', 0, LIMIT_BATCH_SIZE)) do
+  if budget <= 0 then break end
+  budget = limits().check(limit, budget, ready)
+end
+if redis.call('EXISTS', UNLOCKED) == 1 then budget = task_locks().admit(budget, ready) end
+resume_waiters(ready)
+for _, id in ipairs(redis.call('ZRANGEBYSCORE', SUSPENDED, '-inf', now, 'LIMIT', 0, math.max(0, budget))) do
+  if budget <= 0 then break end
+  budget = budget - 1 - suspended().check_suspended(id, ready)
+end
+admit_later()
+local more = #due >= max or redis.call('ZCOUNT', releasing, '-inf', now) > 0
+  or redis.call('ZCOUNT', SUSPENDED, '-inf', now) > 0
+  or redis.call('ZCOUNT', REFILLS, '-inf', now) > 0 or redis.call('EXISTS', UNLOCKED) == 1
+  or has_gate_checks and redis.call('ZCOUNT', GATES, '-inf', now) > 0
+  or has_stopping and redis.call('ZCOUNT', STOPPING, '-inf', now) > 0
+flush_notices()
+return { ready, ended, more and 1 or 0, ms_until_first({ timers, SUSPENDED, REFILLS, has_gate_checks and GATES or nil }) }

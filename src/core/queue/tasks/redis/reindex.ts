@@ -1,0 +1,67 @@
+// Completes the indexes of the task store. Entries are missing if an earlier version stored the task, or a Redis user
+// without access to the index. They are left over if an earlier version deleted the task.
+import { splitTaskId } from '../../../../base/names.js';
+import { writeAll } from '../../../../base/redis/commands.js';
+import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import { EPOCH, TASK } from '../keys.js';
+import type { TaskStore } from '../store.js';
+import type { TaskConnection } from './connection.js';
+import { taskPages } from './pages.js';
+import { replies } from './reading.js';
+import { indexNames } from './run-indexes.js';
+import { taskScript } from './scripts.js';
+
+const scripts = {
+  find: taskScript('find-unindexed', 'run-indexes'),
+  reindex: taskScript('reindex', 'run-indexes'),
+};
+const BATCH = 250;
+
+/** Resolves to the number of entries added. */
+export async function completeIndexes(
+  connection: TaskConnection,
+  ...[signal, onBudgets]: Parameters<TaskStore['completeIndexes']>
+): Promise<number> {
+  const { redis, keys, execute } = connection;
+  let added = 0;
+  for await (const places of taskPages(redis, keys, {})) {
+    if (signal.aborted) return added;
+    const ids = places.map(({ id }) => id);
+    const [approvals, unindexed, roots] = (await execute(scripts.find, ids)) as [number, string[], string[]];
+    await onBudgets?.([...new Set(roots)]);
+    added += approvals + (await reindex(connection, unindexed));
+  }
+  await setTenantsIndexed(connection, true);
+  let cursor = '0';
+  do {
+    const [next, entries] = await withStoreErrors(() => redis.hscan(keys.indexed, cursor, 'COUNT', BATCH));
+    cursor = next;
+    const runs = entries.map((entry, i) => (i % 2 === 0 ? entry : ''));
+    if (runs.length > 0) await execute(scripts.reindex, runs);
+  } while (cursor !== '0' && !signal.aborted);
+  return added;
+}
+
+export async function setTenantsIndexed({ redis, keys }: TaskConnection, isIndexed: boolean): Promise<void> {
+  const field = EPOCH.has_tenant_indexes.stored;
+  await writeAll(redis, keys.prefix, [isIndexed ? ['HSET', keys.epoch, field, '1'] : ['HDEL', keys.epoch, field]]);
+}
+
+/** Adds tasks to the indexes of their root, labels and tenant. Resolves to the number of tasks that were missing. */
+export async function reindex({ redis, keys, execute }: TaskConnection, ids: readonly string[]): Promise<number> {
+  let added = 0;
+  for (let from = 0; from < ids.length; from += BATCH) {
+    const some = ids.slice(from, from + BATCH);
+    const pipeline = redis.pipeline();
+    for (const id of some) pipeline.hmget(keys.task(id), TASK.root.stored, TASK.labels.stored, TASK.tenant.stored);
+    const stored = (await withStoreErrors(() => replies(pipeline))) as [string | null, string | null, string | null][];
+    const args = stored.flatMap(([root, labels, tenant], i) => [
+      some[i]!,
+      indexNames(splitTaskId(some[i]!).run, root ?? '', labels === null ? undefined : JSON.parse(labels), [
+        { tenant: tenant ?? undefined },
+      ]),
+    ]);
+    added += (await execute(scripts.reindex, args)) as number;
+  }
+  return added;
+}

@@ -1,0 +1,121 @@
+// Reads the tasks above dead tasks, which may have expired and left only a history or a dead letter.
+import { joinTaskId, splitTaskId } from '../../../../base/names.js';
+import { type HistorySummary, summarizeHistory } from '../../../runtime/workflows/history-summary.js';
+import type { CoreStores } from '../../../stores.js';
+import type { DeadLetter } from '../../dead-letters/contract.js';
+import { deadLetterIdOf } from '../attempts/dead-letter.js';
+import type { Task } from '../contract.js';
+import { hasUndoKey } from '../rules/of-workflow.js';
+import { adoptersAmong } from './client-waits.js';
+
+export type { Awaited } from '../../../runtime/workflows/history-summary.js';
+export type AncestryStores = Pick<CoreStores, 'tasks' | 'workflows' | 'letters' | 'turns'>;
+
+export interface Member {
+  readonly id: string;
+  /** 'deleted': nothing is left from which the task could run again. */
+  readonly status: Task['status'] | 'deleted';
+  readonly task: Task | undefined;
+  /** Read only if the task has expired. */
+  readonly letter: DeadLetter | undefined;
+  readonly history: HistorySummary | undefined;
+}
+
+/** What depends on a failed task within its run. */
+export interface Dependents {
+  /** The tasks that end with it, the nearest first. */
+  readonly fallen: readonly string[];
+  /** The tasks that run without it, or without one of `fallen`. */
+  readonly continuing: readonly string[];
+}
+
+/** By task: its direct dependents. */
+type Edges = ReadonlyMap<string, readonly { readonly id: string; readonly continues: boolean }[]>;
+
+const MAX_SUMMARIES = 1000;
+const ENDED_AS: Partial<Record<string, Task['status']>> = {
+  completed: 'completed',
+  cancelled: 'cancelled',
+  failed: 'dead',
+};
+
+/** Results are current: concurrent calls share their reads, and a history is read again whenever it has grown. */
+export class Ancestry {
+  readonly stores: AncestryStores;
+  readonly #reading = new Map<string, Promise<Member>>();
+  readonly #summaries = new Map<string, { readonly version: string; readonly summary: HistorySummary }>();
+  readonly #edges = new Map<string, { readonly total: number; readonly edges: Promise<Edges> }>();
+
+  constructor(stores: AncestryStores) {
+    this.stores = stores;
+  }
+
+  member(id: string): Promise<Member> {
+    const reading = this.#reading.get(id) ?? this.#read(id).finally(() => this.#reading.delete(id));
+    this.#reading.set(id, reading);
+    return reading;
+  }
+
+  /** A dead task is on the list of unpublished dead letters or in their index, until it is replayed or discarded. */
+  async isDiscarded({ id, task }: Member): Promise<boolean> {
+    if (task?.status !== 'dead' || task.deaths === undefined || task.reason?.startsWith('dependency_')) return false;
+    const { tasks, letters } = this.stores;
+    if ((await tasks.unpublishedDeadLetters([id])).length > 0) return false;
+    if ((await letters.find(deadLetterIdOf(id, task.deaths))) !== undefined) return false;
+    const now = await tasks.find(id);
+    return now?.status === 'dead' && now.deaths === task.deaths && now.retired_by === undefined;
+  }
+
+  async dependents(id: string): Promise<Dependents> {
+    const edges = await this.#edgesOf(splitTaskId(id).run);
+    const [ended, continuing] = [new Set([id]), new Set<string>()];
+    for (const each of ended)
+      for (const dependent of edges.get(each) ?? []) (dependent.continues ? continuing : ended).add(dependent.id);
+    return { fallen: [...ended].slice(1), continuing: [...continuing] };
+  }
+
+  /** The tasks that have submitted this one without becoming its parent, and have waited for a part of its run. */
+  async adopters(id: string, targets?: readonly string[]): Promise<string[]> {
+    const runs = new Set([id, splitTaskId(id).run]);
+    const readers = await Promise.all([...runs].map((run) => this.stores.tasks.readers(run)));
+    return adoptersAmong(readers.flat(), targets);
+  }
+
+  async #edgesOf(run: string): Promise<Edges> {
+    const total = (await this.stores.tasks.findRun(run))?.total ?? 0;
+    if (total < 2) return new Map();
+    if (this.#edges.size >= MAX_SUMMARIES) this.#edges.clear();
+    if (this.#edges.get(run)?.total !== total) this.#edges.set(run, { total, edges: this.#readEdges(run, total) });
+    return this.#edges.get(run)!.edges;
+  }
+
+  async #readEdges(run: string, total: number): Promise<Edges> {
+    const edges = new Map<string, { id: string; continues: boolean }[]>();
+    const tasks = await this.stores.tasks.outlines({ run, limit: total });
+    // A workflow that is replayed after its compensation repeats what was undone.
+    for (const { id, after } of tasks.filter(({ id }) => !hasUndoKey(id)))
+      for (const { task, on_failure: rule } of after) {
+        const from = joinTaskId(run, task);
+        if (!edges.has(from)) edges.set(from, []);
+        edges.get(from)!.push({ id, continues: rule === 'continue' });
+      }
+    return edges;
+  }
+
+  async #read(id: string): Promise<Member> {
+    const { tasks, workflows, letters } = this.stores;
+    // In this order, so that the history is complete unless the task is running or has begun another attempt.
+    const task = await tasks.find(id);
+    const stored = await workflows.find(id);
+    const letter = task ? undefined : await letters.find(deadLetterIdOf(id, stored?.ended?.death ?? 1));
+    const statusOfHistory = stored && (ENDED_AS[stored.ended?.as ?? stored.status] ?? 'suspended');
+    const status = task?.status ?? (letter ? 'dead' : statusOfHistory) ?? 'deleted';
+    if (stored === undefined) return { id, status, task, letter, history: undefined };
+    const version = `${stored.startedAt} ${stored.entries}`;
+    const known = this.#summaries.get(id);
+    const summary = known?.version === version ? known.summary : await summarizeHistory(workflows, stored);
+    if (this.#summaries.size >= MAX_SUMMARIES) this.#summaries.clear();
+    this.#summaries.set(id, { version, summary });
+    return { id, status, task, letter, history: summary };
+  }
+}

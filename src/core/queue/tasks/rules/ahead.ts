@@ -1,0 +1,33 @@
+// Counts the ready tasks that will run before a given one, for `muster task why`.
+import type { PriorityClass } from '../../../../base/priority.js';
+
+export interface QueuedTask {
+  readonly id: string;
+  readonly capability: string;
+  readonly priority: PriorityClass;
+  /** The broker has confirmed its message. */
+  readonly dispatched: boolean;
+  readonly readyAt: number;
+}
+
+/**
+ * Returns the count per priority class. Queues preserve the order in which tasks became ready, and tasks not yet
+ * published come last. The outbox order is unusable here, because it changes when a manager rechecks an entry.
+ */
+export function countAhead(ready: readonly QueuedTask[], id: string): [number, number, number, number] {
+  const byClass: [number, number, number, number] = [0, 0, 0, 0];
+  const own = ready.findIndex((task) => task.id === id);
+  // The task was claimed in the meantime.
+  if (own < 0) return byClass;
+  const task = ready[own]!;
+  ready.forEach((other, i) => {
+    if (other.capability !== task.capability || i === own || other.priority > task.priority) return;
+    if (other.priority < task.priority || goesFirst(other, task, i < own)) byClass[other.priority] += 1;
+  });
+  return byClass;
+}
+
+function goesFirst(other: QueuedTask, task: QueuedTask, before: boolean): boolean {
+  if (other.dispatched !== task.dispatched) return other.dispatched;
+  return other.readyAt === task.readyAt ? before : other.readyAt < task.readyAt;
+}

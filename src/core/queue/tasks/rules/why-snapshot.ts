@@ -1,0 +1,151 @@
+// The input and output of `muster task why`. core/queue/tasks/views/why.ts collects the snapshot, and why.ts explains it.
+// All data is as of `nowMs`, on the store's clock.
+
+import { clip } from '../../../../base/clip.js';
+import { redactText } from '../../../../base/telemetry/redact.js';
+import type { BreakerState } from '../../breakers/store.js';
+import type { StoredBudget } from '../../budgets/store.js';
+import type { Superseded } from '../../dead-letters/contract.js';
+import type { LimitPlace, LimitState } from '../../limits/store.js';
+import type { LockState } from '../../locks/store.js';
+import type { AgentRecord } from '../../registry/contract.js';
+import type { Pause } from '../../registry/store.js';
+import type { CancelMark } from '../cancellation/store.js';
+import type { Task } from '../contract.js';
+import type { WhyAction, WhyReason } from '../views/contract.js';
+import { errorLine } from './error-line.js';
+import { formatDuration } from './waterfall.js';
+import type { OpenApproval } from './why-approval.js';
+
+/** `facts`: the numbers and names in the sentence, for programs. */
+export interface Why {
+  readonly id: string;
+  /** Such as 'research / summarize 3'. */
+  readonly path?: string;
+  readonly reason: WhyReason;
+  readonly sentence: string;
+  /** The sentence without commands, for interfaces that show buttons instead. */
+  readonly plain: string;
+  /** The suggested command. */
+  readonly hint?: string;
+  readonly action?: WhyAction;
+  readonly facts: Readonly<Record<string, unknown>>;
+}
+
+/** The result of an explain function. */
+export type Explained = Pick<Why, 'reason' | 'sentence' | 'facts'>;
+
+/** A dependency, or the task that started a chain of failures. */
+export interface Relative {
+  readonly id: string;
+  readonly step?: string;
+  readonly status: Task['status'];
+  readonly reason?: string;
+  readonly error?: string;
+}
+
+export interface WhySnapshot {
+  readonly id: string;
+  readonly nowMs: number;
+  readonly task?: Task;
+  readonly path?: string | undefined;
+  /** A run whose submission was started but not finished. */
+  readonly open?: boolean;
+  /** All registered agents, including those without the capability. */
+  readonly agents: readonly AgentRecord[];
+  readonly paused: boolean;
+  /** The known details of the pause. */
+  readonly pause?: Pause;
+  /** The capability's circuit breaker, or that of `tenant`, unless it is closed. Times are on the store's clock. */
+  readonly breaker?: BreakerState & { readonly tenant?: string };
+  /** Ready tasks of the same capability that are ahead, for P0 to P3. `atLeast`: not all tasks were read. */
+  readonly ahead: { readonly byClass: readonly [number, number, number, number]; readonly atLeast: boolean };
+  /** Number of running managers. */
+  readonly managers: number;
+  readonly broker: 'ready' | 'blocked' | 'unreachable';
+  /** The task's dependencies, completed ones last. */
+  readonly dependencies: readonly Relative[];
+  /** The root cause, if the task ended because of a dependency, or its error quotes that of another task. */
+  readonly origin?: Relative;
+  /** For a task that waits for its turn: the head of its order key, and the number of tasks ahead. */
+  readonly order?: { readonly head: Relative; readonly ahead: number } | undefined;
+  /** For a limited task: its limit, and its position in the wait queue. */
+  readonly limited?: { readonly seen: LimitState; readonly place: LimitPlace };
+  /** For a task with a risk that awaits approval: the threshold of its capability's autonomy rule, if there is one. */
+  readonly threshold?: number;
+  /** The mark of the cancelled tree that the task is in. */
+  readonly mark?: CancelMark | undefined;
+  /** Set for a dead task whose work is no longer wanted. */
+  readonly superseded?: Superseded | undefined;
+  /** Set for a dead task that would wait for a superseded task again. */
+  readonly awaitsSuperseded?: boolean;
+  /** The handler's question for the approver. */
+  readonly question?: string | undefined;
+  /** An approval that the task's state does not show: its own, or else that of a descendant. */
+  readonly openApproval?: OpenApproval | undefined;
+  /** The task whose approval raises the budget. If this task waits for the budget, `question` is the asker's. */
+  readonly budgetAsker?: string | undefined;
+  /** Set if the task waits for the budget of its tenant. */
+  readonly tenantBudget?: StoredBudget | undefined;
+  /** The awaited locks that are currently held. */
+  readonly locks?: readonly LockState[];
+  /** The agent lease duration and the heartbeat interval of bus-only agents, in ms. */
+  readonly leaseMs: number;
+  readonly heartbeatMs: number;
+  /** If true, the sentence omits commands. */
+  readonly plain?: boolean;
+}
+
+export const START_MANAGER = ": start one with 'muster manager'";
+
+/** Includes a sentence fragment that names a command, unless `plain` is set. */
+export const commandText = ({ plain }: Pick<WhySnapshot, 'plain'>, text: string): string =>
+  plain === true ? '' : text;
+
+/** A snapshot of a stored task. */
+export type StoredTaskSnapshot = WhySnapshot & { readonly task: Task };
+
+export function msSince(time: string | undefined, nowMs: number): number {
+  return time === undefined ? 0 : Math.max(0, nowMs - Date.parse(time));
+}
+
+export function durationSince(time: string | undefined, nowMs: number): string {
+  return formatDuration(msSince(time, nowMs));
+}
+
+/** '1 agent', '3 agents', '12,000 tasks'. */
+export function count(n: number, noun: string): string {
+  return `${n.toLocaleString('en-US')} ${noun}${n === 1 ? '' : 's'}`;
+}
+
+/** 'a', 'a and b', 'a, b and c', 'a, b, c and 9 more'. */
+export function list(items: readonly string[], max = 3): string {
+  const shown = items.length > max + 1 ? [...items.slice(0, max), `${items.length - max} more`] : items;
+  if (shown.length < 2) return shown.join('');
+  return `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`;
+}
+
+/** Abbreviates the quoted ids of steps' tasks, which leave little room for the cause of an error. Commands stay whole. */
+const abbreviateDigests = (text: string): string => text.replace(/'(key-[0-9a-f]{6})[0-9a-f]{34}'/g, "'$1…'");
+
+/** Reduces a string, such as a long error message, to one line of at most 160 characters. */
+export function shorten(text: string): string {
+  const whole = text.replace(/\s+/g, ' ').trim();
+  const line = whole.length > 160 ? abbreviateDigests(whole) : whole;
+  return line.length > 160 ? `${line.slice(0, 159)}…` : line;
+}
+
+/** Holds the longest stored error, together with the longest that can quote it. */
+const MAX_DETAIL = 4000;
+
+/** A question or an error on one line, without secrets. */
+export const inFull = (text: string): string => clip(redactText(text).replace(/\s+/g, ' ').trim(), MAX_DETAIL);
+
+/** Interfaces that use the plain sentence show the whole error separately. */
+export const errorText = ({ plain }: Pick<WhySnapshot, 'plain'>, message: string): string =>
+  plain === true ? errorLine(inFull(message)) : inFull(message);
+
+/** Adds a full stop if there is none. */
+export function endSentence(text: string): string {
+  return /[.!?…]$/.test(text) ? text : `${text}.`;
+}

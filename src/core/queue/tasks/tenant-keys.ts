@@ -1,0 +1,74 @@
+// Applies tenant-names.ts to the idempotency, unique and order keys of a submission.
+import { BASE_LEVEL, defaultsAt } from '../../../base/defaults.js';
+import { withKeys } from './confine.js';
+import type { SingleTaskSpec } from './contract.js';
+import { pathOf } from './lineage.js';
+import type { Origin } from './origin.js';
+import { runIdOfKey } from './prepare.js';
+import type { TaskStore } from './store.js';
+import { type Namer, type Owned, storedName } from './tenant-names.js';
+import { digestOfKey } from './unique.js';
+
+const namerOf = ({ tenant }: Owned, { defaults = BASE_LEVEL }: Origin): Namer => ({
+  tenant,
+  defaults: defaultsAt(defaults),
+});
+
+/** The task with this id, the task into which it was merged, or the first task of the run. */
+export async function findOwner(tasks: TaskStore, id: string): Promise<Owned | undefined> {
+  const [[task], survivor, members] = await Promise.all([
+    tasks.findTreeTasks([id]),
+    tasks.survivorOf(id),
+    id.includes('.') ? [] : tasks.runTasks(id),
+  ]);
+  const other = survivor ?? members[0];
+  return task ?? (other === undefined ? undefined : (await tasks.findTreeTasks([other]))[0]);
+}
+
+/** The keys of steps begin with the id of their task, and those of a tenant's credentials are theirs alone. */
+export const mayCollide = (key: string | undefined, { tenant }: Owned, origin: Origin): key is string =>
+  key !== undefined &&
+  tenant !== undefined &&
+  origin.scope?.tenants?.length !== 1 &&
+  !pathOf(origin).includes(key.split('/', 1)[0]!);
+
+export const storedIdempotencyKey = (tasks: TaskStore, key: string, owner: Owned, origin: Origin): Promise<string> =>
+  storedName('idempotency key', key, namerOf(owner, origin), (stored) =>
+    findOwner(tasks, runIdOfKey(stored, origin.caller)),
+  );
+
+type Keyed = Pick<SingleTaskSpec, 'capability' | 'tenant' | 'unique' | 'order_key'>;
+
+export const hasTenantKeys = ({ tenant, unique, order_key }: Keyed): boolean =>
+  tenant !== undefined && (unique ?? order_key) !== undefined;
+
+/** The tasks of the new run `id`, with their keys as they are stored. */
+export function withStoredKeys<Spec extends Keyed>(
+  tasks: TaskStore,
+  id: string,
+  specs: readonly Spec[],
+  origin: Origin,
+): Promise<Spec[]> {
+  // One read per key, so that the tasks of a run agree. A queue has no owner: tenants may share it, like a lock.
+  const queues = new Map<string, Promise<boolean>>();
+  const findQueue = async (key: string): Promise<Owned | undefined> => {
+    if (!queues.has(key)) queues.set(key, tasks.hasOrderKey(id, key));
+    return (await queues.get(key)) ? {} : undefined;
+  };
+  const withStored = async (spec: Spec): Promise<Spec> => {
+    const { capability, unique, order_key } = spec;
+    const namer = namerOf(spec, origin);
+    const findHolder = async (key: string): Promise<Owned | undefined> => {
+      const holder = await tasks.uniqueHolder(id, digestOfKey(capability, key));
+      // A key that is held for a fixed window can outlast its task.
+      return holder === undefined ? undefined : ((await tasks.findTreeTasks([holder]))[0] ?? {});
+    };
+    const [uniqueKey, orderKey] = await Promise.all([
+      // The digest of a debounced key includes the tenant.
+      unique && unique.debounce_ms === undefined ? storedName('unique key', unique.key, namer, findHolder) : undefined,
+      order_key && storedName('order key', order_key, namer, findQueue),
+    ]);
+    return withKeys(spec.tenant!, spec, uniqueKey, orderKey);
+  };
+  return Promise.all(specs.map((spec) => (hasTenantKeys(spec) ? withStored(spec) : spec)));
+}

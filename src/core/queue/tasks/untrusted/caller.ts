@@ -1,0 +1,247 @@
+// What the mark means for the calls of a client. There is one rule for all data that passes between tasks: a record
+// stores the mark of its writer in the field `untrusted`, and a reader is marked before it gets the record.
+
+import { BASE_LEVEL, type Defaults, type DefaultsLevel, defaultsAt } from '../../../../base/defaults.js';
+import { NotSupported } from '../../../../base/errors/errors.js';
+import type { Carried, Origin } from '../origin.js';
+import type { TaskStore } from '../store.js';
+import { isForeign, type Owned, storedName } from '../tenant-names.js';
+import { markOfResult, type Untrusted } from './contract.js';
+import { currentWork, runAs, type Work } from './work.js';
+
+/** A record that may have been written by untrusted work. */
+export interface Marked {
+  readonly untrusted?: Untrusted | undefined;
+}
+
+/** The field to spread into a record. */
+export const marked = (untrusted: Untrusted | undefined): Marked => (untrusted === undefined ? {} : { untrusted });
+
+/** Call it after reading output of these tasks and before returning it, since a running task may acquire a mark. */
+export type OnRead = (tasks: readonly string[]) => Promise<void>;
+
+interface Stated extends Owned {
+  readonly parent: string | undefined;
+  /** The tasks have a budget, or join a run and share its budget. */
+  readonly hasBudget: boolean;
+}
+
+/** Bounds the memory of a loop that a handler has left running. */
+const MAX_STARTED = 100_000;
+
+/** The first mark among these tasks, as their reader gets it. */
+export async function markOfTasks(store: TaskStore, ids: Iterable<string>): Promise<Untrusted | undefined> {
+  const tasks = await Promise.all([...new Set(ids)].map((id) => store.find(id)));
+  return tasks.map((task) => task && markOfResult(task)).find(Boolean);
+}
+
+/** The caller of a client: the origin that the client was made for, and the work that is running. */
+export class CallerMark {
+  readonly #store: TaskStore;
+  readonly #origin: Partial<Origin> | undefined;
+  readonly #level: DefaultsLevel;
+
+  /** `level` applies outside handlers. */
+  constructor(store: TaskStore, origin?: Partial<Origin>, level: DefaultsLevel = BASE_LEVEL) {
+    this.#level = level;
+    this.#store = store;
+    this.#origin = origin;
+  }
+
+  /** The mark of what the caller writes now. Do not keep it: one client serves many handlers. */
+  get mark(): Untrusted | undefined {
+    return this.#origin?.untrusted ?? currentWork()?.untrusted;
+  }
+
+  /** The client is that of a handler or tenant, whichever work is running. */
+  get #isBound(): boolean {
+    return (this.#origin?.tenant ?? this.#origin?.parent ?? this.#origin?.isResponder) !== undefined;
+  }
+
+  /** Call before starting work that would not draw on the budget of the handler's tree. Throws from level 0.3. */
+  requireTreeBudget(): void {
+    const work = currentWork();
+    if (this.#origin !== undefined || work?.context === undefined || !work.isBudgeted || work.hasReturned) return;
+    if (!this.defaults.refusesBudgetEscapes) return;
+    throw NotSupported(
+      "This call would escape the budget of the running task, because it does not use the task's client",
+      "Use context.client, or submit a task with its own 'budget'",
+    );
+  }
+
+  /**
+   * The tenant of the work that calls. The client of a task has that task's, wherever it is used.
+   *
+   * Code that outlives its handler may continue that tenant's work, or may serve all tenants, as a lazily started poller
+   * does. It never gets the tenant, and from level 0.3 this throws NOT_SUPPORTED, so that it does not escape it either.
+   */
+  get tenant(): string | undefined {
+    if (this.#isBound) return this.#origin!.tenant;
+    const work = currentWork();
+    if (work?.tenant === undefined || !work.hasReturned) return work?.tenant;
+    if (!this.defaults.refusesLateCalls) return undefined;
+    throw NotSupported(
+      "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has left running",
+      "For that tenant's work, await the call or use context.client. Start code that serves all tenants outside handlers",
+    );
+  }
+
+  /** The task for which the request was sent whose handler calls. */
+  get payer(): string | undefined {
+    if (this.#isBound) return this.#origin!.payer;
+    const work = currentWork();
+    return this.#origin?.payer ?? (work?.hasReturned ? undefined : work?.payer);
+  }
+
+  /** The defaults of the task or request whose handler calls. Elsewhere, those of the connection. */
+  get defaults(): Defaults {
+    return defaultsAt(this.#callerLevel);
+  }
+
+  get #callerLevel(): DefaultsLevel {
+    return this.#origin?.defaults ?? currentWork()?.defaults ?? this.#level;
+  }
+
+  get carried(): Carried & { readonly defaults: DefaultsLevel } {
+    return { untrusted: this.mark, tenant: this.tenant, defaults: this.#callerLevel };
+  }
+
+  /** For new tasks. What their submission states wins over the running work. */
+  carriedTo({ parent, tenant, hasBudget }: Stated): Carried {
+    const isNamed = (parent ?? tenant) !== undefined;
+    const inherited = isNamed ? this.#origin?.tenant : this.tenant;
+    if (parent === undefined && !hasBudget) this.requireTreeBudget();
+    return { untrusted: this.mark, tenant: inherited, defaults: this.#callerLevel, payer: this.payer };
+  }
+
+  /** The records of a list that are not another tenant's. */
+  visible<R extends Owned>(records: readonly R[]): R[] {
+    return records.filter((record) => !isForeign(record, this));
+  }
+
+  /** The stored form of the idempotency key of a thread or vote. The keys of steps begin with the id of their task. */
+  async storedKey(key: string, find: (stored: string) => Promise<Owned | undefined>): Promise<string> {
+    return this.owns(key.split('/', 1)[0]!) ? key : storedName('idempotency key', key, this, find);
+  }
+
+  /** false: reading cannot mark the caller, so there is no need to look up a mark. */
+  get isReader(): boolean {
+    return this.#origin?.onUntrusted !== undefined || currentWork() !== undefined;
+  }
+
+  /** Marks the caller if `mark` is set. Rejects if a guard keeps the data from the caller. */
+  async read(mark: Untrusted | undefined): Promise<void> {
+    if (mark === undefined) return;
+    await Promise.all([this.#origin?.onUntrusted?.(mark), currentWork()?.onUntrusted(mark)]);
+  }
+
+  /** Resolves to the record or records, once the caller has their mark. */
+  async pass<T extends Marked | readonly Marked[] | undefined>(found: T): Promise<T> {
+    const records: readonly (Marked | undefined)[] = Array.isArray(found) ? found : [found];
+    await this.read(records.find((record) => record?.untrusted !== undefined)?.untrusted);
+    return found;
+  }
+
+  readonly readTasks: OnRead = async (ids) => {
+    if (!this.isReader) return;
+    // A concurrent read may have marked the caller, and still be waiting for its guard.
+    await this.read(this.mark ?? (await markOfTasks(this.#store, ids)));
+  };
+
+  /**
+   * Wraps a listener, so that each delivery is work of its own with the mark and tenant of its record. While the work
+   * that registers the listener is running, a delivery is also part of that work, which gets no records of other
+   * tenants. With `isShared` no other listener would get them, so they are delivered apart from that work.
+   */
+  listener<R extends Marked & Owned>(
+    handler: (record: R) => void | Promise<void>,
+    { isShared = false, tenantOf = (record: R) => record.tenant } = {},
+  ): (record: R) => void | Promise<void> {
+    const bound = { tenant: this.#origin?.tenant };
+    const level = this.#origin?.defaults ?? this.#level;
+    const work = currentWork();
+    const registrar = this.#isBound && work?.tenant !== bound.tenant ? undefined : work;
+    return (record) => {
+      const owner = registrar?.isOver === false ? registrar : undefined;
+      const isOfOther = isForeign(record, owner ?? bound);
+      if (isOfOther && !isShared) return;
+      return new Delivery(isOfOther ? undefined : owner, tenantOf(record), level).run(() =>
+        record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
+      );
+    };
+  }
+
+  /** Records tasks that the caller has submitted. Those with a parent are known by their lineage. */
+  recordStarted(ids: readonly string[]): void {
+    const work = currentWork();
+    if (work === undefined || this.#origin?.parent !== undefined) return;
+    work.started ??= new Set();
+    for (const id of ids) if (work.started.size < MAX_STARTED) work.started.add(id);
+  }
+
+  /** Whether the caller runs this task, or has submitted it without a parent. */
+  owns(id: string): boolean {
+    const work = currentWork();
+    if (id === this.#origin?.parent || id === this.#origin?.forTask) return true;
+    return work !== undefined && (work.tasks.includes(id) || work.started?.has(id) === true);
+  }
+}
+
+/** One call of a listener. Its mark is not stored anywhere, and ends with it. */
+class Delivery implements Work {
+  readonly isOver = true;
+  readonly tenant: string | undefined;
+  readonly defaults: DefaultsLevel;
+  readonly #owner: Work | undefined;
+  #own: Untrusted | undefined;
+  #hasEnded = false;
+
+  constructor(owner: Work | undefined, tenant: string | undefined, level: DefaultsLevel) {
+    this.#owner = owner;
+    this.tenant = tenant ?? owner?.tenant;
+    this.defaults = owner?.defaults ?? level;
+  }
+
+  run(listener: () => void | Promise<void>): void | Promise<void> {
+    const end = (): void => {
+      this.#hasEnded = true;
+    };
+    let result: void | Promise<void> | undefined;
+    try {
+      result = runAs(this, listener);
+      return result;
+    } finally {
+      void Promise.resolve(result).then(end, end);
+    }
+  }
+
+  get hasReturned(): boolean {
+    return this.#hasEnded && (this.#owner?.tenant === undefined || this.#owner.hasReturned === true);
+  }
+
+  get untrusted(): Untrusted | undefined {
+    return this.#owner?.untrusted ?? this.#own;
+  }
+
+  get context(): object | undefined {
+    const owner = this.#owner;
+    return owner?.tenant === this.tenant && !owner?.hasReturned ? owner?.context : undefined;
+  }
+
+  get isBudgeted(): boolean {
+    return this.#owner?.isBudgeted === true;
+  }
+
+  get payer(): string | undefined {
+    return this.#owner?.payer;
+  }
+
+  get tasks(): readonly string[] {
+    return this.#owner?.tasks ?? [];
+  }
+
+  async onUntrusted(mark: Untrusted): Promise<void> {
+    this.#own ??= mark;
+    await this.#owner?.onUntrusted(mark);
+  }
+}

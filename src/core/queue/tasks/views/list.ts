@@ -1,0 +1,96 @@
+// Lists tasks by filter, for the SDK, the CLI and the HTTP API.
+import { z } from 'zod';
+import { limitKey, splitTaskId, taskId } from '../../../../base/names.js';
+import { validate } from '../../../../base/validation/validate.js';
+import type { Task } from '../contract.js';
+import { rootOfTask } from '../records.js';
+import type { TaskStore } from '../store.js';
+import type { PageFilter, TaskCursor, TaskFilter } from '../store-types.js';
+
+/** The filter of `client.tasks()`. A task must match all fields. */
+export interface TaskListOptions extends Partial<TaskFilter> {
+  /** The tasks of one tree: the id of its root, or of any task or run in it. */
+  readonly root?: string;
+  /** The tasks that this task submitted. */
+  readonly parent?: string;
+  /** The tasks with all of these labels. null matches any value. */
+  readonly labels?: LabelFilter;
+  /** The tasks of this tenant. */
+  readonly tenant?: string;
+  /** Inclusive bounds on the submission time. A task that was added to a run from before `since` is not found. */
+  readonly since?: Date;
+  /** The latest submission time; see `since`. */
+  readonly until?: Date;
+}
+/** The labels that a task must have. null matches any value. */
+export type LabelFilter = Readonly<Record<string, string | null>>;
+
+export const labelFilter = z.record(z.string(), z.string().nullable());
+const listOptions = z.looseObject({
+  root: taskId.optional(),
+  parent: taskId.optional(),
+  labels: labelFilter.optional(),
+  tenant: limitKey.optional(),
+  since: z.date().optional(),
+  until: z.date().optional(),
+});
+
+/** Throws INVALID_INPUT. */
+export function toPageFilter({ since, until, limit = 100, ...filter }: TaskListOptions): PageFilter {
+  validate(listOptions, { ...filter, since, until }, 'The filter');
+  return { ...filter, limit, since: since?.getTime(), until: until?.getTime() };
+}
+
+/** Up to `filter.limit` tasks. A filter by state alone reads the index of that state, in the order of that index. */
+export async function findTasks(tasks: TaskStore, filter: PageFilter): Promise<readonly Task[]> {
+  const { states: _, capability: __, run: ___, limit, labels = {}, ...rest } = filter;
+  if (Object.keys(labels).length === 0 && Object.values(rest).every((value) => value === undefined))
+    return tasks.list(filter);
+  const found: Task[] = [];
+  for await (const task of eachTask(tasks, filter)) if (found.push(task) >= limit) break;
+  return found;
+}
+
+/** All tasks that match, newest run first. `filter.limit` only bounds the size of each read. */
+export async function* eachTask(tasks: TaskStore, filter: PageFilter): AsyncGenerator<Task> {
+  const indexed = { ...(await withRoot(tasks, filter)), limit: Math.min(1000, filter.limit) };
+  let from: TaskCursor | undefined;
+  do {
+    const page = await tasks.page(indexed, from);
+    yield* page.tasks;
+    from = page.next;
+  } while (from !== undefined);
+}
+
+/** Whether no stored task of this tree or run has another tenant, or none. */
+export async function isOfTenant(
+  tasks: TaskStore,
+  part: Pick<PageFilter, 'root' | 'run'>,
+  tenant: string,
+): Promise<boolean> {
+  return (await findTasks(tasks, { ...part, exceptTenant: tenant, outline: true, limit: 1 })).length === 0;
+}
+
+/** Sets `root` to the root of the given member or parent, so that the store reads only that tree. */
+export async function withRoot<Filter extends Pick<PageFilter, 'root' | 'parent'>>(
+  tasks: TaskStore,
+  filter: Filter,
+): Promise<Filter> {
+  const { root, parent } = filter;
+  if (root !== undefined) return { ...filter, root: await findRoot(tasks, root) };
+  // The children of a deleted parent are found by a scan of all tasks.
+  return parent === undefined ? filter : { ...filter, root: await rootOfMember(tasks, parent) };
+}
+
+/**
+ * The root of the tree that contains this task or run. An id that is not stored is taken as a root, since a root may
+ * expire before its descendants, or be submitted later.
+ */
+export const findRoot = async (tasks: Pick<TaskStore, 'find' | 'page'>, id: string): Promise<string> =>
+  (await rootOfMember(tasks, id)) ?? splitTaskId(id).run;
+
+/** The root of a task or run, or undefined if it is not stored. */
+export async function rootOfMember(tasks: Pick<TaskStore, 'find' | 'page'>, id: string): Promise<string | undefined> {
+  const task = (await tasks.find(id)) ?? (await tasks.page({ run: id, limit: 1, outline: true })).tasks[0];
+  return task && rootOfTask(task);
+}

@@ -1,0 +1,75 @@
+// Lists and counts ready tasks, for the SDK, the CLI and the HTTP API.
+
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { PRIORITIES, type Priority } from '../../../../base/priority.js';
+import { validate } from '../../../../base/validation/validate.js';
+import type { TaskStore } from '../store.js';
+import { eachTask, type LabelFilter, labelFilter } from './list.js';
+
+export interface ReadyForWork {
+  /** The id of the task. */
+  readonly id: string;
+  /** The capability that it needs. */
+  readonly capability: string;
+  /** Its priority class. */
+  readonly priority: Priority;
+  /** False if its message has not reached RabbitMQ yet. */
+  readonly dispatched: boolean;
+}
+
+export const MAX_READY = 10_000;
+
+/** The ready tasks, most urgent first. Rejects with INVALID_INPUT unless `limit` is between 1 and 10,000. */
+export async function readyForWork(
+  { ports }: { readonly ports: { readonly tasks: TaskStore } },
+  limit: number,
+  labels: LabelFilter = {},
+): Promise<readonly ReadyForWork[]> {
+  if (!Number.isInteger(limit) || limit < 1 || limit > MAX_READY)
+    throw InvalidInput('limit', `it must be a whole number from 1 to ${MAX_READY}`);
+  if (Object.keys(validate(labelFilter, labels, 'labels')).length > 0)
+    return readyWithLabels(ports.tasks, limit, labels);
+  const found = await ports.tasks.readyTasks(limit);
+  return found.map(({ id, capability, priority, dispatched }) => ({
+    id,
+    capability,
+    dispatched,
+    priority: PRIORITIES[priority],
+  }));
+}
+
+/** Reads the index of a label, so the cost does not depend on the other ready tasks. */
+async function readyWithLabels(tasks: TaskStore, limit: number, labels: LabelFilter): Promise<ReadyForWork[]> {
+  const found: (readonly [order: string, task: ReadyForWork])[] = [];
+  const filter = { labels, states: ['ready', 'dispatched'], outline: true, limit: MAX_READY };
+  for await (const { id, capability, priority, status, ready_at } of eachTask(tasks, filter))
+    found.push([`${priority} ${ready_at} ${id}`, { id, capability, priority, dispatched: status === 'dispatched' }]);
+  found.sort(([a], [b]) => (a < b ? -1 : 1));
+  return found.slice(0, limit).map(([, task]) => task);
+}
+
+/** The ready tasks of a capability, by priority P0 to P3. */
+export type ReadyCounts = readonly [number, number, number, number];
+export interface ReadyCounted {
+  readonly of: ReadonlyMap<string, ReadyCounts>;
+  /** For P0 to P3: whether some ready tasks were not counted, which makes `of` a lower bound. */
+  readonly isMore: readonly boolean[];
+}
+
+/** Counts the ready tasks of each capability. Reads at most `max` tasks, P0 first. */
+export async function countReady(
+  tasks: Pick<TaskStore, 'readyTasks' | 'counts'>,
+  max = MAX_READY,
+): Promise<ReadyCounted> {
+  const [found, { ready }] = await Promise.all([tasks.readyTasks(max), tasks.counts()]);
+  const of = new Map<string, [number, number, number, number]>();
+  const counted = ready.map(() => 0);
+  for (const { capability, priority } of found) {
+    const counts = of.get(capability) ?? [0, 0, 0, 0];
+    counts[priority] += 1;
+    counted[priority]! += 1;
+    of.set(capability, counts);
+  }
+  // A short result is complete. `counts` may still differ, because it was read at a different time.
+  return { of, isMore: ready.map((all, priority) => found.length >= max && all > counted[priority]!) };
+}

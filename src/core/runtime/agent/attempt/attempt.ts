@@ -1,0 +1,603 @@
+// The context of a task's handler. It opens resources on first use, and executor.ts runs the handler with it. The step
+// engine and the integrations get the same object, and use more of it than `Context` shows.
+
+import { markHandled } from '../../../../base/async/mark-handled.js';
+import type { RetryPolicy } from '../../../../base/async/retry.js';
+import { inBackground } from '../../../../base/async/service.js';
+import type { Calls } from '../../../../base/calls.js';
+import type { DefaultsLevel } from '../../../../base/defaults.js';
+import { InvalidInput, NotSupported } from '../../../../base/errors/errors.js';
+import { splitTaskId } from '../../../../base/names.js';
+import { type Priority, toPriority } from '../../../../base/priority.js';
+import { type HandlerLog, mutedWhile } from '../../../../base/telemetry/handler-log.js';
+import type { Await } from '../../../../base/waiting.js';
+import type { Client } from '../../../ports/client.js';
+import { markOfClaimed } from '../../../queue/admission/before-handler.js';
+import { type BreakerOptions, underBreaker } from '../../../queue/breakers/dependency-call.js';
+import type { Spender } from '../../../queue/costs/rules.js';
+import type { LockOptions } from '../../../queue/locks/client.js';
+import type { HeldLock, LockHolder } from '../../../queue/locks/keeper.js';
+import type { StepRun } from '../../../queue/output/segments.js';
+import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import type { TaskMessage } from '../../../queue/tasks/contract.js';
+import { LeaseLost } from '../../../queue/tasks/errors.js';
+import { inTree } from '../../../queue/tasks/events.js';
+import { originBelow } from '../../../queue/tasks/lineage.js';
+import type { Origin } from '../../../queue/tasks/origin.js';
+import { levelOfTask } from '../../../queue/tasks/rules/level.js';
+import { toolErrorLine } from '../../../queue/tasks/rules/tool-errors.js';
+import { type Untrusted, untrustedFrom } from '../../../queue/tasks/untrusted/contract.js';
+import type { Values } from '../../../queue/values/values.js';
+import { WORKFLOW_TAG } from '../../workflows/rules.js';
+import type { Offer } from '../capability.js';
+import type { EarlyEnd, Host, Stop, WorkGuard } from '../durable/host.js';
+import { throughOutages } from '../durable/outage.js';
+import { snapshotOf } from '../durable/snapshot.js';
+import type { OpenSteps, TaskSteps } from '../durable/task-steps.js';
+import type { Stored } from '../durable/values.js';
+import type { Flow } from '../workflow/flow.js';
+import { Directory } from '../workspace/directory.js';
+import type { Workspace } from '../workspace/workspace.js';
+import type { AttemptBudget } from './budget.js';
+import type { AttemptChunks } from './chunks.js';
+import type { Context, Log } from './context.js';
+import { dependenciesOf } from './dependencies.js';
+import { Effects } from './effects.js';
+import type { Lifetime } from './lifetime.js';
+import type { AttemptHolder } from './lock-holder.js';
+import type { OfferedTask } from './offered-task.js';
+import { RecordedCalls } from './recorded-calls.js';
+import type { RecordedWaits } from './recorded-waits.js';
+import type { Resources } from './resources.js';
+import { type AcquiringDeps, acquireMark, withLiveMark } from './untrusted.js';
+import type { WaitOrder } from './wait-order.js';
+import { AttemptWaits, type WaitDeps } from './waits.js';
+
+/** The maximum timeout of a task. */
+const MAX_MS = 7 * 86_400_000;
+
+export interface AttemptDeps extends WaitDeps {
+  readonly instance: string;
+  readonly workspaceRoot: string;
+  readonly values: Values;
+  readonly log: HandlerLog;
+  /** Aborts when the agent starts to shut down. Handlers continue for up to MUSTER_DRAIN_MS. */
+  readonly stopping: AbortSignal;
+  readonly stop: () => Stop | undefined;
+  readonly clientFor: (origin: Origin, during: Await, holder: LockHolder, calls: Calls) => Client;
+}
+
+/** Follows the code of an attempt's steps. */
+export interface RunWatcher {
+  onBegun(run: StepRun): void;
+  /** The code has returned or thrown. What the watcher emits until it resolves is stored before the step's end. */
+  onEnding(run: StepRun, failure?: { readonly error: unknown }): Promise<void>;
+}
+
+/** The methods of `Context` are bound, so that handlers can destructure them: `({ progress }) => ...`. */
+export class Attempt implements Context, Host {
+  readonly kind = 'task';
+  readonly id: string;
+  readonly run: string;
+  readonly key: string;
+  readonly attempt: number;
+  readonly token: number;
+  readonly agent: string;
+  readonly traceparent: string;
+  readonly priority: Priority;
+  readonly startedAt: number;
+  readonly lockHolder: AttemptHolder;
+  /** Set if this is the context of a workflow. */
+  flow: Flow | undefined;
+  /** Set if a budget of the task suspends it once it is spent. */
+  workGuard: WorkGuard | undefined;
+  /** Set by a library that can say more about the error with which the attempt fails. It amends the error. */
+  explain: ((error: unknown) => void) | undefined;
+  readonly #deps: AttemptDeps;
+  readonly #offered: OfferedTask;
+  readonly #task: ClaimedTask;
+  readonly #offer: Offer | undefined;
+  readonly #lifetime: Lifetime;
+  readonly #resources: Resources;
+  #client: Client | undefined;
+  #log: Log | undefined;
+  #calls: RecordedCalls | undefined;
+  #watchers: Set<RunWatcher> | undefined;
+  #untrusted: Untrusted | undefined;
+  #isFailureCountReset = false;
+
+  constructor(deps: AttemptDeps, offered: OfferedTask, lifetime: Lifetime, resources: Resources) {
+    const { task, offer } = offered;
+    this.#deps = deps;
+    this.#offered = offered;
+    this.#task = task;
+    this.#offer = offer;
+    this.#lifetime = lifetime;
+    this.#resources = resources;
+    const { grant } = task;
+    this.#untrusted = markOfClaimed(task);
+    this.id = grant.id;
+    const { run, key } = splitTaskId(grant.id);
+    this.run = run;
+    this.key = key;
+    this.attempt = grant.attempt;
+    this.token = grant.token;
+    this.agent = deps.agentId;
+    this.traceparent = task.traceparent;
+    this.priority = toPriority(task.message.priority);
+    this.startedAt = deps.clock.monotonic();
+    this.lockHolder = lifetime.lockHolder;
+  }
+
+  get capability(): string {
+    return this.#task.message.capability;
+  }
+
+  get defaults(): DefaultsLevel {
+    return levelOfTask(this.#task.grant.defaults, this.#task.message);
+  }
+
+  get signal(): AbortSignal {
+    return this.#lifetime.signal;
+  }
+
+  /** See Lifetime.onEnd. The context of a request has it too. */
+  onEnd(listener: () => void): void {
+    this.#lifetime.onEnd(listener);
+  }
+
+  get workspace(): string {
+    return this.#openDirectory().path;
+  }
+
+  #openDirectory(): Directory {
+    this.#resources.directory ??= new Directory(this.#deps.workspaceRoot, `${this.id}-${this.attempt}`);
+    return this.#resources.directory;
+  }
+
+  get files(): Workspace {
+    if (this.#resources.files !== undefined) return this.#resources.files;
+    // Loaded on first use, since most handlers have no steps.
+    const { Workspace } = require('../workspace/workspace.js') as typeof import('../workspace/workspace.js');
+    this.#resources.files = new Workspace(this, this.#openDirectory());
+    return this.#resources.files;
+  }
+
+  get client(): Client {
+    this.lockHolder.waitFor ??= this.lockWait;
+    this.#client ??= this.#deps.clientFor(
+      withLiveMark(originBelow(this.id, this.#task), this),
+      (id, wait, signal) => this.#waits.withClient(id, wait, signal),
+      this.lockHolder,
+      this.calls,
+    );
+    return this.#client;
+  }
+
+  /** The waits of other clients. They outlast the attempt, because cleanup code and shared queues make them too. */
+  get outerWait(): Await {
+    const keepsSlot = !this.client.marks.defaults.outerWaitsLendSlot;
+    return (id, wait, signal) => {
+      if (this.#lifetime.isAborted) return wait(signal);
+      return this.#waits.withClient(id, () => wait(signal), signal, keepsSlot);
+    };
+  }
+
+  /** The lock waits of all clients. */
+  get lockWait(): LockHolder['waitFor'] {
+    return (...wait) => this.#waits.forLock(...wait);
+  }
+
+  /** Deduplicates the writes of `client` across attempts. */
+  get calls(): RecordedCalls {
+    const { tasks, clock, emitter } = this.#deps;
+    this.#calls ??= new RecordedCalls({
+      id: this.id,
+      token: this.token,
+      tasks,
+      clock,
+      emitter,
+      isOver: () => this.#lifetime.isAborted,
+      suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : this.#lifetime.overrun),
+      reachedStep: () => this.#resources.steps?.workflow?.execution.reachedStep,
+      storeOutput: () => {
+        this.#resources.log?.send();
+        return this.#resources.chunks?.stored();
+      },
+    });
+    return this.#calls;
+  }
+
+  get #waits(): AttemptWaits {
+    this.#resources.waits ??= new AttemptWaits(this.#deps, this.#offered, this.#lifetime, this.order);
+    return this.#resources.waits;
+  }
+
+  get order(): WaitOrder {
+    return this.#resources.order;
+  }
+
+  get recordedWaits(): RecordedWaits {
+    return this.#waits.recorded;
+  }
+
+  get waitsWithClient(): boolean {
+    return this.#waits.waitsWithClient;
+  }
+
+  /** The ids that the handler is waiting for. */
+  get awaited(): readonly string[] {
+    return this.#waits.awaited;
+  }
+
+  get lend(): Await {
+    return this.#waits.lend;
+  }
+
+  get spender(): Spender {
+    const { capability, step, labels, tenant } = this.#task.message;
+    const innerStep = this.#calls?.stepOrNode;
+    return { root: this.#task.root, task: this.id, capability, step, innerStep, labels, tenant };
+  }
+
+  get log(): Log {
+    if (this.#log !== undefined) return this.#log;
+    // Loaded on first use, since many handlers never log.
+    const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
+    const { id, run, attempt, traceparent, agent } = this;
+    const step = () => this.#calls?.stepOrNode;
+    const mayResume = attempt > 1 && this.failedAttempts === 0 && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
+    this.#resources.log = new AttemptLogs({ instance: this.client.instance, author: this, agent, step, mayResume });
+    if (!this.#lifetime.isOpen) void this.#resources.log.end();
+    const subject = { task_id: id, run_id: run, ...inTree(id, this.root, this.message.step), attempt, traceparent };
+    const isReplaying = (): boolean => this.#resources.steps?.workflow?.execution.isReplaying === true;
+    this.#log = mutedWhile(isReplaying, this.#deps.log.about(subject, this.#resources.log));
+    return this.#log;
+  }
+
+  readonly dependencies = (): Promise<Record<string, unknown>> =>
+    dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted);
+
+  readonly progress = async (fraction: number, note?: string): Promise<void> => {
+    if (!(fraction >= 0 && fraction <= 1)) throw InvalidInput('The progress', `${fraction} is not between 0 and 1`);
+    this.#waits.progress = { fraction, note };
+    if (!(await this.#deps.tasks.progress(this.id, this.token, fraction, note))) throw this.#lifetime.lose();
+    const { capability } = this;
+    this.#deps.emitter.emit('task.progressed', {
+      task: this.id,
+      capability,
+      fraction,
+      note,
+    });
+  };
+
+  readonly emit = (chunk: unknown): Promise<void> => {
+    try {
+      if (this.#lifetime.isAborted) throw this.#lifetime.abortReason;
+      if (!this.#lifetime.isOpen)
+        throw NotSupported(`The handler of '${this.id}' has ended, so it cannot emit`, 'Await the code that emits');
+      // Compensation replays the code of a workflow, which has emitted its chunks already.
+      if (this.calls.isReplaying) return Promise.resolve();
+      const catchingUp = this.openChunks().emit(chunk, this.calls.run);
+      return catchingUp === undefined ? Promise.resolve() : markHandled(catchingUp);
+    } catch (error) {
+      // Callbacks often emit without awaiting. That must not end the process, or pass for a complete stream.
+      if (!this.#lifetime.isAborted && this.#lifetime.isOpen) return this.openChunks().refuse(error, this.calls.run);
+      return markHandled(Promise.reject(error));
+    }
+  };
+
+  get watchers(): Set<RunWatcher> {
+    this.#watchers ??= new Set();
+    return this.#watchers;
+  }
+
+  async emitting<T>(run: StepRun, code: () => T | Promise<T>): Promise<T> {
+    this.#resources.chunks?.discardStep(run);
+    for (const watcher of this.#watchers ?? []) watcher.onBegun(run);
+    try {
+      const value = await this.#lifetime.track(this.calls.withRun(run, code), run.abandoned);
+      run.hasEnded = true;
+      run.returned = { value };
+      if (run.verify !== undefined) await run.verify();
+      for (const watcher of this.#watchers ?? []) await watcher.onEnding(run);
+      if (this.#resources.chunks !== undefined) await this.#resources.chunks.finishStep(run);
+      return value;
+    } catch (error) {
+      run.hasEnded = true;
+      // A cancelled task keeps what it has emitted. After any other interruption, the next attempt discards it.
+      if (this.#lifetime.isAborted) throw error;
+      this.#resources.chunks?.discardStep(run);
+      run.onDiscarded?.();
+      for (const watcher of this.#watchers ?? []) await watcher.onEnding(run, { error });
+      if (this.#watchers?.size) await this.#resources.chunks?.stored();
+      throw error;
+    }
+  }
+
+  /** Discards the chunks that the calling step has emitted so far. */
+  retractChunks(): void {
+    const { run } = this.calls;
+    if (run !== undefined && !this.#lifetime.isAborted) this.#resources.chunks?.restartStep(run);
+  }
+
+  /** The handler will suspend before it could repeat the chunks of earlier attempts. They still count. */
+  keepChunks(): void {
+    this.#resources.keepsChunks = true;
+  }
+
+  retainChunks(counts: (scope: string) => boolean): void {
+    this.#resources.chunks?.retain(counts);
+  }
+
+  expectChunks(scopes: readonly string[]): void {
+    if (scopes.length > 0) this.openChunks().expect(scopes);
+  }
+
+  reachChunks(scope: string): void {
+    this.#resources.chunks?.reach(scope);
+  }
+
+  openChunks(): AttemptChunks {
+    if (this.#resources.chunks !== undefined) return this.#resources.chunks;
+    // Loaded on first use, since most tasks emit nothing.
+    const { AttemptChunks } = require('./chunks.js') as typeof import('./chunks.js');
+    this.#resources.chunks = new AttemptChunks({
+      instance: this.client.instance,
+      author: this,
+      capability: this.capability,
+      schema: this.#offer?.chunk,
+      isOver: () => this.#lifetime.isAbandoned,
+      lost: () => (this.#lifetime.isOpen ? this.#lifetime.lose() : LeaseLost(this.id)),
+    });
+    return this.#resources.chunks;
+  }
+
+  readonly extend = async (ms: number): Promise<void> => {
+    if (!(ms > 0 && ms <= MAX_MS)) throw InvalidInput('The extension', `${ms} ms is not between 0 and 7 days`);
+    if (!(await this.#deps.tasks.extend(this.id, this.token, ms))) throw this.#lifetime.lose();
+    this.#lifetime.timeLimit.extend(ms);
+  };
+
+  readonly once = <T>(key: string, act: (idempotencyKey: string) => T | Promise<T>): Promise<Stored<T>> => {
+    const run = (key: string, idempotencyKey: string, step?: string) => {
+      this.calls.graph?.beforeEffect(`once('${key}')`);
+      return this.calls.within(
+        `once ${key}`,
+        () => this.emitting({ scope: `once ${key}`, step: key }, () => act(idempotencyKey)),
+        step,
+      );
+    };
+    const once = (key: string) => this.effects.once(key, (idempotencyKey) => run(key, idempotencyKey, key), this.files);
+    const workflow = this.#resources.steps?.workflow;
+    this.reachChunks(`once ${key}`);
+    if (workflow !== undefined) return workflow.steps.once(key, once) as Promise<Stored<T>>;
+    // The handler caught SUSPENDED, or code that it started is still running. An effect now would react to a failure
+    // that did not happen.
+    if (this.#lifetime.isSuspended) return markHandled(Promise.reject(this.#lifetime.abortReason));
+    // Likewise if a library has swallowed the error that fails this attempt, and returned an incomplete result.
+    if (this.#resources.steps?.aborted !== undefined)
+      return markHandled(Promise.reject(this.#resources.steps.aborted.error));
+    const guard = this.workGuard;
+    const guarded = async (idempotencyKey: string): Promise<T> => {
+      await guard?.beforeWork();
+      return run(key, idempotencyKey);
+    };
+    const work = this.order.begin(this.#deps.clock.monotonic());
+    const effect = guard === undefined ? once(key) : guard.around(() => this.effects.once(key, guarded, this.files));
+    const receive = (): void => this.order.receive(work);
+    effect.then(receive, receive);
+    return effect;
+  };
+
+  /** Lets the budget stop the handler before each step or effect. */
+  guardWork(): void {
+    this.workGuard = this.openBudget().guard;
+  }
+
+  openBudget(): AttemptBudget {
+    if (this.#resources.budget !== undefined) return this.#resources.budget;
+    // Loaded on first use, since most tasks have no budget.
+    const { AttemptBudget } = require('./budget.js') as typeof import('./budget.js');
+    this.#resources.budget = new AttemptBudget({
+      instance: this.client.instance,
+      attempt: { id: this.id, token: this.token, root: this.#task.root, tenant: this.#task.message.tenant },
+      spender: () => this.spender,
+      lineage: this.#task.message,
+      isResumed: this.attempt > 1,
+      capsCompensation: this.client.marks.defaults.capsCompensationModels,
+      ifInterrupted: this.client.marks.defaults.chargesLostReservations ? this.attempt : undefined,
+      signal: this.signal,
+      isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,
+      graph: () => this.calls.graph,
+      suspend: (end) => this.suspend({ ...end, keepsLocks: this.#resources.steps?.workflow !== undefined }),
+    });
+    return this.#resources.budget;
+  }
+
+  get effects(): Effects {
+    const { tasks, values, clock, emitter } = this.#deps;
+    this.#resources.effects ??= new Effects({
+      root: this.root,
+      values,
+      id: this.id,
+      token: this.token,
+      tasks,
+      clock,
+      emitter,
+      isOver: () => this.#lifetime.isAborted,
+      signal: () => this.signal,
+      overrun: () => this.#lifetime.overrun,
+      onLost: (why) => this.abandon(why),
+    });
+    return this.#resources.effects;
+  }
+
+  /** The steps that are recorded in the history of the task. */
+  get steps(): TaskSteps {
+    if (this.#resources.steps === undefined) {
+      // Loaded on first use, since most handlers never wait.
+      const { TaskSteps } = require('../durable/task-steps.js') as typeof import('../durable/task-steps.js');
+      this.#resources.steps = new TaskSteps(this);
+    }
+    return this.#resources.steps;
+  }
+
+  #step<T>(use: (open: OpenSteps) => Promise<T>): Promise<T> {
+    return markHandled(this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use)));
+  }
+
+  // These copy their arguments first, since the handler may mutate them while the history is being opened.
+  readonly subtask = ((...[key, capability, ...rest]: Parameters<OpenSteps['steps']['subtask']>) => {
+    const given = snapshotOf(rest) as typeof rest;
+    return this.#step(({ steps }) => steps.subtask(key, capability, ...given));
+  }) as Context['subtask'];
+  readonly subtasks = ((...[key, capability, ...rest]: Parameters<OpenSteps['steps']['subtasks']>) => {
+    const given = snapshotOf(rest) as typeof rest;
+    return this.#step(({ steps }) => steps.subtasks(key, capability, ...given));
+  }) as Context['subtasks'];
+  readonly result = ((...args: Parameters<OpenSteps['steps']['result']>) =>
+    this.#step(({ steps }) => steps.result(...args))) as Context['result'];
+  readonly vote: Context['vote'] = (vote) => this.#step(({ steps }) => steps.vote(vote));
+  readonly sleep: Context['sleep'] = (key, time) => this.#step(({ steps }) => steps.sleep(key, time));
+  readonly approval: Context['approval'] = (key, options) => this.#step(({ steps }) => steps.approval(key, options));
+  readonly decision: Context['decision'] = (key, options) => this.#step(({ steps }) => steps.decision(key, options));
+  readonly askCaller: Context['askCaller'] = (...args) => this.#step(({ steps }) => steps.askCaller(...args));
+  readonly handOff: Context['handOff'] = async (to, options) => {
+    const declined = await this.#step(({ handOffs }) => handOffs.handOff(to, options));
+    if (declined.by === undefined) await this.client.handoffs.closeExpired(this.id);
+    return declined;
+  };
+  readonly spend: Context['spend'] = (used, options) => this.openBudget().spend(used, options);
+  readonly reserve: Context['reserve'] = (amounts, options) => this.openBudget().reserve(amounts, options);
+  readonly handoffs: Context['handoffs'] = () => this.client.handoffs.list(this.id);
+
+  readonly recentOutcomes: Context['recentOutcomes'] = (options) => {
+    // Loaded on first use, since most handlers never read them.
+    const { recentOutcomes } = require('./outcomes.js') as typeof import('./outcomes.js');
+    try {
+      return markHandled(recentOutcomes(this, this.#resources.steps?.workflow?.steps, options));
+    } catch (error) {
+      return markHandled(Promise.reject(error));
+    }
+  };
+
+  readonly artifact: Context['artifact'] = (name, content, options) => {
+    // Loaded on first use, since most handlers store no files.
+    const { writeArtifact } = require('../../artifacts/write.js') as typeof import('../../artifacts/write.js');
+    const { id, token, root, signal, effects } = this;
+    const retry = effects.retryUntilStored.bind(effects);
+    return markHandled(writeArtifact(this.client.instance, { id, token, root, signal, retry }, name, content, options));
+  };
+
+  readonly resetFailureCount = (): void => {
+    this.#isFailureCountReset = true;
+    const { tasks, emitter } = this.#deps;
+    inBackground(emitter, 'reset the failure count', tasks.resetFailureCount(this.id, this.token));
+  };
+
+  /** The model receives the error and the task may complete, so nothing else would show it to an operator. */
+  reportToolError(tool: string, error: unknown): void {
+    const { tasks, emitter } = this.#deps;
+    const line = toolErrorLine(tool, error);
+    this.log.warn(line, error);
+    emitter.emit('task.tool_failed', { task: this.id, capability: this.capability, tool });
+    inBackground(emitter, 'store a tool error', tasks.addToolError(this.id, this.token, line));
+  }
+
+  suspend(end: EarlyEnd): Error {
+    return this.#lifetime.suspend(end);
+  }
+
+  readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
+    underBreaker(this.client.instance, name, call, options, () => this.#lifetime.isAborted);
+
+  readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> =>
+    this.lockHolder.workflow?.section(lock, work, options) ?? this.client.locks.acquire(lock, work, options);
+
+  /** Aborts when the agent starts to shut down. A handler that can resume on another agent may then call handBack(). */
+  get stopping(): AbortSignal {
+    return this.#deps.stopping;
+  }
+
+  get stop(): Stop | undefined {
+    const stop = this.#deps.stop();
+    if (stop === undefined || this.#resources.steps?.workflow !== undefined) return stop;
+    // The locks of a plain handler end with its attempt, so a handover would break up the section under them.
+    return this.client.instance.locks.isUsedBy(this.lockHolder) ? undefined : stop;
+  }
+
+  /** Ends the attempt because the agent is stopping. This does not count as a failed attempt. */
+  handBack(why: Error): void {
+    this.#lifetime.stop(why, { kind: 'handed_back' });
+  }
+
+  /** Ends the attempt without settling it, because the task was cancelled or another agent may hold it. */
+  abandon(why: Error): void {
+    this.#lifetime.abandon(why);
+  }
+
+  get timeoutMs(): number | undefined {
+    const seconds = this.#task.message.constraints?.timeout;
+    return seconds === undefined ? this.#offer?.timeoutMs : seconds * 1000;
+  }
+
+  get holder(): string {
+    return this.#deps.instance;
+  }
+
+  get root(): string {
+    return this.#task.root;
+  }
+
+  get untrusted(): Untrusted | undefined {
+    return this.#untrusted;
+  }
+
+  readonly markUntrusted = (source: string): Promise<void> => this.readUntrusted(untrustedFrom(String(source)));
+
+  readonly readUntrusted = (mark: Untrusted): Promise<void> => {
+    if (this.#untrusted !== undefined) return this.#resources.marking ?? Promise.resolve();
+    this.#untrusted = mark;
+    const agent = { capabilities: this.#offer === undefined ? [] : [this.#offer.record] };
+    const deps: AcquiringDeps = {
+      instance: this.client.instance,
+      attempt: { id: this.id, token: this.token, message: this.message, agent },
+      retry: (call) => throughOutages(this.client.instance, this.signal, call),
+      // Code that outlives its handler cannot abandon the attempt, which may still be settling.
+      abandon: (why) => this.#lifetime.isOpen && this.abandon(why),
+      suspend: (end) => this.suspend(end),
+    };
+    this.#resources.marking = acquireMark(deps, mark);
+    return this.#resources.marking;
+  };
+
+  /** A copy, because descendants inherit the message's labels. */
+  get labels(): Context['labels'] {
+    return { ...this.#task.message.labels };
+  }
+
+  get tenant(): string | undefined {
+    return this.#task.message.tenant;
+  }
+
+  get message(): TaskMessage {
+    return this.#task.message;
+  }
+
+  get offered(): RetryPolicy | undefined {
+    return this.#offer?.record.retry;
+  }
+
+  get failedAttempts(): number {
+    return this.#isFailureCountReset ? 0 : this.#task.grant.failedAttempts;
+  }
+
+  get maxAttempts(): number {
+    return this.#task.grant.maxAttempts;
+  }
+
+  get durationMs(): number {
+    return this.#deps.clock.monotonic() - this.startedAt;
+  }
+}

@@ -1,0 +1,314 @@
+// Runs one attempt at a task, stage by stage, and settles it in Redis. If Redis is unavailable, settling is retried
+// until the result is stored or another agent holds the task. Only then does the task runner acknowledge the message.
+//
+// A stage that has nothing to do is not awaited, which keeps trivial tasks fast.
+
+import { inBackground, reportFailure } from '../../../../base/async/service.js';
+import type { DefaultsLevel } from '../../../../base/defaults.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { encodeResult } from '../../../../base/json/encode.js';
+import type { Cancel, Random } from '../../../../base/time/clock.js';
+import { admitAttempt, needsAdmission } from '../../../queue/admission/before-handler.js';
+import { graceMsOf, hasGraceIfCancelled } from '../../../queue/admission/grace.js';
+import type { LimitStore } from '../../../queue/limits/store.js';
+import { announceStart } from '../../../queue/tasks/attempts/claim.js';
+import {
+  type EndedAttempt,
+  failureOf,
+  isCausedByStore,
+  settleAttempt,
+  unstarted,
+} from '../../../queue/tasks/attempts/settle.js';
+import type { TaskMessage } from '../../../queue/tasks/contract.js';
+import { withInputLoaded } from '../../../queue/tasks/large-input.js';
+import type { TaskBackup } from '../../../queue/tasks/recovery/backup.js';
+import { tasksBlamedBy } from '../../../queue/tasks/replay/blame.js';
+import type { AttemptEnd } from '../../../queue/tasks/rules/verdict.js';
+import type { SettleAnswer, WaitingTaskFilter } from '../../../queue/tasks/store-types.js';
+import { needsDatabase, outageRefusal } from '../../workflows/needs-database.js';
+import { WORKFLOW_TAG } from '../../workflows/rules.js';
+import type { Offer } from '../capability.js';
+import { isOutage, throughOutages } from '../durable/outage.js';
+import type { Slot } from '../intake/slots.js';
+import { Attempt, type AttemptDeps } from './attempt.js';
+import { type Ending, Lifetime } from './lifetime.js';
+import type { GatedOffer, OfferedTask } from './offered-task.js';
+import { Resources } from './resources.js';
+import { AttemptWork } from './untrusted.js';
+
+export interface ExecutorDeps extends AttemptDeps {
+  readonly limitStore: LimitStore;
+  readonly backup?: TaskBackup | undefined;
+  readonly random: Random;
+  /** The agent's level, which may differ from that of a task. */
+  readonly defaults: DefaultsLevel;
+  readonly onEnded: (attempt: Attempt, end: Ending) => void;
+  /** Whether the store may assign the dependents of a settled task to agents with free slots. */
+  readonly assigns: () => boolean;
+}
+
+export interface Executed {
+  readonly answer: SettleAnswer | 'abandoned';
+  /** Resolves when the handler has returned and its workspace is removed. undefined: both have happened already. */
+  readonly slotFree: Promise<void> | undefined;
+}
+
+export class Executor {
+  readonly attempt: Attempt;
+  /** Redis has lost the claim. The message must be requeued, since Redis may have lost the task too. */
+  isForgotten = false;
+  /** The capabilities of dependents that this agent may run next, if the slot is still free. */
+  mayTakeNext: (() => readonly string[] | undefined) | undefined;
+  /** Selects a successor for the slot among the tasks that are waiting for the least loaded agent. */
+  waitingWanted: (() => WaitingTaskFilter | undefined) | undefined;
+  readonly #deps: ExecutorDeps;
+  readonly #offered: OfferedTask;
+  readonly #lifetime: Lifetime;
+  readonly #resources = new Resources();
+  #unwatchLocks: Cancel | undefined;
+
+  constructor(deps: ExecutorDeps, offered: OfferedTask) {
+    this.#deps = deps;
+    this.#offered = offered;
+    this.#lifetime = new Lifetime(deps.clock, offered.task, (ms) => this.#announceGrace(ms));
+    this.attempt = new Attempt(deps, offered, this.#lifetime, this.#resources);
+  }
+
+  get isWorkflow(): boolean {
+    return this.#offered.offer?.record.tags.includes(WORKFLOW_TAG) === true;
+  }
+
+  async call(): Promise<Executed> {
+    this.#announce();
+    this.#startTimeout();
+    this.#watchLocks();
+    const end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
+    this.#close(end);
+    const slotFree = this.#cleanUp();
+    const answer = await this.#settle(end);
+    if (answer === 'abandoned' || answer.outcome === 'stale') this.#endGrace();
+    return { answer, slotFree };
+  }
+
+  /** The stages that a timeout, cancellation or shutdown may cut short. Never rejects. */
+  async #perform(): Promise<AttemptEnd> {
+    const { task } = this.#offered;
+    try {
+      const offer = this.#resolveOffer();
+      if (this.#deps.backup !== undefined && task.grant.attempt > 1 && !needsDatabase(offer.record.tags)) {
+        const outage = await outageRefusal(this.attempt.client.instance, task.grant);
+        if (outage !== undefined) return unstarted(failureOf(outage, this.#deps.clock.now()));
+      }
+      const refusal = needsAdmission(task) ? await this.#admit(offer) : undefined;
+      if (refusal !== undefined) return refusal;
+      if (offer.refusal !== undefined) return unstarted(failureOf(offer.refusal, this.#deps.clock.now()));
+      if (task.grant.emitted) await this.#resumeStream(offer);
+      const message = task.message.parameters_blob === undefined ? task.message : await this.#loadInput();
+      const returned = await offer.invoke(message.parameters ?? {}, this.attempt);
+      return await this.#returned(returned);
+    } catch (thrown) {
+      return this.#threw(thrown);
+    }
+  }
+
+  #announce(): void {
+    const { grant, message, root } = this.#offered.task;
+    announceStart(this.#deps.emitter, grant, message, this.#deps.agentId, root);
+  }
+
+  #startTimeout(): void {
+    const { timeoutMs } = this.attempt;
+    if (timeoutMs !== undefined) this.#lifetime.timeLimit.start(timeoutMs);
+  }
+
+  /** A manager would otherwise end the overdue attempt. */
+  #announceGrace(ms: number): void {
+    const { tasks, emitter } = this.#deps;
+    inBackground(emitter, 'extend a timeout', tasks.extend(this.attempt.id, this.attempt.token, ms));
+  }
+
+  /** If the task was cancelled, it keeps its slots, locks and order key until the store learns that the handler has returned. */
+  #endGrace(): void {
+    const { tasks, emitter } = this.#deps;
+    const { grant, message } = this.#offered.task;
+    if (!hasGraceIfCancelled(grant.defaults) || (graceMsOf(grant, message) === undefined && !this.isWorkflow)) return;
+    const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
+    inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
+  }
+
+  /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */
+  #watchLocks(): void {
+    const { within } = this.#lifetime.lockHolder;
+    if (within.length === 0) return;
+    const { client, message, token } = this.attempt;
+    this.#unwatchLocks = client.instance.locks.watch(within, message.locks ?? [], token, (why, isForgotten) => {
+      this.isForgotten = isForgotten;
+      this.#lifetime.stop(why, isForgotten ? 'abandoned' : failureOf(why, this.#deps.clock.now()));
+    });
+  }
+
+  #resolveOffer(): GatedOffer {
+    const { offer } = this.#offered;
+    if (offer !== undefined) return offer;
+    throw InvalidInput('The task', `agent '${this.attempt.agent}' does not offer '${this.attempt.capability}'`);
+  }
+
+  /** Resolves to the end of the attempt if its handler must not start. */
+  async #admit({ record }: Offer): Promise<AttemptEnd | undefined> {
+    const { client, signal } = this.attempt;
+    const admit = () => admitAttempt(client.instance, this.#offered.task, { capabilities: [record] });
+    const admission = await throughOutages(client.instance, signal, admit);
+    if ('end' in admission) {
+      if (admission.end === 'cancelled') throw this.#lifetime.lose();
+      return admission.end;
+    }
+    if (admission.maySuspend) this.attempt.guardWork();
+    signal.throwIfAborted();
+    return undefined;
+  }
+
+  async #resumeStream({ record }: Offer): Promise<void> {
+    await this.attempt.openChunks().resume(record.tags.includes(WORKFLOW_TAG));
+    this.attempt.signal.throwIfAborted();
+  }
+
+  async #loadInput(): Promise<TaskMessage> {
+    const message = await withInputLoaded(this.#deps.values, this.attempt.id, this.attempt.message);
+    this.attempt.signal.throwIfAborted();
+    return message;
+  }
+
+  /** Checks the result, and waits until everything that belongs to it is stored. */
+  async #returned(returned: unknown): Promise<AttemptEnd> {
+    const { values } = this.#deps;
+    const resources = this.#resources;
+    const what = `The result of task '${this.attempt.id}'`;
+    resources.files?.check();
+    // The handler may not have awaited markUntrusted().
+    if (resources.marking !== undefined) await resources.marking;
+    const output = encodeResult(returned, what);
+    if (values.isLarge(output)) await values.throughOutages(() => values.checkSize(what, output), this.attempt.signal);
+    if (resources.chunks !== undefined && !this.#lifetime.isAborted) await resources.chunks.completed();
+    if (resources.steps !== undefined) await resources.steps.completed();
+    if (resources.waits !== undefined) await this.#closeWaits();
+    return { kind: 'returned', output };
+  }
+
+  async #threw(thrown: unknown): Promise<AttemptEnd> {
+    const resources = this.#resources;
+    resources.order.close();
+    // In a workflow, effects are steps, for which the engine waits.
+    const recorded = this.isWorkflow ? undefined : resources.effects?.close();
+    const deferral = (this.isWorkflow ? isOutage : isCausedByStore)(thrown) ? this.#deps.backup?.deferral() : undefined;
+    const error = deferral ?? resources.files?.explain(thrown) ?? thrown;
+    if (resources.marking !== undefined) await Promise.allSettled([resources.marking]);
+    const failure = resources.steps === undefined ? error : await resources.steps.threw(error);
+    if (recorded !== undefined) await recorded;
+    const blamed = tasksBlamedBy(error);
+    if (resources.waits !== undefined || blamed.length > 0) await this.#closeWaits(blamed);
+    this.attempt.explain?.(failure);
+    return failureOf(failure, this.#deps.clock.now());
+  }
+
+  async #closeWaits(blamed?: readonly string[]): Promise<void> {
+    if (this.#lifetime.isAborted) return;
+    await this.attempt.recordedWaits
+      .close(blamed)
+      .catch((error) => reportFailure(this.#deps.emitter, 'record a wait', error));
+  }
+
+  #close(end: Ending): void {
+    this.#resources.waits?.stop();
+    this.#lifetime.close();
+    this.#unwatchLocks?.();
+    this.#deps.onEnded(this.attempt, end);
+  }
+
+  #cleanUp(): Executed['slotFree'] {
+    const resources = this.#resources;
+    const { emitter } = this.#deps;
+    if (!this.#lifetime.isAborted) return resources.removeWorkspace(emitter);
+    // A handler that was aborted may still settle its reservations, so they are released only after it has returned.
+    return this.#lifetime
+      .linger()
+      .then(() => resources.budget?.releaseAll(!this.#lifetime.isSuspended))
+      .then(() => resources.log?.end())
+      .then(() => resources.removeWorkspace(emitter));
+  }
+
+  /** Stores the output that is still buffered, and then the end of the attempt. */
+  async #settle(end: Ending): Promise<Executed['answer']> {
+    const resources = this.#resources;
+    if (resources.budget !== undefined && !this.#lifetime.isAborted) await resources.budget.releaseAll();
+    if (resources.log !== undefined) await resources.log.end();
+    try {
+      if (end === 'abandoned') return end;
+      if (resources.chunks !== undefined)
+        await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
+      const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps);
+      return await settleAttempt(this.#deps, ended, end);
+    } catch (error) {
+      reportFailure(this.#deps.emitter, 'settle', error);
+      return 'abandoned';
+    } finally {
+      if (end === 'abandoned' || end.kind === 'failed' || end.kind === 'timed_out') resources.steps?.afterFailure();
+    }
+  }
+}
+
+/** The attempt as settleAttempt() sees it. A class for the same reason as OfferedTask. */
+class Ended implements EndedAttempt {
+  readonly id: string;
+  readonly capability: string;
+  readonly attempt: number;
+  readonly token: number;
+  readonly holder: string;
+  readonly agent: string;
+  readonly message: TaskMessage;
+  readonly root: string;
+  readonly offered: EndedAttempt['offered'];
+  readonly failedAttempts: number;
+  readonly maxAttempts: number;
+  readonly durationMs: number;
+  readonly assigns: boolean;
+  readonly isWorkflow: boolean;
+  readonly defaults: DefaultsLevel;
+  readonly #executor: Executor;
+  readonly #slot: Slot;
+  readonly #lifetime: Lifetime;
+
+  constructor(executor: Executor, slot: Slot, lifetime: Lifetime, deps: ExecutorDeps) {
+    const { attempt } = executor;
+    this.id = attempt.id;
+    this.capability = attempt.capability;
+    this.attempt = attempt.attempt;
+    this.token = attempt.token;
+    this.holder = attempt.holder;
+    this.agent = attempt.agent;
+    this.message = attempt.message;
+    this.root = attempt.root;
+    this.offered = attempt.offered;
+    this.failedAttempts = attempt.failedAttempts;
+    this.maxAttempts = attempt.maxAttempts;
+    this.durationMs = attempt.durationMs;
+    this.assigns = deps.assigns();
+    this.isWorkflow = executor.isWorkflow;
+    this.defaults = deps.defaults;
+    this.#executor = executor;
+    this.#slot = slot;
+    this.#lifetime = lifetime;
+  }
+
+  takeNext(): readonly string[] | undefined {
+    return this.#slot.isSpare() ? this.#executor.mayTakeNext?.() : undefined;
+  }
+
+  takeWaiting(): WaitingTaskFilter | undefined {
+    const { waitingWanted } = this.#executor;
+    return waitingWanted !== undefined && this.#slot.isSpare() ? waitingWanted() : undefined;
+  }
+
+  shouldRetry(): boolean {
+    return !this.#lifetime.isAbandoned;
+  }
+}

@@ -1,0 +1,124 @@
+// The mark of one attempt's task, which its handler may acquire by reading untrusted work.
+import { markHandled } from '../../../../base/async/mark-handled.js';
+import type { DefaultsLevel } from '../../../../base/defaults.js';
+import type { Await } from '../../../../base/waiting.js';
+import type { CoreInstance } from '../../../instance.js';
+import type { LockHolder } from '../../../queue/locks/keeper.js';
+import { LeaseLost } from '../../../queue/tasks/errors.js';
+import type { Origin } from '../../../queue/tasks/origin.js';
+import { passedOn, type Untrusted } from '../../../queue/tasks/untrusted/contract.js';
+import { type GuardedAttempt, interruptUntrusted } from '../../../queue/tasks/untrusted/gate.js';
+import type { Work } from '../../../queue/tasks/untrusted/work.js';
+import type { Host, Suspension } from '../durable/host.js';
+import type { Lifetime } from './lifetime.js';
+
+export interface AcquiringDeps {
+  readonly instance: CoreInstance;
+  readonly attempt: GuardedAttempt;
+  /** Repeats a call during an outage. */
+  readonly retry: <T>(call: () => Promise<T>) => Promise<T>;
+  /** Each ends the attempt, and suspend() returns the error for its handler. */
+  readonly abandon: (why: Error) => void;
+  readonly suspend: (end: Suspension) => Error | Promise<Error>;
+}
+
+/**
+ * Stores the mark of a running task. The handler must get the untrusted data only after this resolves. Rejects with
+ * SUSPENDED if a guard has to decide first, or with LEASE_LOST.
+ */
+export function acquireMark(
+  { instance, attempt, retry, abandon, suspend }: AcquiringDeps,
+  mark: Untrusted,
+): Promise<void> {
+  const { id, token } = attempt;
+  const acquire = async (): Promise<void> => {
+    if (!(await retry(() => instance.ports.tasks.markUntrusted(id, token, mark)))) {
+      const lost = LeaseLost(id);
+      abandon(lost);
+      throw lost;
+    }
+    const end = await retry(() => interruptUntrusted(instance, attempt, mark));
+    if (end !== undefined) throw await suspend(end);
+  };
+  return markHandled(acquire());
+}
+
+/** The origin of a handler's calls. It passes on the mark that the task has at the time of each call. */
+export function withLiveMark(
+  origin: Origin,
+  host: Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'>,
+): Origin {
+  return {
+    ...origin,
+    defaults: host.defaults,
+    get untrusted() {
+      return host.untrusted && passedOn(host.id, host.untrusted);
+    },
+    onUntrusted: (mark) => host.readUntrusted(mark),
+  };
+}
+
+type WorkHost = Pick<Host, 'id' | 'defaults' | 'untrusted' | 'readUntrusted'> & {
+  readonly message: Pick<Origin, 'tenant' | 'budgeted'>;
+  readonly outerWait: Await;
+  readonly lockWait: LockHolder['waitFor'];
+};
+
+/** An attempt, for the clients that its handler uses besides `context.client`. */
+export class AttemptWork implements Work {
+  readonly #host: WorkHost;
+  readonly #lifetime: Lifetime;
+  /** What code has read after the attempt ended. It can no longer reach the result of the task. */
+  #late: Untrusted | undefined;
+
+  constructor(host: WorkHost, lifetime: Lifetime) {
+    this.#host = host;
+    this.#lifetime = lifetime;
+  }
+
+  get untrusted(): Untrusted | undefined {
+    const { id, untrusted } = this.#host;
+    return untrusted === undefined ? this.#late : passedOn(id, untrusted);
+  }
+
+  get context(): object {
+    return this.#host;
+  }
+
+  get tasks(): readonly string[] {
+    return [this.#host.id];
+  }
+
+  get tenant(): string | undefined {
+    return this.#host.message.tenant;
+  }
+
+  get isBudgeted(): boolean {
+    return this.#host.message.budgeted === true;
+  }
+
+  get during(): Await {
+    return this.#host.outerWait;
+  }
+
+  get lockUser(): Pick<LockHolder, 'task' | 'waitFor'> {
+    return { task: this.#host.id, waitFor: this.#host.lockWait };
+  }
+
+  get defaults(): DefaultsLevel {
+    return this.#host.defaults;
+  }
+
+  get hasReturned(): boolean {
+    return this.isOver && this.#lifetime.hasHandlerEnded;
+  }
+
+  get isOver(): boolean {
+    return !this.#lifetime.isOpen;
+  }
+
+  async onUntrusted(mark: Untrusted): Promise<void> {
+    if (this.isOver && !this.#lifetime.isSuspended) this.#late ??= mark;
+    else await this.#host.readUntrusted(mark);
+  }
+}

@@ -1,0 +1,137 @@
+// Defines a capability: a name, and zod schemas for its input and output. Callers import the definition; agents add a
+// handler.
+
+import type { z } from 'zod';
+import { retryPolicy } from '../../../base/async/retry.js';
+import { ResultNotJson } from '../../../base/errors/errors.js';
+import { dateRestorer, hasType } from '../../../base/json/dates.js';
+import { jsonLoss } from '../../../base/json/loss.js';
+import { publishedSchema } from '../../../base/json/published-schema.js';
+import { name as nameSchema } from '../../../base/names.js';
+import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { validate } from '../../../base/validation/validate.js';
+import { exposure, exposureOption } from '../../ports/exposure/contract.js';
+import { toRecord } from '../../queue/breakers/capability.js';
+import { type BreakerLimits, capabilityBreaker } from '../../queue/breakers/contract.js';
+import { limitText } from '../../queue/limits/uses.js';
+import type { CapabilityRecord } from '../../queue/registry/contract.js';
+import type { CapabilityContract, CapabilityOptions } from '../../queue/tasks/capability-contract.js';
+import { limitKeys } from '../../queue/tasks/contract.js';
+import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
+import type { Context } from './attempt/context.js';
+import { requireZod } from './require-zod.js';
+
+const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
+  input: true,
+  output: true,
+  chunk: true,
+  description: true,
+  costEstimate: true,
+  tags: true,
+  timeoutMs: true,
+  retry: true,
+  breaker: true,
+  expose: true,
+  untrusted: true,
+  limits: true,
+};
+
+/** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
+export interface Capability<In, Out, Handled = In, Returned = Out, Chunk = unknown>
+  extends CapabilityContract<In, Out, Handled, Returned, Chunk> {
+  /** Attaches a handler, and returns an offer to pass to agent(). */
+  handle(handler: Handler<Handled, Returned>): Offer;
+}
+
+/** Returns the result or throws. Throw an error with `retryable: false` to fail the task without a retry. */
+export type Handler<Handled, Returned> = (input: Handled, context: Context) => Returned | Promise<Returned>;
+
+/** A capability with its handler. */
+export interface Offer {
+  /** The name of the capability. */
+  readonly name: string;
+  /** What the agent publishes about it in the registry. */
+  readonly record: CapabilityRecord;
+  /** The capability's timeout for one attempt. */
+  readonly timeoutMs: number | undefined;
+  /** The capability's circuit breaker settings. */
+  readonly breaker?: false | BreakerLimits;
+  /** The schema of the chunks that the handler emits. */
+  readonly chunk?: z.ZodType | undefined;
+  /**
+   * Validates the input, runs the handler, and validates the output. Throws INVALID_INPUT if either does not match its
+   * schema.
+   */
+  invoke(input: unknown, context: Context): Promise<unknown>;
+}
+
+/** Defines a capability. Throws INVALID_INPUT if the name, a schema or another option is invalid. */
+export function capability<
+  In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
+  Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
+  Chunk extends z.ZodType = z.ZodType,
+>(
+  name: string,
+  options: CapabilityOptions<In, Out, Chunk> = {},
+): Capability<z.input<In>, z.output<Out>, z.output<In>, z.input<Out>, z.output<Chunk>> {
+  validate(nameSchema, name, `The capability name`);
+  checkOptions('capability', options, CAPABILITY_OPTIONS);
+  requireZod(options.input, `The input schema of '${name}'`);
+  requireZod(options.output, `The output schema of '${name}'`);
+  requireZod(options.chunk, `The chunk schema of '${name}'`);
+  if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
+  if (options.breaker !== undefined && options.breaker !== false)
+    validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
+  validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
+  validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
+  if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
+  return {
+    name,
+    options: options as never,
+    handle: (handler) => offer(name, options, handler as Handler<unknown, unknown>),
+  };
+}
+
+function offer(
+  name: string,
+  options: CapabilityOptions<z.ZodType, z.ZodType>,
+  handler: Handler<unknown, unknown>,
+): Offer {
+  const { input, output } = options;
+  const result = output === undefined ? undefined : publishedSchema(output, 'output');
+  const withDates = dateRestorer(input, 'input');
+  // Otherwise the caller would get {} for a Map or Set.
+  const isStrict = output !== undefined && hasType(output, 'output', ['map', 'set']);
+  let isWarned = false;
+  return {
+    name,
+    record: {
+      name,
+      description: options.description ?? '',
+      parameters: input === undefined ? {} : publishedSchema(input, 'input'),
+      result,
+      cost_estimate: options.costEstimate,
+      tags: [...(options.tags ?? [])],
+      retry: options.retry,
+      ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
+      ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
+      ...(options.limits?.length ? { limits: options.limits.map(limitText) } : {}),
+      ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
+    },
+    timeoutMs: options.timeoutMs,
+    breaker: options.breaker,
+    chunk: options.chunk,
+    async invoke(value, context) {
+      const given = withDates === undefined ? value : withDates(value);
+      const checked = input === undefined ? value : validate(input, given, `The input of '${name}'`);
+      const returned = await handler(checked, context);
+      const what = `What the handler of '${name}' returned`;
+      const result = output === undefined ? returned : validate(output, returned, what);
+      const loss = isStrict || !isWarned ? jsonLoss(result) : undefined;
+      if (loss !== undefined && isStrict) throw ResultNotJson(what, loss);
+      if (loss !== undefined) context.log.warn(`${what} changes when it is stored: ${loss}`);
+      isWarned ||= loss !== undefined;
+      return result;
+    },
+  };
+}

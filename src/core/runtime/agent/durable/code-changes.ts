@@ -1,0 +1,116 @@
+// What an attempt at a workflow does about code that has changed since its history began: it answers flow.patched(),
+// and reports or holds the steps that do not fit.
+
+import type { Cancel } from '../../../../base/time/clock.js';
+import type { Numbered, StepEntry } from '../../workflows/history.js';
+import type { Mismatch } from '../../workflows/mismatch.js';
+import { Fit, type ResumedFit } from './fit.js';
+import { landmarksOf } from './frontier.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+import { Mismatches } from './mismatches.js';
+import { Patches } from './patches.js';
+import type { Roles } from './roles.js';
+import type { Trial } from './trial.js';
+
+export interface CodeChangesDeps {
+  readonly host: Host;
+  readonly history: History;
+  readonly isStrict: boolean;
+  /** Set in a turn of an HTTP agent, which passes the steps that the code begins to `fit` itself. */
+  readonly resumed?: ResumedFit | undefined;
+  readonly trial: Trial | undefined;
+  readonly roles: Roles;
+  /** Logs even during a replay. */
+  readonly warn: (line: string) => void;
+  /** Keeps the task from being suspended. */
+  readonly hold: () => Cancel;
+  /** Fails the attempt, whatever the code does. */
+  readonly fail: (error: Error) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+export class CodeChanges {
+  readonly fit: Fit;
+  readonly patches: Patches;
+  readonly #deps: CodeChangesDeps;
+  readonly #mismatches: Mismatches;
+  #isHeld = false;
+
+  constructor(deps: CodeChangesDeps) {
+    this.#deps = deps;
+    const { host, history, isStrict, resumed, trial, roles, hold, warn, onError } = deps;
+    const { progress, workflow } = history;
+    const { capability } = host;
+    const landmarks = resumed?.landmarks ?? landmarksOf(progress, capability, workflow.type);
+    const known = { progress, landmarks, doing: workflow.doing };
+    this.#mismatches = new Mismatches({ host, history, onError, warn });
+    this.fit = new Fit({
+      ...known,
+      clock: host.client.instance.ports.clock,
+      hold: isStrict || trial !== undefined ? hold : undefined,
+      resumed,
+      roles,
+      stallMs: trial?.stallMs,
+      onFound: (found, isHeld) => this.#onFound(found, isHeld),
+    });
+    this.patches = new Patches({
+      ...known,
+      capability,
+      record: (patch) => void history.append([{ kind: 'final', steps: [], patch }]).catch(onError),
+    });
+  }
+
+  /** A held attempt must leave `doing` as it found it, or the earlier code would not recognize its interrupted steps. */
+  get keepsDoing(): boolean {
+    return this.#deps.isStrict && (!this.fit.hasCaughtUp || this.#isHeld);
+  }
+
+  onAsked(name: string): void {
+    if (this.#deps.resumed !== undefined) return;
+    this.patches.onAsked(name);
+    this.fit.onAsked(name);
+  }
+
+  /** The code asks another question under a decided approval. Another decision would run the other branch as well. */
+  onAskedAgain({ name, at = 0, number }: Numbered<StepEntry>): void {
+    const { host, isStrict, fail } = this.#deps;
+    if (!isStrict || !host.client.marks.defaults.exactQuestions) return;
+    const acted = this.fit.unreached.find(
+      (each) => (each.kind === 'step' || each.kind === 'task') && each.number > number && each.beganAt >= at,
+    );
+    if (acted === undefined) return;
+    this.#isHeld = true;
+    fail(this.#mismatches.hold([{ kind: 'behind', step: name }], acted.name));
+  }
+
+  /** A library drops a step. It withdraws an open approval only because the code can no longer make that call. */
+  onDropped(name: string): void {
+    this.onAsked(name);
+    if (this.#deps.history.progress.waits.get(name)?.for === 'approval')
+      this.#onFound([{ kind: 'unreached', step: name }], false);
+  }
+
+  /** Calls `start` when a step that has not ended may start. */
+  admit(name: string, start: () => void): void {
+    if (this.#deps.resumed === undefined) this.fit.admit(name, start);
+    else this.fit.readmit(name, start);
+  }
+
+  onDelivered(step: Numbered<StepEntry>): void {
+    this.patches.onDelivered(step);
+    this.fit.onDelivered(step);
+  }
+
+  #onFound(found: readonly Mismatch[], isHeld: boolean): void {
+    const { history, isStrict, trial, fail } = this.#deps;
+    this.#isHeld ||= isHeld;
+    if (trial !== undefined) trial.onMismatches(found, isStrict);
+    else if (isHeld) fail(this.#mismatches.hold(found, this.fit.next()?.name));
+    else {
+      // A repeated turn finds them again.
+      const fresh = found.filter(({ step }) => !history.progress.mismatches.has(step));
+      if (fresh.length > 0) this.#mismatches.report(fresh);
+    }
+  }
+}

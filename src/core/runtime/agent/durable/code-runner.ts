@@ -1,0 +1,236 @@
+// Runs the code of steps, and retries it by the policy of its step. Retries are recorded, so that they count across
+// attempts and the task can be suspended between them.
+
+import { propertyOf } from '../../../../base/errors/record.js';
+import type { Cancel } from '../../../../base/time/clock.js';
+import type { StepRun } from '../../../queue/output/segments.js';
+import { isFinalState } from '../../../queue/tasks/rules/states.js';
+import { isInternal, type Replayed, type WaitEntry } from '../../workflows/history.js';
+import { keyOfStep } from '../../workflows/rules.js';
+import type { Activity } from './activity.js';
+import type { History } from './history.js';
+import type { Host } from './host.js';
+import { throughOutages } from './outage.js';
+import { planRetry } from './run-code.js';
+import type { CodeStep, StepEnd } from './step.js';
+import { traceCode } from './step-spans.js';
+import { encodePartially, encodeValue } from './values.js';
+
+/** How long a failing attempt waits for code that may have lost a race. */
+const OUTRUN_MS = 10_000;
+/** Precedes the name of a step in the scope of its chunks. */
+export const STEP = 'step ';
+
+export interface CodeRunnerDeps {
+  readonly host: Host;
+  readonly history: History;
+  readonly replayed: Replayed;
+  readonly activity: Activity;
+  /** By the clock of the task store. */
+  readonly now: () => number;
+  readonly beforeUndoable: () => Promise<void>;
+  /** Drops the failures of nested steps, which would otherwise be replayed to the retry after a suspension. */
+  readonly beforeRetry: (name: string, error: unknown) => Promise<void>;
+  /** Keeps the promise of the work in the set until it is settled, and interrupts the attempt if it rejects. */
+  readonly track: (set: Set<Promise<void>>, work: () => Promise<void>) => void;
+  /** Calls `next`, the retry of that step, at that time, unless the attempt has ended or was suspended. */
+  readonly retryAt: (name: string, time: number, next: () => Promise<void>) => void;
+  /** The steps in whose code a step has begun. */
+  readonly around: (name: string) => readonly string[];
+  readonly failure: (name: string, error: unknown) => StepEnd;
+  readonly finish: (step: CodeStep<unknown>, end: StepEnd, beganAt: number) => Promise<void>;
+}
+
+/** A step that was undone or restored, or whose result was never recorded, may not run again. */
+export function keepsChunks({ progress }: History, scope: string): boolean {
+  const end = progress.steps.get(scope.slice(STEP.length));
+  return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
+}
+
+export class CodeRunner {
+  readonly running = new Set<Promise<void>>();
+  readonly #deps: CodeRunnerDeps;
+  /** By step: ends the wait for its code. */
+  readonly #abandons = new Map<string, () => void>();
+  #isOutrun = false;
+
+  constructor(deps: CodeRunnerDeps) {
+    this.#deps = deps;
+    deps.host.retainChunks((scope) => keepsChunks(deps.history, scope));
+    const emitted: string[] = [];
+    for (const [name, end] of deps.replayed.steps) if (end.emitted) emitted.push(STEP + name);
+    deps.host.expectChunks(emitted);
+  }
+
+  onAsked(name: string): void {
+    this.#deps.host.reachChunks(STEP + name);
+  }
+
+  /** The steps whose code is running. */
+  get names(): Iterable<string> {
+    return this.#abandons.keys();
+  }
+
+  /** Resolves when the code has started, or waits for its next retry. */
+  async start(step: CodeStep<unknown>): Promise<void> {
+    const { host, history, activity, now } = this.#deps;
+    const { name } = step;
+    const retry = history.progress.retries.get(name);
+    const at = retry?.at ?? step.beganAt ?? now();
+    activity.began(name, at);
+    if (retry !== undefined && retry.until > now() && step.beganAt === undefined)
+      return this.#deps.retryAt(name, retry.until, () => this.start(step));
+    if (this.running.size === 0) this.#isOutrun = false;
+    // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
+    const undo = step.undo !== undefined || undefined;
+    const interrupted = step.beganAt === undefined ? history.progress.waits.get(name) : undefined;
+    if ((undo || step.recordsStart) && step.beganAt === undefined) {
+      if (undo) await this.#deps.beforeUndoable();
+      const runner = host.runner ?? { target: host.client.instance.id };
+      await history.append([
+        { kind: 'wait', step: name, for: 'step', at, ...runner, undo, identity: step.role?.identity },
+      ]);
+      if (host.signal.aborted) return this.#withdraw(step, interrupted).then(() => this.#recordHalt(name));
+    }
+    const run = (): Promise<void> =>
+      new Promise<void>((resolve, reject) => {
+        const abandoned = new Promise<void>((abandon) => this.#abandons.set(name, abandon));
+        void abandoned.then(resolve);
+        this.#run(step, at, interrupted, abandoned).then(resolve, reject);
+      })
+        .finally(() => this.#abandons.delete(name))
+        .then(() => (host.signal.aborted ? this.#recordHalt(name) : undefined));
+    // The guard must not wait for abandoned code either.
+    this.#deps.track(this.running, () => host.workGuard?.around(run) ?? run());
+  }
+
+  /** The code of this step awaits something that will not end in this attempt, so drain() does not wait for it. */
+  abandon(name: string): void {
+    this.#abandons.get(name)?.();
+  }
+
+  /** A timer, event or approval has ended. Code that is running may have lost a race against it, and may never end. */
+  onOutrun(): void {
+    if (this.running.size > 0) this.#isOutrun = true;
+  }
+
+  /** Waits until the results of running code are stored, so that the next attempt does not repeat it. */
+  async drain(): Promise<void> {
+    let cancel: Cancel | undefined;
+    await new Promise<unknown>((resolve) => {
+      if (this.#isOutrun) cancel = this.#deps.host.client.instance.ports.clock.after(OUTRUN_MS, () => resolve(null));
+      void Promise.allSettled(this.running).then(resolve);
+    });
+    cancel?.();
+  }
+
+  async #run(
+    step: CodeStep<unknown>,
+    beganAt: number,
+    interrupted: WaitEntry | undefined,
+    abandoned: Promise<void>,
+  ): Promise<void> {
+    const { host, history, now } = this.#deps;
+    const { instance } = host.client;
+    const { name, retry } = step;
+    const key = keyOfStep(host.id, name, history.progress.effectNumber(name));
+    const tries = history.progress.retries.get(name) ?? { attempts: 0 };
+    const attempts = tries.attempts + 1;
+    const about = { agent: host.agent, ...(retry !== undefined && { attempts }) };
+    let end: StepEnd;
+    let run: StepRun | undefined;
+    try {
+      if (host.workGuard !== undefined) await host.workGuard.beforeWork();
+      // The code of an internal step is that of once(), whose chunks last as long as its effect.
+      const act = isInternal(name)
+        ? () => host.calls.within(key, () => step.act(key))
+        : () => {
+            run = { scope: STEP + name, step: name, abandoned };
+            return host.calls.within(key, () => host.emitting(run!, () => step.act(key)), name);
+          };
+      const traced = () => traceCode(host, name, attempts, () => throughOutages(instance, host.signal, act));
+      const value = await (host.files?.run(name, traced) ?? traced());
+      end = this.#endWith(step, value);
+    } catch (error) {
+      if (run?.returned !== undefined && (step.undo !== undefined || host.signal.aborted)) {
+        // Its code has returned, so it has taken effect.
+        if (!host.signal.aborted) end = this.#failedWithEffect(step, error, run.returned.value);
+        else if (await this.#hasTaskEnded()) end = this.#endWith(step, run.returned.value);
+        // As after a crash, the step stays in progress, and the next attempt emits its chunks again.
+        else return;
+      } else {
+        // After the attempt has ended, an error is most likely caused by its signal.
+        if (host.signal.aborted) return this.#withdraw(step, interrupted);
+        const next = await planRetry(instance, error, retry, tries);
+        if (next === undefined) return this.#finish(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
+        await this.#deps.beforeRetry(name, error);
+        const until = Math.ceil(now() + next.delayMs);
+        await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
+        return this.#deps.retryAt(name, until, () => this.start({ ...step, beganAt: undefined }));
+      }
+    }
+    const emitted = run?.hasChunks && end.error === undefined ? ({ emitted: true } as const) : undefined;
+    // The step took effect. Only a final failure stays in the history, where compensation finds it.
+    if (end.error !== undefined && end.undo) await history.append([{ kind: 'final', steps: [name] }]);
+    await this.#finish(step, Object.assign(about, end, emitted), beganAt);
+  }
+
+  async #finish(step: CodeStep<unknown>, end: StepEnd, beganAt: number): Promise<void> {
+    const saving = this.#deps.host.files?.save(step.name);
+    await this.#deps.finish(step, saving === undefined ? end : { ...end, files: await saving }, beganAt);
+  }
+
+  /** The step fails if its result cannot be stored. */
+  #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
+    const { name, undo, checksum } = step;
+    try {
+      return {
+        ...encodeValue(value, `The result of step '${name}'`),
+        ...(checksum && typeof value === 'object' && value !== null && { checksum: checksum() }),
+        ...(undo !== undefined && { undo: true }),
+      };
+    } catch (error) {
+      return this.#failedWithEffect(step, error, value);
+    }
+  }
+
+  /** The code has returned, so its effect must be undone although the step fails. */
+  #failedWithEffect({ name, undo }: CodeStep<unknown>, error: unknown, value: unknown): StepEnd {
+    return {
+      ...this.#deps.failure(name, error),
+      ...(undo !== undefined && { ...encodePartially(value), undo: true }),
+    };
+  }
+
+  /** The next turn of a chat waits for running tools. A step without a result also stops the code around it. */
+  async #recordHalt(name: string): Promise<void> {
+    const { host, history, around } = this.#deps;
+    const { progress } = history;
+    if (progress.steps.has(name)) return;
+    const halted = [name, ...around(name)].filter((each) => progress.roleOf(each) === 'tool');
+    if (halted.length === 0) return;
+    for (const each of halted) this.abandon(each);
+    // A timeout may end the task only after this code has stopped.
+    const hasTimedOut = propertyOf(host.signal.reason, 'code') === 'TIMED_OUT';
+    if (hasTimedOut || (await this.#hasTaskEnded())) await history.append([{ kind: 'final', steps: [], halted }]);
+  }
+
+  async #hasTaskEnded(): Promise<boolean> {
+    const { id, client } = this.#deps.host;
+    const { instance } = client;
+    const task = await throughOutages(instance, instance.ending, () => instance.ports.tasks.find(id));
+    return task === undefined || isFinalState(task.status);
+  }
+
+  /**
+   * Records that this run of a step with `undo` has not taken effect. `interrupted`: the start of a run in an earlier
+   * attempt. That run may have taken effect, so the step then stays in progress, where compensation finds it.
+   */
+  async #withdraw({ name, undo }: CodeStep<unknown>, interrupted: WaitEntry | undefined): Promise<void> {
+    if (undo === undefined) return;
+    const { history } = this.#deps;
+    if (interrupted === undefined) return history.append([{ kind: 'repeat', names: [name], keepsKeys: true }]);
+    const { at, target, attempt = history.workflow.token - 1 } = interrupted;
+    await history.append([{ kind: 'wait', step: name, for: 'step', at, target, attempt, undo: true }]);
+  }
+}

@@ -1,0 +1,94 @@
+// Tracks which failures of steps the code has acted on. A failure is acted on once the code has awaited it and a step
+// has begun afterwards. It is final then: if the step ran again and succeeded, both branches of the code would take
+// effect.
+
+import { MusterError } from '../../../../base/errors/muster-error.js';
+import { errorRecord } from '../../../../base/errors/record.js';
+import { errorsIn } from '../../../queue/tasks/replay/blame.js';
+import { StepFailed } from '../../workflows/errors.js';
+import type { StepEntry } from '../../workflows/history.js';
+import type { StepEnd } from './step.js';
+import { decodeValue, ErrorClasses, encodeError } from './values.js';
+
+/** Reports its first subscriber. `await` calls `then` only on a subclass of Promise. */
+class ExposedPromise<T> extends Promise<T> {
+  onAwaited: (() => void) | undefined;
+
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise.
+  override then<A = T, B = never>(
+    onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
+    onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.onAwaited?.();
+    this.onAwaited = undefined;
+    return super.then(onFulfilled, onRejected);
+  }
+}
+
+export class Failures {
+  /** By failed step: the error that the code received. */
+  readonly #errors = new Map<string, unknown>();
+  /** Failures that the code has awaited since the last step began. */
+  #seen: string[] = [];
+
+  add(step: string, error: unknown): void {
+    this.#errors.set(step, error);
+  }
+
+  delete(step: string): void {
+    this.#errors.delete(step);
+  }
+
+  errorOf(step: string): unknown {
+    return this.#errors.get(step);
+  }
+
+  /** See Engine.expose. The code may await the promise much later, so its rejection is never reported as unhandled. */
+  expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
+    let missing = 2;
+    const whenSettledAndAwaited = (): void => {
+      missing -= 1;
+      if (missing === 0) for (const step of steps) if (this.#errors.has(step)) this.#seen.push(step);
+    };
+    const exposed = new ExposedPromise<T>((resolve, reject) => {
+      promise.then(resolve, reject);
+    });
+    exposed.then(whenSettledAndAwaited, whenSettledAndAwaited);
+    exposed.onAwaited = whenSettledAndAwaited;
+    return exposed;
+  }
+
+  /** Call when a step begins. Returns the failures that the step may be a reaction to, which are final from now on. */
+  takeSeen(mayReactTo: (step: string) => boolean): readonly string[] {
+    const seen = this.#seen;
+    if (seen.length === 0) return seen;
+    this.#seen = seen.filter((step) => !mayReactTo(step));
+    return seen.filter(mayReactTo);
+  }
+
+  /** The steps whose errors are the thrown value or among its causes. */
+  stepsIn(thrown: unknown): string[] {
+    const found = errorsIn(thrown);
+    return [...this.#errors].flatMap(([step, error]) => (found.has(error) ? [step] : []));
+  }
+}
+
+/** The end of a step that failed with this error. */
+export const failedWith = (error: unknown, classes = new ErrorClasses()): StepEnd => ({
+  error: errorRecord(error),
+  thrown: encodeError(error, classes),
+});
+
+/** The error that the code gets for a step that failed. */
+export function errorOf({ kind, name, task, error, thrown }: StepEntry, classes: ErrorClasses): unknown {
+  if (thrown !== undefined) return decodeValue(thrown, classes);
+  const { code, message, cause } = structuredClone(error!);
+  if (kind === 'task' && code === 'STEP_FAILED')
+    return StepFailed(name, message, { cause, details: { step: name, task } });
+  // Format 1 stores only the record.
+  return new MusterError(code, { status: 500, retryable: true }, message, { cause });
+}

@@ -1,0 +1,116 @@
+// When the tasks that an attempt waits for have ended, at a cost that does not depend on how many are unfinished.
+//
+// Invariant: after update(), no followed task had ended before the call unless endOf() says so. The store logs each
+// end atomically, and reports a gap in that log. Agents of release 0.2 and earlier do not write the log: their notices,
+// and a periodic read of all unfinished tasks, stand in for it.
+
+import { Cache } from '../../../../base/cache.js';
+import type { CoreInstance } from '../../../instance.js';
+import type { Host } from './host.js';
+
+/** The tasks per call of the store. */
+const PAGE_SIZE = 500;
+/** The interval of the periodic read grows with the number of tasks, so that its cost per second is constant. */
+const REREAD_MS_PER_TASK = 200;
+const UNFINISHED = Number.POSITIVE_INFINITY;
+const CACHE_LIMITS = { maxBytes: 32 * 1024 * 1024, maxAgeMs: 60_000 };
+const TASK_BYTES = 160;
+
+/** By attempt. They outlast the turns of an HTTP agent. */
+const caches = new WeakMap<CoreInstance, Cache<FollowedTasks>>();
+
+export class FollowedTasks {
+  readonly #instance: CoreInstance;
+  readonly #attempt: string;
+  readonly #reader: string;
+  readonly #ends = new Map<string, number>();
+  /** Tasks that the next update reads, whatever the log says. */
+  readonly #doubted = new Set<string>();
+  readonly #changes: string[] = [];
+  #cursor: string | undefined;
+  #rereadAt: number;
+  #updating: Promise<unknown> = Promise.resolve();
+
+  /** `owner`: when the task was submitted, since its id and tokens are used again after a loss of Redis. */
+  static of({ id, token, client: { instance } }: Host, owner: number | undefined): FollowedTasks {
+    const attempt = `${owner} ${token} ${id}`;
+    return caches.get(instance)?.get(attempt) ?? new FollowedTasks(instance, id, attempt);
+  }
+
+  private constructor(instance: CoreInstance, reader: string, attempt: string) {
+    this.#instance = instance;
+    this.#reader = reader;
+    this.#attempt = attempt;
+    this.#rereadAt = instance.ports.clock.monotonic();
+  }
+
+  /** By the clock of the task store. Infinity: the task is unfinished. undefined: it is not followed, or not stored. */
+  endOf(id: string): number | undefined {
+    return this.#ends.get(id);
+  }
+
+  /** A task is appended whenever its result of endOf() changes. */
+  get changes(): readonly string[] {
+    return this.#changes;
+  }
+
+  /** Makes the next update read a followed task again. */
+  doubt(id: string): void {
+    if (this.#ends.has(id)) this.#doubted.add(id);
+  }
+
+  /** Reads the new ends, and follows `ids` too. Updates run one at a time, because turns of an HTTP agent may overlap. */
+  update(ids: readonly string[]): Promise<void> {
+    const updated = this.#updating.then(() => this.#update(ids));
+    this.#updating = Promise.allSettled([updated]);
+    return updated;
+  }
+
+  async #update(ids: readonly string[]): Promise<void> {
+    const { clock, tasks } = this.#instance.ports;
+    cacheOf(this.#instance).set(this.#attempt, this, this.#ends.size * TASK_BYTES);
+    if (clock.monotonic() - this.#rereadAt > this.#ends.size * REREAD_MS_PER_TASK) this.#doubtUnfinished();
+    for (const id of ids) if (!this.#ends.has(id)) this.#doubted.add(id);
+    let unread = [...this.#doubted];
+    do {
+      const page = unread.splice(0, PAGE_SIZE);
+      for (const id of page) this.#doubted.delete(id);
+      const read = await tasks.follow({ reader: this.#reader, ids: page, cursor: this.#cursor }).catch((error) => {
+        for (const id of page) this.doubt(id);
+        throw error;
+      });
+      this.#cursor = read.cursor;
+      if (!read.isComplete) {
+        this.#doubtUnfinished();
+        unread = [...this.#doubted];
+      }
+      // Earlier attempts and other API processes share the log.
+      const asked = new Set(page);
+      for (const [id, end] of read.ends) if (asked.has(id) || this.#ends.has(id)) this.#set(id, end);
+    } while (unread.length > 0);
+  }
+
+  #doubtUnfinished(): void {
+    this.#rereadAt = this.#instance.ports.clock.monotonic();
+    for (const [id, end] of this.#ends) if (end === UNFINISHED) this.#doubted.add(id);
+  }
+
+  #set(id: string, end: number | 'pending' | 'unknown'): void {
+    const before = this.#ends.get(id);
+    if (end === 'unknown') this.#ends.delete(id);
+    else this.#ends.set(id, end === 'pending' ? UNFINISHED : end);
+    if (this.#ends.get(id) !== before) this.#changes.push(id);
+  }
+}
+
+function cacheOf(instance: CoreInstance): Cache<FollowedTasks> {
+  const existing = caches.get(instance);
+  if (existing !== undefined) return existing;
+  const cache = new Cache<FollowedTasks>(instance.ports.clock, CACHE_LIMITS);
+  caches.set(instance, cache);
+  instance.outcomes.onAnyEnd((id) => {
+    cache.prune();
+    for (const followed of cache.values()) followed.doubt(id);
+  });
+  return cache;
+}

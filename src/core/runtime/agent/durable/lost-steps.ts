@@ -1,0 +1,50 @@
+// A failover of PostgreSQL can lose the end of a history, and its steps would run again. Redis therefore has a mark of
+// the latest entry that an attempt has added.
+//
+// Invariant: code continues a history only if that has the marked entry, or a person has accepted its loss. The length
+// alone would not do, because messages can fill the history again.
+
+import { inBackground } from '../../../../base/async/service.js';
+import type { HistoryMark } from '../../../ports/recovery/store.js';
+import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
+import { APPROVAL, LOST_STEPS_APPROVAL, REFUSAL } from '../../../queue/tasks/rules/reserved-keys.js';
+import { recoveryStoreOf } from '../../workflows/conclusions.js';
+import { type History, lose } from './history.js';
+import type { Host } from './host.js';
+import { TaskView } from './task-view.js';
+
+/** Call before any code runs. Rejects with SUSPENDED until a person has decided. */
+export async function requireWholeHistory(host: Host, history: History): Promise<void> {
+  const { instance } = host.client;
+  if (instance.ports.recoveries === undefined) return;
+  const { id } = history.workflow;
+  const store = recoveryStoreOf(instance, id);
+  const view = new TaskView(host);
+  const mark = await view.call(() => store.historyMark(id));
+  if (mark !== undefined && !(await history.has(mark))) {
+    await askToContinue(host, view, history, mark);
+    await view.call(() => store.unmarkHistory(id));
+  }
+  // No step waits for its mark: a late one only leaves that step unprotected.
+  history.onWritten = (latest) => inBackground(instance.emitter, 'mark a history', store.markHistory(id, latest));
+}
+
+async function askToContinue(host: Host, view: TaskView, { workflow }: History, lost: HistoryMark): Promise<void> {
+  const key = `${LOST_STEPS_APPROVAL}${lost.length}-${lost.digest}`;
+  const [approval, refusal] = (await view.observe([`${APPROVAL}:${key}`, `${REFUSAL}:${key}`])).values;
+  if (approval !== undefined) return;
+  if (refusal !== undefined) {
+    const { by, note } = JSON.parse(refusal) as StoredAnswer;
+    await view.call(() =>
+      host.client.instance.taskCommands.cancel(host.id, 'refused', `${by} refused it: ${note}`, by),
+    );
+    throw lose(host);
+  }
+  const consequence =
+    workflow.id === host.id
+      ? 'Continue, and run them again?'
+      : 'Continue its compensation, which may repeat or omit the undo of a step?';
+  const question = `PostgreSQL has lost the latest steps of '${workflow.type}' (${workflow.id}), which may have taken effect. ${consequence}`;
+  await view.observe([], [{ key, question }]);
+  throw host.suspend({ kind: 'suspended', for: [`${APPROVAL}:${key}`], keepsLocks: workflow.isHidden !== true });
+}

@@ -1,0 +1,26 @@
+// The roles of the steps that one attempt begins. A step is the application's own unless a library says otherwise.
+
+import type { StepRole } from '../../workflows/contract.js';
+import type { Entry } from '../../workflows/history.js';
+import { impliedRole } from '../../workflows/release-0.2/implied-role.js';
+
+export class Roles {
+  readonly #declared = new Map<string, StepRole>();
+
+  /** Call it before the step starts. */
+  declare(name: string, role: StepRole): void {
+    this.#declared.set(name, role);
+  }
+
+  of(name: string): StepRole {
+    return this.#declared.get(name) ?? 'application';
+  }
+
+  /** The start or end of a step with its role. The usual role is omitted, unless the name would imply another. */
+  marked(entry: Entry): Entry {
+    if (entry.kind !== 'wait' && !('ms' in entry)) return entry;
+    const name = entry.kind === 'wait' ? entry.step : entry.name;
+    const role = this.of(name);
+    return role === 'application' && impliedRole(name) === role ? entry : { ...entry, role };
+  }
+}

@@ -1,0 +1,244 @@
+// Decides which capabilities an agent currently accepts, and records the results of its attempts for the circuit
+// breakers. The store enforces pauses and fleet-wide breakers. The agent stops reading a capability's queues while its
+// own breaker is open, and during a pause, when it also returns the tasks that it has claimed in advance.
+
+import { inBackground, repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import type { Cancel } from '../../../../base/time/clock.js';
+import type { CoreInstance } from '../../../instance.js';
+import { isProbeStuck } from '../../../queue/admission/stuck-probe.js';
+import { breakerRulesWith, count, openOf, ownProbeIn, reserveProbes } from '../../../queue/breakers/capability.js';
+import type { CountedResult } from '../../../queue/breakers/counted.js';
+import { Repeats } from '../../../queue/breakers/repeats.js';
+import { agentBreaker } from '../../../queue/breakers/rules.js';
+import type { Probe } from '../../../queue/breakers/store.js';
+import { CapabilityPaused } from '../../../queue/registry/errors.js';
+import type { RegistryChange } from '../../../queue/registry/store.js';
+import type { EndedAttempt } from '../../../queue/tasks/attempts/settle.js';
+import { breakerResult } from '../../../queue/tasks/rules/attempt-result.js';
+import { isCompensation, undoneBy } from '../../../queue/tasks/rules/of-workflow.js';
+import { type AttemptEnd, policyOf } from '../../../queue/tasks/rules/verdict.js';
+import { databaseRefusal, needsDatabase } from '../../workflows/needs-database.js';
+import type { GatedOffer } from '../attempt/offered-task.js';
+import type { Offer } from '../capability.js';
+import type { Work } from './local-tasks.js';
+import type { Scheduler } from './scheduler.js';
+
+/** The retry delay of a task that was claimed just before its capability was paused. */
+const PAUSED_RETRY_MS = 5000;
+const DATABASE_CHECK_MS = 1000;
+
+export interface OpenCapabilitiesDeps {
+  readonly instance: CoreInstance;
+  readonly agentId: string;
+  readonly offers: ReadonlyMap<string, Offer>;
+  readonly scheduler: Scheduler;
+}
+
+interface Gate {
+  readonly offer: Offer;
+  /** Repeated failures of one task count only once in a window. */
+  readonly failures: Repeats;
+  paused: boolean;
+  isBlocked: boolean;
+  timer?: Cancel | undefined;
+  /** While the probe of the agent's own breaker is due: the one piece of work that is about to become that probe. */
+  candidate?: Work | undefined;
+}
+
+export class OpenCapabilities {
+  readonly #deps: OpenCapabilitiesDeps;
+  readonly #gates = new Map<string, Gate>();
+  /** By task. */
+  readonly #probes = new Map<string, readonly Probe[]>();
+  #unsubscribe: Cancel | undefined;
+  #stopped = false;
+  /** Workflows and graphs stay in their queues meanwhile. */
+  #lacksDatabase = false;
+  #databaseWatch: Service | undefined;
+
+  constructor(deps: OpenCapabilitiesDeps) {
+    this.#deps = deps;
+    const { clock } = deps.instance.ports;
+    for (const [name, offer] of deps.offers)
+      this.#gates.set(name, { offer, failures: new Repeats(clock), paused: false, isBlocked: false });
+  }
+
+  /** Loads the paused capabilities and the open breakers, and subscribes to breaker changes. */
+  async start(): Promise<void> {
+    const { instance, agentId } = this.#deps;
+    const [paused] = await Promise.all([instance.ports.agents.paused(), instance.breakers.start()]);
+    for (const name of paused) if (this.#gates.has(name)) this.#gates.get(name)!.paused = true;
+    this.#unsubscribe = instance.breakers.known.onChange((breaker) => {
+      for (const [name, gate] of this.#gates) if (breaker === agentBreaker(name, agentId)) this.#refresh(gate);
+    });
+    for (const gate of this.#gates.values()) this.#refresh(gate);
+    this.#watchDatabase();
+  }
+
+  #watchDatabase(): void {
+    const { instance, offers } = this.#deps;
+    const { database, clock } = instance.ports;
+    if (
+      database === undefined ||
+      this.#stopped ||
+      ![...offers.values()].some(({ record }) => needsDatabase(record.tags))
+    )
+      return;
+    const options = { clock, emitter: instance.emitter, everyMs: DATABASE_CHECK_MS };
+    this.#databaseWatch = repeat('database', async () => void (await this.#checkDatabase()), options);
+    void this.#databaseWatch.start();
+  }
+
+  async #checkDatabase(): Promise<Error | undefined> {
+    const { instance } = this.#deps;
+    const refusal = await databaseRefusal(instance);
+    if (this.#stopped || this.#lacksDatabase === (refusal !== undefined)) return refusal;
+    this.#lacksDatabase = refusal !== undefined;
+    if (refusal !== undefined) reportFailure(instance.emitter, 'take workflows', refusal);
+    for (const gate of this.#gates.values()) this.#refresh(gate);
+    return refusal;
+  }
+
+  /** Applies the complete list of paused capabilities. */
+  follow(paused: readonly string[]): void {
+    for (const [name, gate] of this.#gates) {
+      if (gate.paused !== paused.includes(name)) this.#setPaused(gate, !gate.paused);
+    }
+  }
+
+  onChange(change: RegistryChange): void {
+    if (change.kind !== 'paused' && change.kind !== 'resumed') return;
+    const gate = this.#gates.get(change.capability);
+    if (gate !== undefined) this.#setPaused(gate, change.kind === 'paused');
+  }
+
+  #setPaused(gate: Gate, paused: boolean): void {
+    const { emitter, taskCommands } = this.#deps.instance;
+    gate.paused = paused;
+    this.#refresh(gate);
+    // The process that resumed the capability may not have released its tasks, and there may be no manager.
+    if (!paused && !this.#stopped) inBackground(emitter, 'resume', taskCommands.releaseDue());
+  }
+
+  #scopeOf({ offer }: Gate, tenant?: string) {
+    return { capability: offer.name, agent: this.#deps.agentId, tenant };
+  }
+
+  /** Blocks or unblocks the capability. */
+  #refresh(gate: Gate): void {
+    const { instance, scheduler } = this.#deps;
+    const probeIn = ownProbeIn(instance.breakers, this.#scopeOf(gate));
+    gate.timer?.();
+    if (probeIn !== undefined && probeIn > 0 && Number.isFinite(probeIn) && !this.#stopped)
+      gate.timer = instance.ports.clock.after(probeIn, () => this.#refresh(gate));
+    const isBlocked =
+      gate.paused ||
+      (this.#lacksDatabase && needsDatabase(gate.offer.record.tags)) ||
+      (probeIn !== undefined && (probeIn > 0 || gate.candidate !== undefined));
+    if (isBlocked === gate.isBlocked) return;
+    gate.isBlocked = isBlocked;
+    scheduler.setPaused(gate.offer.name, isBlocked);
+  }
+
+  mayBeProbe({ capability }: Work): boolean {
+    const { instance, agentId: agent } = this.#deps;
+    return capability !== undefined && openOf(instance.breakers, { capability, agent }).length > 0;
+  }
+
+  /** Call it when work gets a slot. While the agent's own probe is due, this blocks all other work of the capability. */
+  enter(work: Work): void {
+    const { breakers } = this.#deps.instance;
+    const gate = breakers.known.isQuiet || work.capability === undefined ? undefined : this.#gates.get(work.capability);
+    if (gate === undefined || ownProbeIn(breakers, this.#scopeOf(gate)) === undefined) return;
+    gate.candidate = work;
+    this.#refresh(gate);
+  }
+
+  /** Call it when the handler of that work is about to start, or will not start. */
+  leave(work: Work): void {
+    const gate = work.capability === undefined ? undefined : this.#gates.get(work.capability);
+    if (gate?.candidate !== work) return;
+    gate.candidate = undefined;
+    this.#refresh(gate);
+  }
+
+  /** Whether the agent's own breaker has opened since it got a task that any other agent could run now. */
+  leavesToOthers({ task }: Work): boolean {
+    const { instance, agentId: agent } = this.#deps;
+    if (instance.breakers.known.isQuiet) return false;
+    const { capability, parameters, assigned_to, route } = task!.message;
+    const mayReturn = assigned_to !== undefined || route === 'least-connections';
+    if (mayReturn || isCompensation(task!.grant.id, parameters)) return false;
+    return (ownProbeIn(instance.breakers, { capability, agent }) ?? 0) > 0;
+  }
+
+  /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */
+  async offer(work: Work): Promise<GatedOffer | undefined> {
+    const { instance, agentId: agent } = this.#deps;
+    const { breakers } = instance;
+    const { grant, message, root } = work.task!;
+    const { capability, tenant, parameters } = message;
+    const task = grant.id;
+    const gate = this.#gates.get(capability);
+    if (gate?.paused === true)
+      return refusing(gate.offer, CapabilityPaused(capability, { details: { retry_after_ms: PAUSED_RETRY_MS } }));
+    if (this.#databaseWatch !== undefined && needsDatabase(gate?.offer.record.tags)) {
+      const refusal = await this.#checkDatabase();
+      if (refusal !== undefined) return refusing(gate!.offer, refusal);
+    }
+    if (gate === undefined || breakers.known.isQuiet || isCompensation(task, parameters)) return gate?.offer;
+    const isStuck = () => isProbeStuck(instance, { id: task, root, agent, awaited: work.attempt?.awaited });
+    const probes = await reserveProbes(breakers, this.#scopeOf(gate, tenant), { isStuck });
+    if (probes instanceof Error) return refusing(gate.offer, probes);
+    if (probes.length > 0) this.#probes.set(task, probes);
+    return gate.offer;
+  }
+
+  /** Call it when an attempt has ended. Records its result for the breakers, or completes the probe. */
+  ended(
+    {
+      id,
+      capability,
+      message,
+      timeoutMs,
+    }: Pick<EndedAttempt, 'id' | 'capability' | 'message'> & { readonly timeoutMs: number | undefined },
+    end: AttemptEnd | 'abandoned',
+  ): void {
+    const gate = this.#gates.get(capability);
+    if (gate === undefined) return;
+    const { breaker = {} } = gate.offer;
+    // A successful compensation does not show that the workflow itself works.
+    const isCompensated =
+      end !== 'abandoned' &&
+      (end.kind === 'returned' || end.kind === 'suspended') &&
+      undoneBy(message.parameters) !== undefined;
+    // The submitter set a shorter timeout than the capability declares.
+    const allowedMs = timeoutMs ?? Number.POSITIVE_INFINITY;
+    const isTimeoutTooShort =
+      end !== 'abandoned' && end.kind === 'timed_out' && allowedMs < (gate.offer.timeoutMs ?? 0);
+    const ignore = breaker === false ? [] : breaker.ignore;
+    const [result, error]: CountedResult =
+      isCompensated || isTimeoutTooShort
+        ? ['released']
+        : breakerResult(end, ignore, policyOf({ message, offered: gate.offer.record.retry }));
+    const probes = this.#probes.get(id);
+    if (probes !== undefined) {
+      this.#probes.delete(id);
+      for (const probe of probes) void probe.end(result, error);
+      return;
+    }
+    if (result === 'released' || breaker === false) return;
+    const { breakers } = this.#deps.instance;
+    if (error !== undefined && gate.failures.has(id, breakerRulesWith(breakers.rules, breaker).windowMs)) return;
+    count(breakers, this.#scopeOf(gate, message.tenant), breaker, error, id);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    void this.#databaseWatch?.stop();
+    this.#unsubscribe?.();
+    for (const gate of this.#gates.values()) gate.timer?.();
+  }
+}
+
+const refusing = (offer: Offer, refusal: Error): GatedOffer => ({ ...offer, refusal });

@@ -1,0 +1,432 @@
+// Decides which work gets the next free slot, how much to fetch, and what to give back. It performs no I/O and calls
+// neither the sources nor the runner: they read its decisions, and its events tell them when to read again.
+
+import { EventEmitter } from 'node:events';
+import { COPY_HEADER } from '../../../../base/bus/names.js';
+import type { PriorityClass } from '../../../../base/priority.js';
+import { type Cancel, type Clock, isSubmittedBefore } from '../../../../base/time/clock.js';
+import { isNearDeliveryLimit, isRoutable } from '../../../queue/tasks/dispatch/packs/unpacker.js';
+import {
+  type ClassOrder,
+  DEFAULT_WEIGHTS,
+  NEW_CLASS_ORDER,
+  nextClass,
+} from '../../../queue/tasks/rules/class-order.js';
+import type { WaitingTaskFilter } from '../../../queue/tasks/store-types.js';
+import type { LocalTasks, Work } from './local-tasks.js';
+import { type DrainMode, Pace } from './pace.js';
+import { LONG_WAIT_MS, Prefetch } from './prefetch.js';
+import { Slots } from './slots.js';
+
+const CLASSES = [0, 1, 2, 3] as const;
+const ALL_CLASSES = [true, true, true, true];
+/** In pull mode, work that has waited this long for a slot is given back, since another agent may be idle. */
+const HOLD_MS = 500;
+/** A full agent stops watching its queues at the latest this long after a task last started or ended. */
+const MAX_WATCH_MS = 3000;
+const CHECK_MS = 250;
+/** After a switch to push, a class that had a backlog keeps its turn this long, while its consumers start. */
+const KEEP_TURN_MS = 1000;
+const MAX_PUSH_SURPLUS = 500;
+/**
+ * Every 16th settlement asks the store for no successor, so that the agent polls its queues and queued tasks cannot
+ * starve.
+ */
+const POLL_EVERY = 16;
+
+export interface SchedulerDeps {
+  readonly clock: Clock;
+  readonly tasks: LocalTasks;
+  readonly capabilities: readonly string[];
+  readonly capacity: number;
+  readonly reserveP0: number;
+  readonly drain: DrainMode;
+}
+
+interface SchedulerEvents {
+  /** next(), demand() or takeSurplus() may have a new result. */
+  work: [];
+  /** Only demand() may have a new result. */
+  demand: [];
+  /** The mode, the prefetch or the accepted capabilities have changed. */
+  settings: [];
+  busy: [slots: number];
+  lent: [];
+}
+
+export class Scheduler extends EventEmitter<SchedulerEvents> {
+  readonly slots: Slots;
+  readonly prefetch: Prefetch;
+  readonly capacity: number;
+  readonly reserveP0: number;
+  readonly #deps: SchedulerDeps;
+  readonly #pace: Pace;
+  /** Work that waits for a slot, by class, oldest first. */
+  readonly #buffers: Work[][] = [[], [], [], []];
+  readonly #surplus: Work[] = [];
+  readonly #paused = new Set<string>();
+  #refused: readonly string[] = [];
+  #grantable: readonly string[];
+  /** By class: whether the queues may hold messages that have not been fetched. */
+  #backlog: readonly boolean[] = [false, false, false, false];
+  #order: ClassOrder = NEW_CLASS_ORDER;
+  /** The backlog at the last switch to push, and when it is no longer expected, on the monotonic clock. */
+  #expected: { readonly classes: readonly boolean[]; readonly until: number } | undefined;
+  #isStopped = false;
+  #settlements = 0;
+  /** Slots whose handler has ended, and whose result is being stored. */
+  #settling = 0;
+  /** Whether a buffered task may hold limit slots. It saves a search of the buffers. */
+  #mayHoldLimits = false;
+  #cancelCheck: Cancel | undefined;
+
+  constructor(deps: SchedulerDeps) {
+    super();
+    const { clock, capacity, reserveP0, drain } = deps;
+    this.#deps = deps;
+    this.capacity = capacity;
+    this.reserveP0 = reserveP0;
+    this.#grantable = deps.capabilities;
+    this.#pace = new Pace(clock, capacity, drain);
+    this.prefetch = new Prefetch({ clock, capacity: capacity - reserveP0, onChange: () => this.emit('settings') });
+    this.slots = new Slots({
+      capacity,
+      reserveP0,
+      onBusy: (busy, priority) => {
+        this.#pace.setBusy(busy, this.slots.isReserved(priority));
+        this.emit('busy', busy);
+      },
+      onLent: () => this.emit('lent'),
+      onFree: () => this.emit('work'),
+    });
+  }
+
+  // ---------------------------------------------------------------- what the agent accepts
+
+  get mode(): 'pull' | 'push' {
+    return this.#pace.mode;
+  }
+
+  /** In push mode: how many messages of a queue the agent holds beyond its slots. */
+  get pushSurplus(): number {
+    return Math.min(this.capacity, MAX_PUSH_SURPLUS);
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** `capability`: undefined for the inbox. */
+  accepts(capability: string | undefined): boolean {
+    return !this.#isStopped && (capability === undefined || !this.#paused.has(capability));
+  }
+
+  /** The capabilities of which the store may grant tasks without a message. */
+  get grantable(): readonly string[] {
+    return this.#grantable;
+  }
+
+  setStopped(isStopped: boolean): void {
+    this.#isStopped = isStopped;
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
+    this.#settingsChanged();
+  }
+
+  setPaused(capability: string, isPaused: boolean): void {
+    if (isPaused) this.#paused.add(capability);
+    else this.#paused.delete(capability);
+    this.#settingsChanged();
+  }
+
+  /** The capabilities whose queues the agent may not read. */
+  setRefused(capabilities: readonly string[]): void {
+    this.#refused = capabilities;
+    this.#settingsChanged();
+  }
+
+  #settingsChanged(): void {
+    this.#grantable = this.#deps.capabilities.filter((name) => this.accepts(name) && !this.#refused.includes(name));
+    this.#evict((work) => !this.accepts(work.capability));
+    this.emit('settings');
+  }
+
+  // ---------------------------------------------------------------- input
+
+  /** `isFirst`: it goes ahead of the other work of its class. */
+  add(work: Work, isFirst = false): void {
+    this.#deps.tasks.set(work, work.task === undefined ? 'waiting' : 'prefetched');
+    work.queuedAt = this.#deps.clock.monotonic();
+    this.#mayHoldLimits ||= holdsLimits(work);
+    if (!this.accepts(work.capability) || this.#wouldOvertake(work)) this.#surplus.push(work);
+    else if (isFirst) this.#buffers[work.priority]!.unshift(work);
+    else this.#buffers[work.priority]!.push(work);
+    this.emit('work');
+  }
+
+  /** An assigned task may wait behind tasks from queues only while the agent prefetches. */
+  #wouldOvertake(work: Work): boolean {
+    if (isFromQueue(work) || this.prefetch.assigned > 0) return false;
+    const isAhead = (other: Work): boolean => isFromQueue(other) && !precedes(work, other);
+    return this.#buffers.some((buffer, priority) => priority <= work.priority && buffer.some(isAhead));
+  }
+
+  /** Returns whether it has changed. */
+  setBacklog(backlog: readonly boolean[]): boolean {
+    if (CLASSES.every((priority) => backlog[priority] === this.#backlog[priority])) return false;
+    this.#backlog = backlog;
+    this.emit('work');
+    return true;
+  }
+
+  handlerEnded(priority: PriorityClass): void {
+    this.#settling += 1;
+    this.#pace.handlerEnded(this.slots.isReserved(priority));
+    if (this.mode === 'pull') this.emit('demand');
+  }
+
+  taskEnded(priority: PriorityClass): void {
+    const { mode } = this;
+    // A slot can also end without a handler, if its claim finds nothing to run.
+    this.#settling = Math.max(0, this.#settling - 1);
+    this.#pace.taskEnded(this.slots.isReserved(priority) && this.#hasLowerClasses);
+    this.prefetch.ended(this.mode === 'push' ? this.#pace.meanMs : undefined);
+    if (this.mode !== mode) this.#modeChanged();
+  }
+
+  /** New consumers get a full prefetch, so what the previous ones delivered would add up with each switch. */
+  #modeChanged(): void {
+    if (this.mode === 'pull') this.#evict(isReturnable);
+    const until = this.#deps.clock.monotonic() + KEEP_TURN_MS;
+    this.#expected = this.mode === 'push' ? { classes: this.#backlog, until } : undefined;
+    this.emit('settings');
+  }
+
+  // ---------------------------------------------------------------- decisions
+
+  /**
+   * Removes the work for the next free slot. undefined: no slot is free, nothing waits, or it is the turn of a task
+   * that is not fetched yet.
+   */
+  next(): Work | undefined {
+    if (this.slots.isFull || this.#buffered === 0) return undefined;
+    const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
+    if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())
+      this.#expected = undefined;
+    const choice = nextClass(this.#order, this.slots.open(waiting), DEFAULT_WEIGHTS, this.#expected?.classes);
+    if (choice === undefined) return undefined;
+    const buffer = this.#buffers[choice.class]!;
+    // In pull mode an assigned task is usually newer than those in the queues, which then go first.
+    const queued = this.mode === 'pull' ? buffer.findIndex(isFromQueue) : -1;
+    if (queued < 0 && this.#backlog[choice.class]) return undefined;
+    // The other classes do not compete for a reserved slot, and keep their place in the order.
+    if (this.slots.freeFor(1) > 0) this.#order = choice.state;
+    return queued > 0 && !precedes(buffer[0]!, buffer[queued]!) ? buffer.splice(queued, 1)[0] : buffer.shift();
+  }
+
+  /**
+   * One class for each free slot that needs a task from the queues, in the order in which next() will fill the slots.
+   */
+  *demand(): Iterable<PriorityClass> {
+    const backlog = this.#backlog;
+    const buffered = this.#buffers.map(
+      (buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length,
+    );
+    let order = this.#order;
+    // While slots turn over quickly, the next task is fetched while the result of the previous one is being stored.
+    const soon = this.#isTurningOver ? this.#settling : 0;
+    let unreserved = this.slots.freeFor(1) + soon;
+    const isOpen = (priority: PriorityClass): boolean => priority === 0 || unreserved > 0;
+    for (let free = this.slots.freeFor(0) + soon; free > 0; free--) {
+      const waiting = CLASSES.map((priority) => isOpen(priority) && (buffered[priority]! > 0 || backlog[priority]!));
+      const choice = nextClass(order, waiting);
+      if (choice === undefined) return;
+      order = choice.state;
+      if (choice.class > 0) unreserved -= 1;
+      if (buffered[choice.class]! > 0) buffered[choice.class]! -= 1;
+      else yield choice.class;
+    }
+  }
+
+  /** By class: whether a slot is free for it. */
+  get openClasses(): readonly boolean[] {
+    return this.slots.open(ALL_CLASSES);
+  }
+
+  /**
+   * Whether a full agent should keep watching its empty queues. Tasks that started together leave a gap of one duration
+   * before they end.
+   */
+  get expectsFreeSlot(): boolean {
+    const { hasFastTurnover, quietMs, expectedMs } = this.#pace;
+    return hasFastTurnover && quietMs < Math.min(MAX_WATCH_MS, Math.max(HOLD_MS, 1.5 * expectedMs));
+  }
+
+  /**
+   * Whether to claim a task before it has a slot. Only first attempts qualify: if a task kills its agents, the tasks
+   * behind it must not be lost with it each time.
+   */
+  shouldPrefetch({ delivery, capability }: Work): boolean {
+    if (this.mode !== 'push' || !this.slots.isFull || delivery === undefined || !this.accepts(capability)) return false;
+    const { redelivered, headers } = delivery.message;
+    const isFirst = !redelivered && headers['x-muster-attempt'] === undefined && headers[COPY_HEADER] === undefined;
+    return isFirst && this.#buffered + this.#deps.tasks.count('prefetching') < this.prefetch.count;
+  }
+
+  /** Removes the work that must be given back. Call it after next() has filled the slots. */
+  takeSurplus(): Work[] {
+    if (this.mode === 'pull' && this.#buffered > 0) {
+      const { openClasses } = this;
+      const isTurningOver = this.#isTurningOver;
+      const mayWait = (work: Work): boolean => work.task === undefined && (isTurningOver || !isReturnable(work));
+      this.#evict((work) => !openClasses[work.priority] && !mayWait(work));
+    }
+    // The store can assign a task to a slot that a claim has just taken. Its limits count it as started.
+    if (this.#mayHoldLimits && this.#settling === 0) {
+      const { openClasses } = this;
+      this.#evict((work) => holdsLimits(work) && !openClasses[work.priority]);
+      this.#mayHoldLimits = this.#buffers.some((buffer) => buffer.some(holdsLimits));
+    }
+    if (this.#cancelCheck === undefined && this.#needsCheck())
+      this.#cancelCheck = this.#deps.clock.after(CHECK_MS, () => this.#check());
+    return this.#surplus.splice(0);
+  }
+
+  /**
+   * The capabilities of which a dependent of the settling task may take over its slot; undefined if that would overtake
+   * other tasks.
+   */
+  dependentsWanted(settling: PriorityClass): readonly string[] | undefined {
+    const isIdle = this.#buffered === 0 && !this.#backlog.includes(true);
+    return isIdle && !this.#isStopped && !this.#mayBeReserved(settling) ? this.#grantable : undefined;
+  }
+
+  /**
+   * Which of the tasks that wait for the least loaded agent may take over the slot of the settling task. Tasks from
+   * queues get every second slot, and precede less urgent ones.
+   */
+  waitingWanted(settling: PriorityClass): WaitingTaskFilter | undefined {
+    const capabilities = this.#grantable;
+    if (capabilities.length === 0 || this.slots.busy > this.capacity) return undefined;
+    this.#settlements = (this.#settlements + 1) % POLL_EVERY;
+    if (this.#settlements === 0) return undefined;
+    const isTurnOfQueues = this.#settlements % 2 === 0;
+    const buffered = this.#buffers.findIndex((buffer) => buffer.length > 0);
+    // Most tasks that are being prefetched have the default class.
+    const first = buffered < 0 && this.#deps.tasks.count('prefetching') > 0 ? 2 : buffered;
+    const least = Math.min(this.#mayBeReserved(settling) ? 0 : 3, first < 0 ? 3 : first - (isTurnOfQueues ? 1 : 0));
+    // In push mode the buffers show what waits in the queues. In pull mode the store has to check.
+    const yields = this.mode === 'pull' && isTurnOfQueues;
+    return least < 0 ? undefined : { capabilities, least: least as PriorityClass, yields };
+  }
+
+  /**
+   * Whether a task of this class may occupy a reserved slot. Other classes can fill all unreserved slots while it
+   * settles.
+   */
+  #mayBeReserved(priority: PriorityClass): boolean {
+    return priority === 0 && this.reserveP0 > 0;
+  }
+
+  /** Whether tasks below P0 run or may be waiting. */
+  get #hasLowerClasses(): boolean {
+    const isWaiting = (priority: PriorityClass): boolean =>
+      this.#backlog[priority]! || this.#buffers[priority]!.length > 0;
+    return this.slots.busyBelowP0 > 0 || isWaiting(1) || isWaiting(2) || isWaiting(3);
+  }
+
+  get #isTurningOver(): boolean {
+    return this.#pace.hasFastTurnover && this.#pace.quietMs < HOLD_MS;
+  }
+
+  get #buffered(): number {
+    const buffers = this.#buffers;
+    return buffers[0]!.length + buffers[1]!.length + buffers[2]!.length + buffers[3]!.length;
+  }
+
+  // ---------------------------------------------------------------- work that waits too long
+
+  /**
+   * Leaves push mode, even if it is configured, once a message has waited this long for a slot. Returning only that
+   * message would not do: a consumer would receive it again. Keeping it would let RabbitMQ's consumer_timeout close the
+   * channel repeatedly, until the waiting tasks reach the delivery limit.
+   */
+  limitWait(ms: number): void {
+    const since = this.#deps.clock.monotonic() - ms;
+    const isTooOld = (work: Work): boolean => isFromQueue(work) && work.queuedAt < since;
+    if (this.mode !== 'push' || !this.#buffers.some((buffer) => buffer.some(isTooOld))) return;
+    this.#pace.stalled();
+    this.#modeChanged();
+  }
+
+  /** Whether the passing of time alone can change a decision. */
+  #needsCheck(): boolean {
+    if (this.#isStopped) return false;
+    if (this.mode === 'push')
+      return this.#deps.drain === 'auto' ? this.#buffered > 0 : this.#deps.tasks.count('prefetched') > 0;
+    const isAwaitingSlot = !this.openClasses[3] && this.expectsFreeSlot;
+    return isAwaitingSlot || this.#buffers.some((buffer) => buffer.some(isWantedElsewhere));
+  }
+
+  #check(): void {
+    this.#cancelCheck = undefined;
+    const now = this.#deps.clock.monotonic();
+    if (this.mode === 'pull') {
+      const { expectsFreeSlot } = this;
+      const mustLeave = (work: Work): boolean => isReturnable(work) || (!expectsFreeSlot && isWantedElsewhere(work));
+      this.#evict((work) => mustLeave(work) && now - work.queuedAt >= HOLD_MS);
+    } else this.#checkPushed(now);
+    this.emit('work');
+  }
+
+  /**
+   * A message of a low class may wait long while the slots turn over. It is held back from other agents only if it is
+   * claimed, or if long tasks have taken the slots.
+   */
+  #checkPushed(now: number): void {
+    const isStalled = this.#pace.quietMs >= LONG_WAIT_MS;
+    const isLate = (work: Work): boolean => now - work.queuedAt >= LONG_WAIT_MS && (isStalled || isClaimed(work));
+    if (!this.#buffers.some((buffer) => buffer.some(isLate))) return;
+    this.#evict(isClaimed);
+    if (isStalled && this.#deps.drain === 'auto') this.#pace.stalled();
+    this.prefetch.waited(LONG_WAIT_MS, 'here');
+    if (this.mode === 'pull') this.#modeChanged();
+  }
+
+  /** The oldest go first: RabbitMQ delivers returned messages in the order of their return. */
+  #evict(isSurplus: (work: Work) => boolean): void {
+    for (const buffer of this.#buffers) {
+      for (const work of buffer.splice(0)) (isSurplus(work) ? this.#surplus : buffer).push(work);
+    }
+  }
+}
+
+const isFromQueue = (work: Work): boolean => work.delivery !== undefined;
+const isClaimed = (work: Work): boolean => work.task !== undefined;
+const holdsLimits = (work: Work): boolean => work.task?.message.limits !== undefined;
+
+/**
+ * Whether an assigned task is known to be older than a queued task of its class, as the first task of a burst is. The
+ * id of a retry, or of a task in a larger run, does not show when the task became ready.
+ */
+function precedes({ task, priority }: Work, queued: Work): boolean {
+  const { id, attempt } = task!.grant;
+  const isNew = attempt === 1 && !id.includes('.');
+  return isNew && priority === queued.priority && isSubmittedBefore(id, queued.delivery!.message.messageId ?? '');
+}
+
+/** A duplicate of a running task is not worth returning: no other agent could start it either. */
+const mustStay = (work: Work): boolean => work.isOverdue || work.duplicateSince !== undefined;
+
+/**
+ * A message near the delivery limit waits here while a free slot is expected, since returning it would move it to the
+ * end of its queue.
+ */
+function isReturnable(work: Work): boolean {
+  return isClaimed(work) || (!mustStay(work) && !isNearDeliveryLimit(work.delivery!));
+}
+
+/** Includes messages near the delivery limit that can be replaced by a copy. */
+function isWantedElsewhere(work: Work): boolean {
+  return isReturnable(work) || (!mustStay(work) && isRoutable(work.delivery!));
+}

@@ -1,0 +1,418 @@
+// Runs work in a slot: claims the task, performs the attempt, and acknowledges the message after the result is stored.
+
+import { RETRY_DELAY_MS, reportAndWait, untilStored } from '../../../../base/async/retry-call.js';
+import { inBackground, repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import type { Delivery } from '../../../../base/bus/port.js';
+import { exchangeName } from '../../../../base/bus/topology.js';
+import type { DefaultsLevel } from '../../../../base/defaults.js';
+import { toClass } from '../../../../base/priority.js';
+import { sleep } from '../../../../base/time/clock.js';
+import type { CoreInstance } from '../../../instance.js';
+import { tenantLimitKey } from '../../../ports/tenants/contract.js';
+import { graceMsOf, hasGraceIfCancelled } from '../../../queue/admission/grace.js';
+import {
+  type ClaimedTask,
+  type Claimer,
+  claimTask,
+  nextGrantedTask,
+  readTask,
+  type TaskToClaim,
+} from '../../../queue/tasks/attempts/claim.js';
+import { dispatchReleased } from '../../../queue/tasks/attempts/settle.js';
+import { LeaseLost } from '../../../queue/tasks/errors.js';
+import { type ProcessPlace, processSpan } from '../../../spans.js';
+import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
+import { OfferedTask } from '../attempt/offered-task.js';
+import type { ClaimVerifier } from './claim-verifier.js';
+import { decline } from './decline.js';
+import { type LocalTasks, Work } from './local-tasks.js';
+import { lostClaims } from './lost-claims.js';
+import type { OpenCapabilities } from './open-capabilities.js';
+import type { Scheduler } from './scheduler.js';
+import type { Slot } from './slots.js';
+
+const ACK_AFTER_MS = 600_000;
+const ENDED_POLL_MS = 50;
+
+export interface TaskRunnerDeps {
+  readonly instance: CoreInstance;
+  readonly tasks: LocalTasks;
+  readonly scheduler: Scheduler;
+  readonly verifier: ClaimVerifier;
+  readonly gates: OpenCapabilities;
+  /** Shown in traces. */
+  readonly agentName: string;
+  readonly attempt: ExecutorDeps;
+  readonly ackAfterMs: number | undefined;
+}
+
+export class TaskRunner {
+  readonly #deps: TaskRunnerDeps;
+  readonly #ackAfterMs: number;
+  readonly #handover: ProcessPlace;
+  readonly #services: readonly Service[];
+  /** The capabilities, and the limit keys of the tenants, whose latest grant had limits that its message did not name. */
+  readonly #limited = new Set<string>();
+  #isStopped = false;
+  /** How many duplicate messages wait for their next claim. */
+  #duplicates = 0;
+  /** Set while the lease is lost: Redis would take claimed tasks back immediately. */
+  #leaseRestored: Promise<void> | undefined;
+
+  constructor(deps: TaskRunnerDeps) {
+    const { instance, tasks, verifier } = deps;
+    const { ports, emitter, config } = instance;
+    this.#deps = deps;
+    this.#ackAfterMs = deps.ackAfterMs ?? ACK_AFTER_MS;
+    this.#handover = { exchange: exchangeName(config.MUSTER_PREFIX, 'task'), routingKey: '', queue: 'handover' };
+    const everyMs = Math.min(30_000, this.#ackAfterMs / 2);
+    this.#services = [
+      lostClaims(instance, { isOurs: (id) => tasks.has(id), onHandedBack: (id) => verifier.doubt(id) }),
+      repeat('acks', async () => this.#settleOld(), { clock: ports.clock, emitter, everyMs, startsWithWait: true }),
+    ];
+  }
+
+  start(): void {
+    for (const service of this.#services) void service.start();
+  }
+
+  /**
+   * Runs the work, and each task that the store grants as its successor. Resolves when the slot can be freed. Never
+   * rejects.
+   */
+  async run(first: Work, slot: Slot): Promise<void> {
+    const { instance, tasks, scheduler, gates } = this.#deps;
+    let work: Work | undefined = first;
+    let successor: Work | undefined;
+    try {
+      if (!(await (first.task === undefined ? this.#claim(first, 'claiming') : this.#verifyPrefetched(first)))) return;
+      while (work !== undefined) {
+        const forgotten = tasks.forgotten(work.task!.grant);
+        if (forgotten !== undefined) await this.#end(forgotten);
+        // A cancellation or the loss of the lease can overtake the response that grants the task.
+        if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
+        if (gates.leavesToOthers(work))
+          return inBackground(instance.emitter, 'decline', decline(instance, work.task!.grant, work.delivery));
+        const { answer, slotFree } = await this.#perform(work, slot);
+        if (answer !== 'abandoned') {
+          if (answer.next !== undefined) {
+            const task = nextGrantedTask(answer.next);
+            successor = Work.ofTask(task, toClass(task.message.priority), this.#handover);
+            tasks.set(successor, 'granted');
+            slot.reassign(successor.priority);
+            scheduler.taskEnded(work.priority);
+          }
+          if (answer.ready.length > 0 || answer.ended.length > 0 || answer.more || answer.delayed !== undefined)
+            await dispatchReleased(instance, answer);
+        }
+        if (slotFree !== undefined) await slotFree;
+        tasks.remove(work);
+        work = successor;
+        successor = undefined;
+      }
+    } catch (error) {
+      await this.#returnFailed(first.delivery, error);
+    } finally {
+      if (work !== undefined) tasks.remove(work);
+      if (successor !== undefined) tasks.remove(successor);
+    }
+  }
+
+  /** Abandons an attempt and waits for its handler, which would otherwise write into the workspace of the next one. */
+  async #end(work: Work): Promise<void> {
+    if (work.state === 'running') work.attempt!.abandon(LeaseLost(work.attempt!.id));
+    while (work.state !== undefined) await sleep(this.#deps.instance.ports.clock, ENDED_POLL_MS);
+  }
+
+  /** Claims a task before it has a slot, and passes it to the scheduler. Never rejects. */
+  async prefetch(work: Work): Promise<void> {
+    const { tasks, scheduler } = this.#deps;
+    try {
+      if (await this.#claim(work, 'prefetching')) return scheduler.add(work);
+    } catch (error) {
+      await this.#returnFailed(work.delivery, error);
+    }
+    tasks.remove(work);
+  }
+
+  /**
+   * After an error of Muster, not of the handler: the message returns to its queue, as often as the delivery limit
+   * allows.
+   */
+  async #returnFailed(delivery: Delivery | undefined, error: unknown): Promise<void> {
+    const { emitter, ports } = this.#deps.instance;
+    await reportAndWait(ports.clock, emitter, 'attempt', error);
+    delivery?.requeue('failed');
+  }
+
+  /** false: there is nothing to run, and the message is taken care of. */
+  async #claim(work: Work, state: 'claiming' | 'prefetching'): Promise<boolean> {
+    const { instance, tasks, scheduler } = this.#deps;
+    const delivery = work.delivery!;
+    const claimer = new WorkClaimer(this, this.#deps, work);
+    tasks.set(work, state);
+    const task = await readTask(instance, delivery, claimer);
+    if (task === undefined) return false;
+    // The claim would release the unique key, or take locks, slots and tokens, so it waits until the task has a slot.
+    const { capability, unique, limits, locks, tenant } = task.message;
+    const ofTenant = tenant && tenantLimitKey(tenant);
+    const isLimited = limits !== undefined || this.#limited.has(capability) || this.#limited.has(ofTenant ?? '');
+    if (state === 'prefetching' && (unique?.for === 'until_started' || locks !== undefined || isLimited)) return true;
+    tasks.identify(work, task.id);
+    work.task = await claimTask(instance, task, delivery, claimer);
+    if (work.task === undefined) return false;
+    tasks.identify(work, work.task.grant.id);
+    const granted = work.task.grant.limits ?? [];
+    if (granted.some((use) => use !== ofTenant)) this.#limited.add(capability);
+    else this.#limited.delete(capability);
+    if (ofTenant && granted.includes(ofTenant)) this.#limited.add(ofTenant);
+    else if (ofTenant) this.#limited.delete(ofTenant);
+    if (state === 'prefetching' && work.task.grant.limits !== undefined) {
+      inBackground(instance.emitter, 'decline', decline(instance, work.task.grant, delivery));
+      return false;
+    }
+    scheduler.prefetch.waited(work.task.grant.waitedMs, 'queue');
+    return true;
+  }
+
+  #isDoubted({ state, task }: Work): boolean {
+    return (
+      state !== 'verifying' && (this.#leaseRestored !== undefined || this.#deps.verifier.isDoubted(task!.grant.id))
+    );
+  }
+
+  #verifyPrefetched(work: Work): Promise<boolean> {
+    const { instance, scheduler } = this.#deps;
+    scheduler.prefetch.waited(instance.ports.clock.monotonic() - work.queuedAt, 'here');
+    return this.#verify(work, work.queuedAt);
+  }
+
+  /** Whether a claimed task may still start. If not, it is given back. `receivedAt` is on the monotonic clock. */
+  async #verify(work: Work, receivedAt: number): Promise<boolean> {
+    const { instance, tasks, verifier } = this.#deps;
+    const { grant, message } = work.task!;
+    tasks.set(work, 'verifying');
+    const mayClaim = this.mayClaim();
+    const limits = grant.limits ?? message.limits;
+    if (
+      (mayClaim !== undefined && !(await mayClaim)) ||
+      (limits !== undefined && (await verifier.isPaused(limits, receivedAt)))
+    ) {
+      inBackground(instance.emitter, 'decline', decline(instance, grant, work.delivery));
+      return false;
+    }
+    if (await verifier.mayStart(grant, receivedAt)) return true;
+    // It may have been cancelled, and its handler will never report an end.
+    if (hasGraceIfCancelled(grant.defaults) && graceMsOf(grant, message) !== undefined)
+      inBackground(instance.emitter, 'end a grace period', instance.ports.tasks.extend(grant.id, grant.token, 0));
+    // The next receiver of the message asks the store what to do with it.
+    work.delivery?.requeue();
+    return false;
+  }
+
+  /**
+   * undefined: yes. While the lease is lost, resolves once it is restored; to false if another process has replaced
+   * this agent.
+   */
+  mayClaim(): Promise<boolean> | undefined {
+    return this.#leaseRestored?.then(() => !this.#deps.scheduler.isStopped);
+  }
+
+  /** The task of a message already runs: in another process, or here from an earlier message. */
+  handleDuplicate(work: Work, task: TaskToClaim, holder: string): void {
+    const { instance, tasks, scheduler } = this.#deps;
+    const { clock } = instance.ports;
+    const { capability } = task.message;
+    const delivery = work.delivery!;
+    const running = holder === instance.id ? tasks.running(task.id) : undefined;
+    if (running !== undefined) {
+      // After a lost channel RabbitMQ delivers the message again, and the new delivery replaces the lost one.
+      if (running.delivery?.lost === true) running.delivery = delivery;
+      else delivery.ack();
+      return;
+    }
+    const duplicate = Work.ofMessage(delivery, work.priority, work.capability);
+    duplicate.duplicateSince = work.duplicateSince ?? clock.monotonic();
+    // RabbitMQ closes the channel if a message stays unacknowledged for too long, and too many duplicates would use up
+    // the consumer's prefetch. If the other agent dies after the acknowledgement, a manager dispatches the task again.
+    if (clock.monotonic() - duplicate.duplicateSince > this.#ackAfterMs || this.#duplicates >= scheduler.pushSurplus) {
+      instance.emitter.emit('task.duplicate', { task: task.id, capability, state: 'running' });
+      delivery.ack();
+      return;
+    }
+    this.#duplicates += 1;
+    clock.after(RETRY_DELAY_MS, () => {
+      this.#duplicates -= 1;
+      if (delivery.lost) return;
+      // Returned to its queue it would be first, and the agent's breaker would pick it as the probe each time.
+      if (!scheduler.isStopped && !scheduler.accepts(capability)) this.handleDuplicate(duplicate, task, holder);
+      else scheduler.add(duplicate);
+    });
+  }
+
+  async #perform(work: Work, slot: Slot): Promise<Executed> {
+    const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
+    const task = work.task!;
+    const offer = await gates.offer(work);
+    gates.leave(work);
+    // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
+    // queue.
+    const executor = new Executor(attemptDeps, new OfferedTask(task, offer, slot, () => work.acknowledge()));
+    const { attempt } = executor;
+    // A pulled task shows that its queue is in use, so its dependents take their turn there.
+    if (scheduler.mode === 'push' || work.delivery === undefined)
+      executor.mayTakeNext = () => scheduler.dependentsWanted(work.priority);
+    // The lookup would slow down every short task, so in push mode only a routed task makes it.
+    if (task.message.route === 'least-connections' || scheduler.mode === 'pull')
+      executor.waitingWanted = () => scheduler.waitingWanted(work.priority);
+    work.attempt = attempt;
+    tasks.set(work, 'running');
+    const traced = {
+      id: attempt.id,
+      capability: attempt.capability,
+      priority: attempt.priority,
+      attempt: attempt.attempt,
+      traceparent: task.traceparent,
+      workflowType: task.message.workflow_type,
+    };
+    try {
+      const agent = { id: attemptDeps.agentId, name: agentName };
+      const ended = await processSpan(traced, work.place, agent, () => executor.call());
+      const isUnknown = ended.answer === 'abandoned' ? work.isLost : ended.answer.outcome === 'unknown';
+      if (isUnknown || (executor.isForgotten && work.delivery === undefined))
+        executor.isForgotten = !(await this.#storeAgain(task, attempt.durationMs));
+      return ended;
+    } finally {
+      tasks.set(work, 'finished');
+      // Only after the result is stored. After a crash in between, the message is redelivered and the claim finds the
+      // task finished.
+      if (executor.isForgotten) work.delivery?.requeue();
+      else work.acknowledge();
+    }
+  }
+
+  /**
+   * Redis has lost the task with its latest changes. This process may have the only copy: the submitter may have
+   * exited, and an assigned task has no message in a queue. false: the agent stopped before the task was stored.
+   */
+  async #storeAgain({ grant: { id }, message, ...origin }: ClaimedTask, durationMs: number): Promise<boolean> {
+    const { taskCommands, emitter, ports } = this.#deps.instance;
+    const options = { what: 'store again', clock: ports.clock, emitter, isOver: () => this.#isStopped };
+    try {
+      const { tasksMs } = await untilStored(options, () => ports.retention.policy());
+      // It was cancelled or replaced so long ago that Redis has deleted it.
+      if (durationMs >= tasksMs) return true;
+      await untilStored(options, () =>
+        taskCommands.submissions.storeAgain({ id, body: JSON.stringify(message), ...origin }),
+      );
+      return true;
+    } catch (error) {
+      reportFailure(emitter, 'store again', error);
+      return false;
+    }
+  }
+
+  /**
+   * RabbitMQ closes a channel on which a message stays unacknowledged for 30 minutes, and counts that towards the
+   * delivery limit of every message on it.
+   */
+  #settleOld(): void {
+    this.#deps.scheduler.limitWait(this.#ackAfterMs);
+    for (const work of this.#deps.tasks.allRunning())
+      if (work.attempt!.durationMs > this.#ackAfterMs) work.acknowledge();
+  }
+
+  /** Ends the attempt of a task that was cancelled, or that another agent may have. */
+  abandon(id: string, why: Error): void {
+    const running = this.#deps.tasks.running(id);
+    if (running === undefined) this.#deps.verifier.doubt(id);
+    else running.attempt!.abandon(why);
+  }
+
+  /** Ends the attempts that Redis does not know. If it has lost their tasks too, they are stored again. */
+  async abandonUnheld(): Promise<void> {
+    const { instance, tasks, verifier } = this.#deps;
+    const store = instance.ports.tasks;
+    verifier.doubtAll();
+    for (const work of [...tasks.allRunning()]) {
+      const { id, token } = work.attempt!;
+      if ((await store.token(id, instance.id)) === token) continue;
+      work.isLost = (await store.missing([id])).length > 0;
+      work.attempt!.abandon(LeaseLost(id));
+    }
+  }
+
+  #abandonAll(): void {
+    this.#deps.verifier.doubtAll();
+    for (const { attempt } of this.#deps.tasks.allRunning()) attempt!.abandon(LeaseLost(attempt!.id));
+  }
+
+  /** Abandons all attempts, and claims nothing until the returned function is called. */
+  leaseLost(): () => void {
+    let restore: () => void = () => undefined;
+    this.#leaseRestored = new Promise((resolve) => {
+      restore = () => {
+        this.#leaseRestored = undefined;
+        resolve();
+      };
+    });
+    this.#abandonAll();
+    return restore;
+  }
+
+  /** Gives all running tasks back because the agent stops. No attempt counts as failed. */
+  handBackAll(why: Error): void {
+    for (const { attempt } of this.#deps.tasks.allRunning()) attempt!.handBack(why);
+  }
+
+  /** Called after draining. Results that could not be stored by now are given up, or the process might never exit. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const service of this.#services) void service.stop();
+    this.#abandonAll();
+  }
+}
+
+/** The agent's side of claimTask(), for one message. */
+class WorkClaimer implements Claimer {
+  readonly #runner: TaskRunner;
+  readonly #deps: TaskRunnerDeps;
+  readonly #work: Work;
+
+  constructor(runner: TaskRunner, deps: TaskRunnerDeps, work: Work) {
+    this.#runner = runner;
+    this.#deps = deps;
+    this.#work = work;
+  }
+
+  get defaults(): DefaultsLevel {
+    return this.#deps.attempt.defaults;
+  }
+
+  get holder(): string {
+    return this.#deps.instance.id;
+  }
+
+  /** A message with a slot keeps it until Redis responds. A stopping agent does not wait for prefetches. */
+  get isOver(): boolean {
+    return this.#work.state === 'prefetching' && this.#deps.scheduler.isStopped;
+  }
+
+  ready(): Promise<boolean> | undefined {
+    return this.#runner.mayClaim();
+  }
+
+  knows(id: string): boolean {
+    return this.#deps.tasks.has(id, this.#work);
+  }
+
+  /** An agent that has yet to learn that it is draining would fetch the message again immediately. */
+  async onDraining(): Promise<void> {
+    const { scheduler, instance } = this.#deps;
+    if (!scheduler.isStopped) await sleep(instance.ports.clock, RETRY_DELAY_MS);
+  }
+
+  onHeld(task: TaskToClaim, holder: string): void {
+    this.#runner.handleDuplicate(this.#work, task, holder);
+  }
+}

@@ -1,0 +1,66 @@
+// client.artifacts: lists and reads the files that tasks have stored.
+import type { Bytes } from '../../../base/bytes.js';
+import { taskId } from '../../../base/names.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { Blobs } from '../../queue/blobs/blobs.js';
+import type { BlobRef } from '../../queue/blobs/contract.js';
+import type { TaskStore } from '../../queue/tasks/store.js';
+import type { OnRead } from '../../queue/tasks/untrusted/caller.js';
+import type { Artifact } from './contract.js';
+import { ArtifactNotFound } from './errors.js';
+import { readRecords } from './records.js';
+
+type TaskRef = string | { readonly id: string };
+
+const idOf = (task: TaskRef): string => validate(taskId, typeof task === 'string' ? task : task?.id, 'The task id');
+
+/** The latest artifact of each name, in the order in which the names were first stored. Rejects with TASK_NOT_FOUND. */
+export async function listArtifacts(tasks: TaskStore, task: TaskRef): Promise<Artifact[]> {
+  const records = await readRecords(tasks, idOf(task));
+  return [...new Map(records.map((artifact) => [artifact.name, artifact])).values()];
+}
+
+/** The files that tasks have stored, as `client.artifacts`. See docs/guides/artifacts.md. */
+export class Artifacts {
+  readonly #tasks: TaskStore;
+  readonly #blobs: Blobs;
+  readonly #onRead: OnRead | undefined;
+
+  constructor(tasks: TaskStore, blobs: Blobs, onRead?: OnRead) {
+    this.#tasks = tasks;
+    this.#blobs = blobs;
+    this.#onRead = onRead;
+  }
+
+  /** The artifacts of a task, whether it has ended or not. Rejects with TASK_NOT_FOUND. */
+  async list(task: TaskRef): Promise<Artifact[]> {
+    const found = await listArtifacts(this.#tasks, task);
+    await this.#onRead?.([idOf(task)]);
+    return found;
+  }
+
+  /**
+   * The latest artifact with this name or, with `sha256`, the version with that content. Rejects with TASK_NOT_FOUND or
+   * ARTIFACT_NOT_FOUND.
+   */
+  async get(task: TaskRef, name: string, sha256?: string): Promise<Artifact> {
+    const records = await readRecords(this.#tasks, idOf(task));
+    const found = records.findLast((one) => one.name === name && one.sha256 === (sha256 ?? one.sha256));
+    if (found === undefined) throw ArtifactNotFound(idOf(task), name);
+    await this.#onRead?.([idOf(task)]);
+    return found;
+  }
+
+  /**
+   * The content in chunks, for `pipeline()` or `for await`. Rejects with BLOB_MISSING once the tree has been deleted.
+   * If the content is damaged, reading fails with BLOB_CORRUPT before the last chunk.
+   */
+  read(artifact: BlobRef): Promise<AsyncIterable<Uint8Array>> {
+    return this.#blobs.stream(artifact);
+  }
+
+  /** Like read(), but returns the whole content in one buffer. */
+  bytes(artifact: BlobRef): Promise<Bytes> {
+    return this.#blobs.read(artifact);
+  }
+}

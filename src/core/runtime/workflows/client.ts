@@ -1,0 +1,460 @@
+// client.workflows: reads the state and timeline of workflows, and controls them from outside their code.
+
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { Forbidden } from '../../../base/errors/http-errors.js';
+import { errorRecord } from '../../../base/errors/record.js';
+import { name as nameSchema, taskId } from '../../../base/names.js';
+import { listLimit, listTenant } from '../../../base/paging.js';
+import type { Participant } from '../../../base/participant.js';
+import { sleep } from '../../../base/time/clock.js';
+import { checkOptions } from '../../../base/validation/options.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../instance.js';
+import { type Amounts, budgetFields, type OnBudgetSpent } from '../../queue/budgets/contract.js';
+import type { SubmitOptions, TaskHandle } from '../../queue/tasks/client.js';
+import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/tasks/tenant-names.js';
+import { type CallerMark, marked } from '../../queue/tasks/untrusted/caller.js';
+import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
+import { requireTrusted } from '../../queue/tasks/untrusted/operator-actions.js';
+import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
+import { conversationKey, entryNumber, messageKey, STATUSES, stepName, stepOrPosition } from './contract.js';
+import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
+import { type Forker, fork } from './fork.js';
+import type { Entry } from './history.js';
+import { type Interrupted, whichInterrupted } from './interrupted.js';
+import { tenantWorkflows } from './list.js';
+import { hasAccepted, sendMessage } from './outside.js';
+import { readReceipt, writeReceipt } from './receipts.js';
+import { restore } from './restore.js';
+import { isOver, resumeTarget } from './rules.js';
+import { checkedState } from './state.js';
+import { type Change, MAX_HISTORY, type StoredWorkflow, type Written } from './store.js';
+import { findWorkflow, readStep, readTimeline, viewWorkflow } from './view.js';
+
+export interface NewWorkflow {
+  /** Default: a generated id. */
+  readonly id?: string;
+  /** The initial state, which other clients can read. Default: {}. */
+  readonly state?: StateData;
+  /** The participants. Default: the caller. */
+  readonly agents?: readonly string[];
+}
+
+export interface StateChange {
+  /** The name of the current step. */
+  readonly step?: string;
+  /** Only for a workflow without a task. The status of other workflows is derived from their task. */
+  readonly status?: Status;
+  /** The participants. */
+  readonly agents?: readonly string[];
+  /** The expected version of the state. If the version differs, the call rejects with WORKFLOW_STATE_CHANGED. */
+  readonly version?: number;
+}
+
+export interface PostOptions {
+  /** A second message with this key to the same inbox is ignored, so that the call is safe to retry. */
+  readonly idempotencyKey?: string | undefined;
+}
+
+export interface ForkOptions {
+  /** The version of the code that runs the fork. Default: the current version of the agent that starts it. */
+  readonly version?: string | undefined;
+  /** The budget of the fork. Default: the limits of the original's budget, with nothing spent. */
+  readonly budget?: Amounts | undefined;
+  /** With `budget`: what happens once it is spent, as for submit(). */
+  readonly onBudgetSpent?: OnBudgetSpent | undefined;
+  /** Repeating the call with this key returns the same fork. */
+  readonly idempotencyKey?: string | undefined;
+}
+
+/** The workflow of a conversation. */
+export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'unique' | 'after'> {
+  /** The workflow, or its name. */
+  readonly workflow: string | { readonly name: string };
+  /** Identifies the conversation within this workflow type, such as a chat id. */
+  readonly key: string;
+  /** The input, if the call starts the workflow. */
+  readonly input?: unknown;
+}
+
+export interface WorkflowsDeps extends Participant {
+  readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
+  readonly marks: CallerMark;
+  /** Set for an HTTP caller. */
+  readonly origin?: Omit<Forker, 'identity'> | undefined;
+}
+
+/** A workflow, or its task. */
+type WorkflowRef = string | { readonly id: string };
+const idOf = (workflow: WorkflowRef): string =>
+  validate(taskId, typeof workflow === 'string' ? workflow : workflow?.id, 'The workflow');
+
+const TRIES = 100;
+const MAX_RETRY_MS = 1000;
+
+/** The state and timelines of workflows, as `client.workflows`. See docs/guides/workflows.md. */
+export class Workflows {
+  readonly #instance: CoreInstance;
+  readonly #identity: string;
+  readonly #isAgent: boolean;
+  readonly #submit: WorkflowsDeps['submit'];
+  readonly #marks: CallerMark;
+  readonly #origin: WorkflowsDeps['origin'];
+
+  /** Use client.workflows. */
+  constructor(instance: CoreInstance, { identity, isAgent, submit, marks, origin }: WorkflowsDeps) {
+    this.#instance = instance;
+    this.#identity = identity;
+    this.#isAgent = isAgent;
+    this.#submit = submit;
+    this.#marks = marks;
+    this.#origin = origin;
+  }
+
+  /**
+   * Creates a workflow that your own program drives, and for which Muster stores the state and checkpoints. Rejects
+   * with WORKFLOW_EXISTS. For workflows whose code Muster runs, see workflow().
+   */
+  async createWorkflow(type: string, options: NewWorkflow = {}): Promise<WorkflowState> {
+    checkOptions('createWorkflow', options, { id: true, state: true, agents: true });
+    const { ports } = this.#instance;
+    const { id = ports.names.runId(), state = {}, agents = [this.#identity] } = options;
+    const creates = { type: validate(nameSchema, type, 'The type'), hasTask: false, ifExists: 'refuse' } as const;
+    const initialState = checkedState(state);
+    const set = { state: initialState, agents, ...(Object.keys(initialState).length > 0 && { initialState }) };
+    return this.#view(
+      await this.#write(idOf(id), {
+        creates,
+        set: { ...set, ...ownedBy(this.#marks.tenant), ...marked(this.#marks.mark) },
+      }),
+    );
+  }
+
+  /** Returns the state of a workflow, or undefined if the workflow does not exist or its task has not started yet. */
+  async getState(workflow: WorkflowRef): Promise<WorkflowState | undefined> {
+    const found = await this.#findOwn(idOf(workflow));
+    return found && this.#view(found);
+  }
+
+  /** Lists workflows, newest first. Returns at most `limit` (default 100). */
+  async list(
+    options: { readonly type?: string; readonly tenant?: string; readonly limit?: number } = {},
+  ): Promise<readonly WorkflowState[]> {
+    checkOptions('workflows.list', options, { type: true, tenant: true, limit: true });
+    const { type } = options;
+    const limit = listLimit(options.limit);
+    const tenant = listTenant(options.tenant);
+    if (tenant !== undefined) return tenantWorkflows(this.#instance.ports, { tenant, type, limit });
+    const found: StoredWorkflow[] = [];
+    let after: { readonly id: string; readonly openedAt: number } | undefined;
+    do {
+      const page = await this.#instance.ports.workflows.list({ ...(type && { type }), ...(after && { after }), limit });
+      found.push(...page.found);
+      after = page.next;
+    } while (after !== undefined && found.length < limit);
+    return Promise.all(found.slice(0, limit).map((each) => this.#view(each)));
+  }
+
+  /**
+   * Returns the timeline: each step with its agent and outcome. Returns at most `limit` entries (default 100) after
+   * entry number `after`. `interrupted: 'all'` includes the interrupted calls that have been made again.
+   */
+  async steps(
+    workflow: WorkflowRef,
+    options: { readonly after?: number; readonly limit?: number; readonly interrupted?: Interrupted } = {},
+  ): Promise<readonly WorkflowStep[]> {
+    checkOptions('workflows.steps', options, { after: true, limit: true, interrupted: true });
+    const which = validate(whichInterrupted, options.interrupted, "The option 'interrupted'");
+    const { ports } = this.#instance;
+    const limit = listLimit(options.limit);
+    const found = await this.#findOwn(idOf(workflow));
+    if (found === undefined) return [];
+    const { items } = await readTimeline(ports, found, options.after ?? 0, limit, which);
+    await this.#readMark(found.id);
+    return items;
+  }
+
+  /** One entry of the timeline by its `number`, with a result that steps() gives only as `output_blob`. */
+  async step(workflow: WorkflowRef, number: number): Promise<WorkflowStep | undefined> {
+    const position = validate(entryNumber, number, 'The number of the entry');
+    const { ports, values } = this.#instance;
+    const found = await this.#findOwn(idOf(workflow));
+    if (found === undefined) return undefined;
+    const step = await readStep({ workflows: ports.workflows, tasks: ports.tasks, values }, found, position);
+    await this.#readMark(found.id);
+    return step;
+  }
+
+  /**
+   * Updates the state. `change` is either new values for some keys, or a function from the current state to the new
+   * state. After a concurrent update the function is called again, so no update is lost.
+   */
+  async updateState(
+    workflow: WorkflowRef,
+    change: StateData | ((state: StateData) => StateData | Promise<StateData>),
+    options: StateChange = {},
+  ): Promise<WorkflowState> {
+    checkOptions('updateState', options, { step: true, status: true, agents: true, version: true });
+    const { step, status, agents, version } = options;
+    if (status !== undefined && !STATUSES.includes(status))
+      throw InvalidInput('The status', `it must be one of ${STATUSES.join(', ')}`);
+    const id = idOf(workflow);
+    for (let tries = 1; tries <= TRIES; tries++) {
+      const before = await this.#find(id);
+      if (version !== undefined && version !== before.version) break;
+      if (before.hasTask && status !== undefined)
+        throw InvalidInput(
+          'The status',
+          `it is derived from the task of workflow '${id}'; use pause, resume or cancel`,
+        );
+      const pause = status === undefined ? {} : this.#pauseChange(before, status === 'paused');
+      if (typeof change === 'function' && this.#marks.isReader) await this.#view(before);
+      const state = checkedState(
+        typeof change === 'function' ? await change(structuredClone(before.state)) : { ...before.state, ...change },
+      );
+      const entry: Entry = {
+        kind: 'change',
+        agent: this.#identity,
+        state,
+        ...(step === undefined ? {} : { name: step }),
+      };
+      const doing =
+        step === undefined
+          ? {}
+          : { doing: { [validate(stepName, step, 'The step')]: this.#instance.ports.clock.now() } };
+      const set = {
+        state,
+        ...doing,
+        // The pause is stored separately, so that the workflow is running again after resume().
+        ...(status && { status: status === 'paused' ? 'running' : status, ...pause }),
+        ...(agents && { agents }),
+        ...marked(before.untrusted ?? this.#marks.mark),
+      };
+      const written = await this.#tryWrite(id, { version: before.version, entries: [JSON.stringify(entry)], set });
+      if (written !== undefined) return this.#view(written);
+    }
+    throw WorkflowStateChanged(id);
+  }
+
+  /**
+   * Saves the current state under a name, so that it can be restored. Workflows whose code Muster runs also get a
+   * checkpoint after every step.
+   */
+  async checkpoint(workflow: WorkflowRef, name: string): Promise<WorkflowState> {
+    const id = idOf(workflow);
+    validate(stepName, name, 'The name of the checkpoint');
+    for (let tries = 1; tries <= TRIES; tries++) {
+      const { state, version, untrusted = this.#marks.mark } = await this.#find(id);
+      const entry: Entry = { kind: 'checkpoint', name, agent: this.#identity, state };
+      const written = await this.#tryWrite(id, { version, entries: [JSON.stringify(entry)], set: marked(untrusted) });
+      if (written !== undefined) return this.#view(written);
+    }
+    throw WorkflowStateChanged(id);
+  }
+
+  /**
+   * Restores a workflow to a step or checkpoint, given by name or by its number in the timeline; 0 is the beginning. If
+   * Muster runs the workflow's code, all later steps run again, even if the workflow had failed. Their effects are not
+   * undone, and the tasks of steps in progress are cancelled. Rejects with STEP_NOT_FOUND, or with WORKFLOW_ENDED if
+   * the workflow has completed or was cancelled.
+   */
+  async restoreCheckpoint(workflow: WorkflowRef, step: string | number): Promise<WorkflowState> {
+    requireTrusted(this.#marks.mark, 'workflows.restoreCheckpoint');
+    const id = idOf(workflow);
+    const write = (change: Change): Promise<StoredWorkflow> => this.#write(id, change);
+    const before = await this.#find(id);
+    // A restore ends a pause.
+    this.#pauseChange(before, false);
+    const restored = await restore(this.#instance, { workflow: before, step, by: this.#identity, write });
+    this.#emitDecision(restored, 'restored');
+    return this.#view(restored);
+  }
+
+  /**
+   * Starts a new workflow that keeps the steps of another up to and including `step`, given as for restoreCheckpoint().
+   * All later steps run again for real, on the current code. The original is not changed, and may have ended. Rejects
+   * with WORKFLOW_NOT_FOUND, STEP_NOT_FOUND or CANNOT_FORK.
+   */
+  async fork(workflow: WorkflowRef, step: string | number, options: ForkOptions = {}): Promise<TaskHandle> {
+    requireTrusted(this.#marks.mark, 'workflows.fork');
+    checkOptions('workflows.fork', options, { version: true, budget: true, onBudgetSpent: true, idempotencyKey: true });
+    const request = {
+      workflow: idOf(workflow),
+      step: validate(stepOrPosition, step, 'The step'),
+      version: validate(nameSchema.optional(), options.version, 'The version'),
+      budget: validate(budgetFields.budget, options.budget, 'The budget'),
+      on_budget_spent: validate(budgetFields.on_budget_spent, options.onBudgetSpent, "The option 'onBudgetSpent'"),
+      idempotencyKey: validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key'),
+    };
+    const { caller, scope } = this.#origin ?? {};
+    return fork(this.#instance, request, { identity: this.#identity, caller, scope });
+  }
+
+  /** Pauses a workflow before its next step, until it is resumed. Steps in progress continue. */
+  async pause(workflow: WorkflowRef): Promise<WorkflowState> {
+    requireTrusted(this.#marks.mark, 'workflows.pause');
+    return this.#view(await this.#setPaused(idOf(workflow), true));
+  }
+
+  /** Resumes a paused workflow. */
+  async resume(workflow: WorkflowRef): Promise<WorkflowState> {
+    requireTrusted(this.#marks.mark, 'workflows.resume');
+    const id = idOf(workflow);
+    const resumed = await this.#setPaused(id, false);
+    // Wake the task even if the workflow was not paused: an earlier caller may have crashed between these two calls.
+    const { ports, taskCommands } = this.#instance;
+    if (resumed.hasTask && resumed.pauses > 0) taskCommands.release(await ports.tasks.wake(id, resumeTarget(resumed)));
+    return this.#view(resumed);
+  }
+
+  /**
+   * Sends an event to a workflow, which receives it with flow.event() now or later. Resolves to false if the workflow
+   * already has an event with this name. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
+   */
+  async send(workflow: WorkflowRef, event: string, data: unknown = null): Promise<boolean> {
+    const topic = checkedTopic(event, 'The event');
+    await this.#requireOwnTask(idOf(workflow));
+    return sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, ...this.#sender });
+  }
+
+  /**
+   * Appends a message to an inbox of a workflow, which reads it with flow.inbox(). Resolves to false if a message with
+   * this `idempotencyKey` was already posted. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED.
+   */
+  async post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
+    await this.#requireOwnTask(idOf(workflow));
+    return this.#post(workflow, inbox, data, options);
+  }
+
+  async #post(workflow: WorkflowRef, inbox: string, data: unknown = null, options: PostOptions = {}): Promise<boolean> {
+    checkOptions('workflows.post', options, { idempotencyKey: true });
+    const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
+    const topic = checkedTopic(inbox, 'The inbox');
+    return sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, ...this.#sender, key });
+  }
+
+  /**
+   * Posts a message to the workflow of a conversation, and starts that workflow first unless it is running. Concurrent
+   * callers start one workflow. If the last workflow of the conversation has ended, the call starts another. Resolves
+   * to the id of the workflow. Rejects with INVALID_INPUT if that workflow is another tenant's.
+   */
+  async postOrStart(conversation: Conversation, inbox: string, data?: unknown, options?: PostOptions): Promise<string> {
+    const { workflow, key, input, ...submitOptions } = conversation;
+    checkedTopic(inbox, 'The inbox');
+    const unique = { key: `conversation ${validate(conversationKey, key, 'The key of the conversation')}` };
+    const once = validate(messageKey.optional(), options?.idempotencyKey, 'The idempotency key');
+    const type = validate(nameSchema, typeof workflow === 'string' ? workflow : workflow?.name, 'The workflow');
+    const store = this.#instance.ports.workflows;
+    const namer = { tenant: conversation.tenant ?? this.#marks.tenant, defaults: this.#marks.defaults };
+    const receiptOf = (stored: string) => readReceipt(store, [type, stored, inbox, once!]);
+    const findRecipient = async (stored: string): Promise<Owned | undefined> => {
+      const { workflow: id } = await receiptOf(stored);
+      return id === undefined ? undefined : ((await this.#instance.ports.tasks.findTreeTasks([id]))[0] ?? {});
+    };
+    const hasMessage = async (id: string): Promise<boolean> => {
+      await this.#requireOwnTask(id, namer);
+      return hasAccepted(this.#instance, id, inbox, once!);
+    };
+    for (let tries = 1; ; tries++) {
+      const receipt =
+        once === undefined ? undefined : await receiptOf(await storedName('conversation', key, namer, findRecipient));
+      const earlier = receipt?.workflow;
+      if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
+      const task = await this.#submit(workflow as string, input, { ...submitOptions, unique });
+      if (receipt !== undefined && earlier !== task.id) {
+        // A concurrent call may have posted it before the earlier workflow ended.
+        if (earlier !== undefined && (await hasMessage(earlier))) return earlier;
+        if (!(await writeReceipt(store, receipt, task.id))) continue;
+      }
+      try {
+        await this.#post(task, inbox, data, options);
+        return task.id;
+      } catch (error) {
+        // The workflow ended between the two calls. If this call started it, a new one would end just as early.
+        if (errorRecord(error).code !== 'WORKFLOW_ENDED' || !task.deduplicated || tries >= TRIES) throw error;
+        // Its task need not end: a message that arrived just before this one can make the workflow continue.
+        await sleep(this.#instance.ports.clock, Math.min(2 ** tries, MAX_RETRY_MS));
+      }
+    }
+  }
+
+  get #sender(): { agent: string; untrusted: Untrusted | undefined } {
+    return { agent: this.#identity, untrusted: this.#marks.mark };
+  }
+
+  async #setPaused(id: string, isPaused: boolean): Promise<StoredWorkflow> {
+    const stored = await this.#find(id);
+    const { status } = await this.#view(stored);
+    if (isOver(status)) throw WorkflowEnded(id, status);
+    const isResumed = stored.hasTask && stored.isPaused && !isPaused;
+    const entries = isResumed ? [JSON.stringify({ kind: 'resume' } satisfies Entry)] : [];
+    const written = await this.#write(id, { entries, set: this.#pauseChange(stored, isPaused) });
+    if (isPaused && !stored.isPaused) this.#emitDecision(written, 'paused');
+    return written;
+  }
+
+  /**
+   * The fields to write to begin or end a pause. Throws FORBIDDEN if an agent tries to end a pause that a person began.
+   */
+  #pauseChange(before: StoredWorkflow, isPaused: boolean): NonNullable<Change['set']> {
+    if (!this.#isAgent && this.#marks.mark === undefined) return { isPaused, isHeld: isPaused || null };
+    if (!isPaused && before.isPaused && before.isHeld === true)
+      throw Forbidden(
+        `Changing the status of workflow '${before.id}'`,
+        `an operator paused it, and must run 'muster workflow resume ${before.id}' first`,
+      );
+    // Writing an unchanged value could undo a pause that began after `before` was read.
+    return isPaused === before.isPaused ? {} : { isPaused, isHeld: null };
+  }
+
+  #emitDecision({ id, hasTask }: StoredWorkflow, deed: 'paused' | 'restored'): void {
+    if (hasTask && !this.#isAgent) this.#instance.emitter.emit('person.decided', { deed, task: id });
+  }
+
+  /** Marks the caller if the workflow is marked. */
+  async #view(stored: StoredWorkflow): Promise<WorkflowState> {
+    const task = stored.hasTask ? await this.#instance.ports.tasks.find(stored.id) : undefined;
+    return this.#marks.pass(viewWorkflow(stored, task));
+  }
+
+  /** Call it after reading the timeline, which may have grown since the workflow was read. */
+  async #readMark(id: string): Promise<void> {
+    if (this.#marks.isReader) await this.getState(id);
+  }
+
+  async #requireOwnTask(id: string, caller: Owned = this.#marks): Promise<void> {
+    if (caller.tenant === undefined) return;
+    requireOwn('workflow', id, (await this.#instance.ports.tasks.findTreeTasks([id]))[0], caller);
+  }
+
+  async #findOwn(id: string): Promise<StoredWorkflow | undefined> {
+    const found = await findWorkflow(this.#instance.ports.workflows, id);
+    if (found?.hasTask) await this.#requireOwnTask(id);
+    return requireOwn('workflow', id, found, this.#marks);
+  }
+
+  async #find(id: string): Promise<StoredWorkflow> {
+    const found = await this.#findOwn(id);
+    if (found === undefined) throw WorkflowNotFound(id);
+    return found;
+  }
+
+  async #write(id: string, change: Change): Promise<StoredWorkflow> {
+    return (await this.#tryWrite(id, change))!;
+  }
+
+  /** undefined: the state was changed concurrently. */
+  async #tryWrite(id: string, change: Change): Promise<StoredWorkflow | undefined> {
+    const answer: Written = await this.#instance.ports.workflows.write(id, change);
+    if (answer.outcome === 'written') return answer.workflow;
+    if (answer.outcome === 'exists') throw WorkflowExists(id);
+    if (answer.outcome === 'unknown') throw WorkflowNotFound(id);
+    if (answer.outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
+    return undefined;
+  }
+}
+
+function checkedTopic(topic: string, what: string): string {
+  if (validate(stepName, topic, what).startsWith('#')) throw InvalidInput(what, "its name begins with '#'");
+  return topic;
+}

@@ -1,5 +1,0 @@
-// The capabilities whose tasks managers run, so that no agent offers them.
-import { DELIVERY_CAPABILITY, NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
-
-export const isRunByManagers = (capability: string | undefined): boolean =>
-  capability === NOTIFY_CAPABILITY || capability === DELIVERY_CAPABILITY;

@@ -1,0 +1,170 @@
+// The budget, costs and cache to which a model call has access.
+
+import type { Instance } from '../../app/instance.js';
+import { NotSupported } from '../../base/errors/errors.js';
+import type { Amounts } from '../../core/queue/budgets/contract.js';
+import { findBudgets } from '../../core/queue/budgets/reservations.js';
+import { firstSpent, isSpent, spentError, tightest } from '../../core/queue/budgets/rules.js';
+import { type SpendOptions, spend } from '../../core/queue/budgets/spend.js';
+import type { StoredBudget } from '../../core/queue/budgets/store.js';
+import type { Spender } from '../../core/queue/costs/rules.js';
+import { announceStop } from '../../core/queue/tasks/budget/gate.js';
+import { accountOfRequest } from '../../core/queue/tasks/budget/requests.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import { AttemptBudget, type CallReservation } from '../../core/runtime/agent/attempt/budget.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { throughOutages } from '../../core/runtime/agent/durable/outage.js';
+import type { RequestContext } from '../../core/runtime/agent/responder.js';
+import { Answers, DEFAULT_TTL_MS } from './cache.js';
+import type { CallOptions } from './candidates.js';
+import { identityOf } from './endpoint.js';
+import { Calibration } from './estimate.js';
+import type { Model, NamedModel } from './protocol.js';
+import type { Quote } from './quote.js';
+import type { Tokens } from './tokens.js';
+
+const MAX_CALIBRATIONS = 1000;
+
+/** The least recently used comes first. */
+const calibrations = new WeakMap<Instance, Map<string, Calibration>>();
+
+/** Shared by the tasks of a tree in this process: their prompts are alike, and they compete for one budget. */
+export function calibrationOf(instance: Instance, root: string, model: NamedModel): Calibration {
+  const known = calibrations.get(instance) ?? new Map<string, Calibration>();
+  calibrations.set(instance, known);
+  const key = JSON.stringify([root, identityOf(model)]);
+  const found = known.get(key) ?? new Calibration();
+  known.delete(key);
+  known.set(key, found);
+  if (known.size > MAX_CALIBRATIONS) known.delete(known.keys().next().value!);
+  return found;
+}
+
+type Payer = Pick<Attempt, 'client' | 'signal' | 'spender' | 'openBudget'>;
+
+/** The usage of one request to a model. */
+export interface Bill {
+  readonly model: string;
+  readonly cost: Amounts;
+  /** Default: the step whose code is calling. */
+  readonly step?: string | undefined;
+}
+
+async function payerOfRequest({ client, signal, served, id }: RequestContext): Promise<Payer> {
+  const { instance } = client;
+  const { spender, ...account } = await accountOfRequest(instance, served);
+  const budget = new AttemptBudget({
+    ...account,
+    instance,
+    signal,
+    spender: () => spender,
+    lineage: {},
+    isOver: () => signal.aborted,
+    suspend: () => NotSupported(`The request '${id}' cannot wait for a larger budget`, 'Submit a task instead'),
+  });
+  return { client, signal, spender, openBudget: () => budget };
+}
+
+/** At level 0.2, the sender of a request reports its usage. */
+export const isMetered = ({ kind, client }: Context): boolean =>
+  kind !== 'request' || client.marks.defaults.chargesAllModels;
+
+export class Account {
+  readonly #payer: Payer;
+
+  constructor(payer: Payer) {
+    this.#payer = payer;
+  }
+
+  static async of(context: Context): Promise<Account> {
+    return new Account('served' in context ? await payerOfRequest(context as RequestContext) : (context as Attempt));
+  }
+
+  get root(): string {
+    return this.#payer.spender.root;
+  }
+
+  get tenant(): string | undefined {
+    return this.#payer.spender.tenant;
+  }
+
+  /** The budgets of the tree and the tenant, as one. */
+  async budget(): Promise<StoredBudget> {
+    return tightest(await this.#budgets());
+  }
+
+  /** The error for a call that was cut off because the budgets do not cover `wanted`. */
+  async spentError(wanted: Amounts): Promise<Error> {
+    const { client, signal } = this.#payer;
+    const budgets = await this.#budgets();
+    // The budget may have been raised since.
+    const budget =
+      firstSpent(budgets, wanted) ?? budgets.findLast(({ limits }) => Object.keys(limits).length > 0) ?? budgets[0]!;
+    await throughOutages(client.instance, signal, () => announceStop(client.instance, budget));
+    return spentError(this.root, budget, wanted);
+  }
+
+  #budgets(): Promise<readonly StoredBudget[]> {
+    const { client, signal } = this.#payer;
+    return throughOutages(client.instance, signal, () => findBudgets(client.instance.ports.budgets, this));
+  }
+
+  /** Reserves the most that a call may cost, or the rest of the budget. `estimate` is charged if this process dies. */
+  reserve({ amounts: needed, most }: Quote, estimate: Bill): Promise<CallReservation> {
+    return this.#payer
+      .openBudget()
+      .reserveCall({ needed, most, estimate: { ...this.#spenderOf(estimate), used: estimate.cost } });
+  }
+
+  /** Charges a request in place of its reservation, even if the attempt has ended. */
+  async settle(
+    bill: Bill & { readonly tokens: Tokens },
+    reservation?: CallReservation,
+    options?: SpendOptions,
+  ): Promise<void> {
+    const { instance } = this.#payer.client;
+    const charge = () =>
+      spend(instance, this.#spenderOf(bill), bill.cost, {
+        id: reservation?.charge,
+        settles: reservation?.id,
+        isEstimated: bill.tokens.estimated,
+        isOver: () => instance.closed,
+        ...options,
+      });
+    await (reservation?.settleWith(charge) ?? charge());
+  }
+
+  #spenderOf({ model, step }: Bill): Spender {
+    const { spender } = this.#payer;
+    return { ...spender, innerStep: spender.innerStep ?? step, model };
+  }
+
+  calibration(model: Model): Calibration {
+    return calibrationOf(this.#payer.client.instance, this.root, model);
+  }
+
+  /** Records usage of work in progress, and resolves to whether a budget is spent. The caller decides when to stop. */
+  async charge(used: Amounts): Promise<boolean> {
+    const { client, spender } = this.#payer;
+    const budgets = await spend(client.instance, spender, used, { isOver: () => client.instance.closed });
+    return budgets.some((budget) => isSpent(budget));
+  }
+
+  /** Unlike context.spend(), this succeeds under a spent budget. */
+  async recordSavings(model: string, saved: Amounts): Promise<void> {
+    const { client, signal, spender } = this.#payer;
+    const nothing = Object.fromEntries(Object.keys(saved).map((unit) => [unit, 0]));
+    await spend(client.instance, { ...spender, model }, nothing, { saved, isOver: () => signal.aborted });
+  }
+
+  /** The answers that the tasks of this tenant share. */
+  cache(cache: CallOptions['cache']): Answers | undefined {
+    if (!cache) return undefined;
+    const {
+      client,
+      spender: { capability },
+    } = this.#payer;
+    const { ttlMs = DEFAULT_TTL_MS, key } = cache === true ? {} : cache;
+    return new Answers(client.instance, { tenant: this.tenant, capability, ttlMs, key }, client.marks);
+  }
+}

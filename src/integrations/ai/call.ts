@@ -1,0 +1,291 @@
+// What happens inside the step of a model call: choose a model, reserve, send, settle, and try another model if needed.
+// model.ts records the result, so a replay never chooses again, and retries the step if this throws.
+//
+// Invariant: each request that a provider has accepted is charged exactly once, by estimate if its usage is unknown.
+// Every reservation is released, and no run of the step buys an answer that an earlier run has a receipt for.
+
+import type { Instance } from '../../app/instance.js';
+import { propertyOf } from '../../base/errors/record.js';
+import type { Amounts } from '../../core/queue/budgets/contract.js';
+import { NO_BUDGET } from '../../core/queue/budgets/store.js';
+import { addAmounts } from '../../core/queue/costs/rules.js';
+import type { CallReservation } from '../../core/runtime/agent/attempt/budget.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { Account, isMetered } from './account.js';
+import { type Answers, isComplete, type Paid, type Question, questioner } from './cache.js';
+import { type CallOptions, type Candidate, candidatesOf, type Models } from './candidates.js';
+import { type Choice, choose, type Miss } from './choice.js';
+import { nameOf } from './endpoint.js';
+import { inModelSpan, tagUsage } from './model-span.js';
+import type { CallOutcome, ChoiceReason } from './models/contract.js';
+import { ModelCallFailed } from './models/errors.js';
+import type { Answer, Model, ModelRequest } from './protocol.js';
+import { guarded, isUnavailable, meaningOf, mostHopeful, receivedBefore } from './provider.js';
+import { type Interruption, Meter, type Quote } from './quote.js';
+import type { Receipt, Receipts } from './receipts.js';
+import { reporting } from './report.js';
+import { isTimeout, withTimeout } from './timeout.js';
+import type { Tokens } from './tokens.js';
+import { isValid } from './validity.js';
+
+export { CALL_OPTIONS, type CallOptions, type Models, modelsOf } from './candidates.js';
+
+export interface ModelCall {
+  /** Of a task or of a request. */
+  readonly context: Context;
+  readonly models: Models;
+  readonly options: CallOptions;
+  readonly request: ModelRequest;
+  /**
+   * Those of the step; a request has none. Without them, nothing is cached. A task then reserves nothing, and must
+   * report the `cost` of the result itself.
+   */
+  readonly receipts?: Receipts | undefined;
+  /**
+   * Sends a request to one model, streamed if the caller streams, and resolves to the complete answer. Rejects with the
+   * provider's error, or with a BrokenStream (answer.ts) that holds what had arrived. It may be called again, such as
+   * for another model: readers then discard the chunks of the earlier call.
+   */
+  send(model: Model, request: ModelRequest): Promise<Answer>;
+}
+
+/** A model that was asked. */
+export interface Try {
+  readonly model: string;
+  readonly reason: ChoiceReason;
+  readonly outcome: CallOutcome;
+}
+
+/** Recorded in the step, so further fields must be JSON. */
+export interface CallResult {
+  /** The provider that answered. */
+  readonly provider: string;
+  /** The model that answered. */
+  readonly model: string;
+  /** Why that model was chosen. */
+  readonly reason: ChoiceReason;
+  /** Its answer. */
+  readonly answer: Answer;
+  /** Of `answer`. */
+  readonly tokens: Tokens;
+  /** Of all tries, also in earlier runs of the step. `usd` omits models whose price is unknown. */
+  readonly cost: Amounts;
+  /** Set if the answer came from the cache: what it had cost. */
+  readonly saved?: Amounts;
+  /** Set if several models were asked. */
+  readonly tries?: readonly Try[];
+}
+
+/** A candidate that was chosen, with its terms. */
+interface Chosen extends Candidate, Question, Choice, Quote {
+  readonly meter: Meter;
+}
+
+type Asked = Choice & Question;
+
+interface Answered extends Paid {
+  readonly outcome: Extract<CallOutcome, 'answered' | 'cached' | 'invalid'>;
+}
+
+export const callModel = async (call: ModelCall): Promise<CallResult> =>
+  new Call(call, await Account.of(call.context)).run();
+
+/** The caller asked for no limit, and would not expect an incomplete answer. */
+const isCutOff = ({ cap }: Quote, { finishReason }: Answer): boolean =>
+  cap !== undefined && finishReason.unified === 'length';
+
+class Call {
+  readonly #call: ModelCall;
+  readonly #instance: Instance;
+  readonly #account: Account;
+  /** false: the caller reports the cost of the answer. */
+  readonly #reserves: boolean;
+  readonly #candidates: readonly (Candidate & Question & Pick<Chosen, 'meter'>)[];
+  readonly #cache: Answers | undefined;
+  readonly #checksAnswers: boolean;
+  readonly #misses: Miss[] = [];
+  /** By candidate: how often it has timed out in earlier runs of the step. */
+  readonly #timeouts: number[];
+  readonly #tries: Try[] = [];
+  #cost: Amounts = {};
+
+  constructor(call: ModelCall, account: Account) {
+    const { context, models, options, request } = call;
+    this.#call = call;
+    this.#instance = context.client.instance;
+    this.#account = account;
+    this.#reserves = call.receipts !== undefined || (context.kind === 'request' && isMetered(context));
+    const ask = questioner(request);
+    this.#candidates = candidatesOf(models, options, this.#account.tenant).map((one) => ({
+      ...one,
+      ...ask(one.model),
+      meter: new Meter(one.model, request, {
+        prices: options.prices,
+        clock: this.#instance.ports.clock,
+        calibration: this.#account.calibration(one.model),
+      }),
+    }));
+    this.#timeouts = this.#candidates.map(() => 0);
+    this.#cache = call.receipts && account.cache(options.cache);
+    const hasSchema = request.responseFormat?.type === 'json' || Boolean(request.tools?.length);
+    this.#checksAnswers = (hasSchema && this.#candidates.length > 1) || this.#cache !== undefined;
+  }
+
+  async run(): Promise<CallResult> {
+    let errors: unknown[] = [];
+    let invalid: [Asked, Answered] | undefined;
+    // Before any choice, which could differ now that the budget is lower or another provider has recovered.
+    for (const { answer, tokens, cost, digest, reason, timedOut } of (await this.#call.receipts?.recover()) ?? []) {
+      this.#cost = addAmounts(this.#cost, cost);
+      const index = this.#candidates.findIndex((candidate) => candidate.digest === digest);
+      if (timedOut && index >= 0) this.#timeouts[index]! += 1;
+      if (answer === undefined || index < 0) continue;
+      const asked = { ...this.#candidates[index]!, index, reason };
+      const answered = await this.#judge(asked, { answer, tokens, cost });
+      this.#note(asked, answered.outcome);
+      if (answered.outcome !== 'invalid') return this.#resultOf(asked, answered);
+      invalid = [asked, answered];
+    }
+    for (let chosen = await this.#choose(); chosen !== undefined; chosen = await this.#choose()) {
+      let answered: Answered | undefined;
+      try {
+        answered = await this.#ask(chosen);
+      } catch (error) {
+        const signal = this.#call.request.abortSignal;
+        if (signal?.aborted && !isTimeout(signal.reason)) throw error;
+        if (chosen.meter.lowersCap(chosen, error)) continue;
+        const mayFallBack = isUnavailable(error);
+        this.#record(chosen, mayFallBack ? 'unavailable' : 'failed');
+        if (!mayFallBack || signal?.aborted) throw error;
+        errors.push(error);
+      }
+      if (answered === undefined) continue;
+      this.#record(chosen, answered.outcome);
+      if (answered.outcome !== 'invalid') return this.#resultOf(chosen, answered);
+      [invalid, errors] = [[chosen, answered], []];
+    }
+    // The SDK reports an invalid answer that no stronger model could replace.
+    if (invalid !== undefined && errors.length === 0) return this.#resultOf(...invalid);
+    throw mostHopeful(errors, this.#instance.ports.clock.now());
+  }
+
+  async #choose(): Promise<Chosen | undefined> {
+    const { complexity = 'low' } = this.#call.options;
+    const budget = this.#reserves ? await this.#account.budget() : NO_BUDGET;
+    const contenders = this.#candidates.map((candidate) => ({ ...candidate, ...candidate.meter.quote(budget) }));
+    // The caller's timeout ends a run before it can fall back, so the next run begins with another model.
+    const fewest = Math.min(...this.#timeouts);
+    const slow = this.#timeouts.flatMap((count, index): Miss[] =>
+      count > fewest ? [{ index, outcome: 'unavailable' }] : [],
+    );
+    const choice =
+      choose(contenders, complexity, [...slow, ...this.#misses]) ?? choose(contenders, complexity, this.#misses);
+    return choice && { ...contenders[choice.index]!, ...choice };
+  }
+
+  /** undefined: other calls have used the budget, or corrected the estimate, since the choice was made. */
+  async #ask(chosen: Chosen): Promise<Answered | undefined> {
+    const { model, cap, uncapped } = chosen;
+    const account = this.#account;
+    const cached = await this.#cache?.find(chosen);
+    if (cached !== undefined) {
+      await account.recordSavings(nameOf(model), cached.cost);
+      return { ...cached, outcome: 'cached' };
+    }
+    const paid = await this.#pay(chosen);
+    if (paid === undefined) return undefined;
+    chosen.meter.requirePrice(paid.cost);
+    if (!isCutOff(chosen, paid.answer)) return this.#judge(chosen, paid);
+    if (uncapped !== undefined) throw await account.spentError(uncapped);
+    throw ModelCallFailed(
+      model.modelId,
+      `its answer is longer than ${cap} tokens, the default limit under a budget. Set maxOutputTokens to allow more`,
+    );
+  }
+
+  async #judge(question: Question, paid: Paid): Promise<Answered> {
+    if (this.#checksAnswers && !isValid(this.#call.request, paid.answer)) return { ...paid, outcome: 'invalid' };
+    if (isComplete(paid.answer)) await this.#cache?.keep(question, paid);
+    return { ...paid, outcome: 'answered' };
+  }
+
+  async #pay(chosen: Chosen): Promise<Paid | undefined> {
+    const { model, digest, reason, meter, fit, cap } = chosen;
+    const request: ModelRequest = { ...this.#call.request, ...(cap !== undefined && { maxOutputTokens: cap }) };
+    const { abortSignal: signal } = request;
+    const reserving = this.#reserves
+      ? this.#account.reserve(chosen, { model: nameOf(model), cost: meter.costIfLost(chosen) })
+      : undefined;
+    const reservation = await reserving?.catch((error) => {
+      if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
+      return null;
+    });
+    if (reservation === null || meter.isOutdated) return reservation?.release().then(() => undefined);
+
+    const { model: reporter, report } = reporting(model);
+    let receipt: Receipt | undefined;
+    const measure = (received: Partial<Answer>, answer?: Answer, cut?: Interruption): Omit<Paid, 'answer'> => {
+      const measured = meter.measure(received, report, cut);
+      const { tokens, cost } = measured;
+      receipt = { model: nameOf(model), digest, reason, tokens, cost, answer };
+      tagUsage(received, measured);
+      return { tokens, cost };
+    };
+    const send = async (): Promise<Paid> => {
+      signal?.throwIfAborted();
+      const timed = withTimeout(reporter, this.#instance.ports.clock, chosen.timeoutMs);
+      const answer = await this.#call.send(timed, request).catch((error) => {
+        // A provider charges for an aborted request too.
+        const received = receivedBefore(error) ?? (signal?.aborted ? {} : undefined);
+        const isSilent = meaningOf(error) === 'timeout';
+        if (received !== undefined) measure(received, undefined, { cap, isSilent });
+        if (receipt !== undefined && isSilent) receipt = { ...receipt, timedOut: true };
+        throw error;
+      });
+      return { answer, ...measure(answer, isCutOff(chosen, answer) ? undefined : answer) };
+    };
+    try {
+      return await guarded(this.#instance, chosen, signal, () => inModelSpan(model, request, reason, send));
+    } finally {
+      this.#cost = addAmounts(this.#cost, receipt?.cost ?? {});
+      try {
+        if (receipt !== undefined) await this.#charge(receipt, reservation);
+      } finally {
+        await reservation?.release();
+      }
+    }
+  }
+
+  async #charge(receipt: Receipt, reservation: CallReservation | undefined): Promise<void> {
+    const { context, receipts } = this.#call;
+    if (!isMetered(context)) return;
+    if (receipts !== undefined) await receipts.add(receipt, reservation!);
+    else if (this.#reserves || receipt.answer === undefined) await this.#account.settle(receipt, reservation);
+  }
+
+  #note({ index, model, reason }: Asked, outcome: CallOutcome): Try {
+    if (outcome === 'invalid' || outcome === 'unavailable') this.#misses.push({ index, outcome });
+    const done = { model: nameOf(model), reason, outcome };
+    this.#tries.push(done);
+    return done;
+  }
+
+  #record(chosen: Chosen, outcome: CallOutcome): void {
+    const done = this.#note(chosen, outcome);
+    const { id, kind } = this.#call.context;
+    this.#instance.emitter.emit('model.called', { ...(kind === 'task' && { task: id }), ...done });
+  }
+
+  #resultOf({ model, reason }: Asked, { answer, tokens, cost, outcome }: Answered): CallResult {
+    return {
+      provider: model.provider,
+      model: model.modelId,
+      reason,
+      answer,
+      tokens,
+      cost: this.#cost,
+      ...(outcome === 'cached' && { saved: cost }),
+      ...(this.#tries.length > 1 && { tries: this.#tries }),
+    };
+  }
+}

@@ -1,0 +1,132 @@
+// durable(): makes the models and tools of the AI SDK record their calls as steps.
+
+import { InvalidInput } from '../../base/errors/errors.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
+import type { RunningFlow } from '../../core/runtime/agent/workflow/running-flow.js';
+import type { ChatMessage } from '../chat/conversations/contract.js';
+import { WorkNotRepeatable } from '../chat/conversations/errors.js';
+import { AnswerKey } from './answer-key.js';
+import type { Models } from './call.js';
+import { type Earlier, EarlierWork } from './earlier-work.js';
+import { type DurableEmbeddingModel, durableEmbeddingModel, type EmbeddingOptions } from './embedding.js';
+import { explain } from './explain.js';
+import { type McpOptions, mcpTools } from './mcp.js';
+import type { McpClient } from './mcp-connection.js';
+import { type DurableModel, durableModel, type ModelOptions } from './model.js';
+import type { EmbeddingModel, Model, Part, ToolCallPart } from './protocol.js';
+import { toolStepRules } from './rules.js';
+import { Session } from './session.js';
+import { isFlow, type Steps, stepsOf } from './steps.js';
+import { type StreamSource, stream } from './stream.js';
+import { durableApproval } from './tool-approval.js';
+import { modelOutputOf } from './tool-run.js';
+import { durableTools, type ToolsOptions } from './tools.js';
+
+/** ReturnType would give the generic tools() its widest result. */
+type McpTools<Client> = Client extends { tools(options?: { schemas?: 'automatic' }): Promise<infer Tools> }
+  ? Tools
+  : never;
+
+export interface Durable {
+  /** Returns a model whose calls are steps. Pass it to generateText(), streamText() or an agent. */
+  model<M extends Model>(this: void, models: Models<M>, options?: ModelOptions): DurableModel<M>;
+  /** Returns an embedding model whose calls are steps. Pass it to embed() or embedMany(). */
+  embeddingModel<M extends EmbeddingModel>(this: void, model: M, options?: EmbeddingOptions): DurableEmbeddingModel<M>;
+  /** Returns tools whose calls are steps, together with a tool for each of `options.capabilities`. */
+  tools<Tools extends Readonly<Record<string, object>>>(this: void, tools: Tools, options?: ToolsOptions): Tools;
+  /**
+   * Lists the tools of an outside MCP server in a step, and marks the task as untrusted. Pass them to tools().
+   * `connect` calls createMCPClient() of `@ai-sdk/mcp`. Muster calls it when a step needs the server, and closes the client.
+   */
+  mcpTools<Client extends McpClient>(
+    this: void,
+    server: string,
+    connect: () => PromiseLike<Client>,
+    options?: McpOptions,
+  ): Promise<McpTools<Client>>;
+  /** Wraps the setting `toolApproval` of version 7 of the SDK, so that a call which needs a person waits for one. */
+  toolApproval<const Policy extends object | undefined>(this: void, policy: Policy): Policy;
+  /**
+   * Emits the application's stream, after its transforms, to the task's stream. The models and tools that `make` calls
+   * then emit nothing of their own, except approvals and sub-agents. Resolves to the text of the last step.
+   */
+  stream(this: void, make: () => StreamSource | PromiseLike<StreamSource>): Promise<string>;
+}
+
+const byContext = new WeakMap<Context, Session>();
+const byTarget = new WeakMap<Flow | Context, Steps>();
+
+/**
+ * Makes model calls and tool calls steps of a task. `target` is the `flow` of a workflow, or the `context` of a
+ * handler. In a request, calls are not recorded.
+ */
+export function durable(target: Flow | Context): Durable {
+  if (typeof target !== 'object' || target === null || !('context' in target || 'client' in target))
+    throw InvalidInput(
+      'The argument of durable()',
+      'it is neither the flow of a workflow nor the context of a handler',
+    );
+  // Only the steps of a flow follow its compensation and restores, so the context of a workflow stands for its flow.
+  const owner = isFlow(target) ? target : ((target as Attempt).flow ?? target);
+  const steps = byTarget.get(owner) ?? stepsOf(owner);
+  byTarget.set(owner, steps);
+  const context = isFlow(target) ? target.context : target;
+  const session = byContext.get(context) ?? new Session(steps);
+  byContext.set(context, session);
+  steps.enforce(toolStepRules(steps, session));
+  if (context.kind === 'task') (context as Attempt).explain = explain;
+  return {
+    model: (models, options = {}) => durableModel(steps, session, models, options) as never,
+    embeddingModel: (model, options = {}) => durableEmbeddingModel(steps, model, options) as never,
+    tools: (tools, options = {}) => durableTools(steps, session.calls, tools, options) as never,
+    mcpTools: (server, connect, options = {}) => mcpTools(steps, session, server, connect, options) as never,
+    toolApproval: (policy) => durableApproval(steps, session.calls, policy) as never,
+    stream: (make) => stream(steps, session.pipes, make),
+  };
+}
+
+/** What toModelOutput() made of the result of a call. null: that is not recorded. */
+export interface ModelOutput {
+  readonly id: string;
+  readonly modelOutput: unknown;
+}
+
+const UNCONVERTED = { type: 'text', value: 'The tool has run. Its result is no longer available.' };
+
+/** convertToModelMessages() passes on the whole results of earlier turns, unless it is given their tools. */
+export function withholdResults(flow: Flow, messages: readonly ChatMessage[], outputs: readonly ModelOutput[]): void {
+  const byId = new Map<unknown, unknown>(outputs.map(({ id, modelOutput }) => [id, modelOutput ?? UNCONVERTED]));
+  const { corrections } = byContext.get(flow.context)!.calls;
+  for (const part of messages.flatMap(({ parts }) => parts))
+    if (part.state === 'output-available' && byId.has(part.toolCallId))
+      corrections.addOutput(part as ToolCallPart, modelOutputOf(part.output), byId.get(part.toolCallId) as Part);
+}
+
+/** Makes the flow the turn of a chat, which repeats none of this work. Call it after durable(). */
+export function continueWork(flow: Flow, earlier: Earlier): void {
+  const { context } = flow;
+  const { calls } = byContext.get(context)!;
+  const { guardsRewordedCalls } = context.client.marks.defaults;
+  calls.earlier = new EarlierWork(earlier, guardsRewordedCalls);
+  const { steps = [], partialSteps = [], keysOf } = earlier.work ?? {};
+  (flow as RunningFlow).inherit({
+    results: new Map(steps.map((step) => [step.name, step])),
+    refusals: new Map(partialSteps.map((name) => [name, WorkNotRepeatable(name)])),
+    keysOf,
+  });
+}
+
+/** Durable.stream() for the turn of a chat. With defaults 0.3, the conversation that `make` returns has a key. */
+export function streamAnswer(flow: Flow, make: Parameters<Durable['stream']>[0]): Promise<string> {
+  const ai = durable(flow);
+  if (!flow.context.client.marks.defaults.exactConversations) return ai.stream(make);
+  const answerKey = new AnswerKey();
+  byContext.get(flow.context)!.answerKey = answerKey;
+  return ai.stream(async () => {
+    const source = await make();
+    answerKey.onReturned(source);
+    return source;
+  });
+}

@@ -1,0 +1,25 @@
+// Amends the errors of the AI SDK with which a task fails.
+import { propertyOf } from '../../base/errors/record.js';
+
+/** The SDK rejects the arguments of a call before it asks the model, and would reject them in every attempt. */
+const INVALID_CALLS: readonly unknown[] = [
+  'AI_InvalidArgumentError',
+  'AI_InvalidDataContentError',
+  'AI_InvalidMessageRoleError',
+  'AI_InvalidPromptError',
+  'AI_MessageConversionError',
+  'AI_MissingToolResultsError',
+  'AI_UnsupportedModelVersionError',
+];
+
+const WHERE =
+  ' streamText() reports the cause only to its onError callback, or else to the console. Pass the call to ai.stream(), which fails with the cause.';
+
+export function explain(error: unknown): void {
+  const [name, message, cause] = ['name', 'message', 'cause'].map((field) => propertyOf(error, field));
+  if (INVALID_CALLS.includes(name) && propertyOf(error, 'retryable') === undefined)
+    Reflect.defineProperty(error as object, 'retryable', { value: false });
+  if (name !== 'AI_NoOutputGeneratedError' || !String(message).includes('Check the stream')) return;
+  const why = cause === undefined ? WHERE : ` Cause: ${propertyOf(cause, 'message') ?? cause}`;
+  Reflect.set(error as object, 'message', message + why);
+}

@@ -1,0 +1,35 @@
+// Finds the turn of a chat to whose tree a task belongs.
+
+import { conversationOfTask } from '../../core/queue/tasks/replay/position.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { throughOutages } from '../../core/runtime/agent/durable/outage.js';
+import type { Turn } from '../chat/conversations/contract.js';
+import { HISTORY_STEP } from '../chat/conversations/kept-work.js';
+import { EarlierWork } from './earlier-work.js';
+import { loadedEntry, progressOfTask } from './history/tool-calls.js';
+
+/** Undefined outside a chat. */
+export const conversationOf = (context: Context): string | undefined =>
+  context.kind === 'task' ? conversationOfTask((context as Attempt).message) : undefined;
+
+/** Undefined outside a chat, and if the conversation has been deleted. */
+export async function turnOf(context: Context): Promise<Turn | undefined> {
+  const conversation = conversationOf(context);
+  if (conversation === undefined) return undefined;
+  const { instance } = context.client;
+  const { root } = context as Attempt;
+  return throughOutages(instance, context.signal, () => instance.ports.conversations.turnOf(conversation, root));
+}
+
+/** For a sub-agent of a regenerated answer. It reads the turn's first step, which is the same in every replay. */
+export async function earlierWorkOf(context: Context): Promise<EarlierWork | undefined> {
+  const turn = await turnOf(context);
+  if (turn?.submission.isRegenerated !== true) return undefined;
+  const { instance, marks } = context.client;
+  const recalled = await throughOutages(instance, context.signal, async () => {
+    const entry = (await progressOfTask(instance, turn.task))?.steps.get(HISTORY_STEP);
+    return entry && loadedEntry(instance, entry);
+  });
+  return new EarlierWork(Object(recalled?.output), marks.defaults.guardsRewordedCalls);
+}

@@ -1,0 +1,244 @@
+// The steps that `muster/ai` needs, in the three places where it can run: a workflow, a plain handler and a request.
+
+import type { RetryPolicy } from '../../base/async/retry.js';
+import { NotSupported } from '../../base/errors/errors.js';
+import { digestOf } from '../../base/json/digest.js';
+import type { StepRun } from '../../core/queue/output/segments.js';
+import { toolErrorLine } from '../../core/queue/tasks/rules/tool-errors.js';
+import { policyOf } from '../../core/queue/tasks/rules/verdict.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import type { OwnSubtaskOptions } from '../../core/runtime/agent/durable/context-steps.js';
+import type { Execution } from '../../core/runtime/agent/durable/execution.js';
+import type { LibraryRules } from '../../core/runtime/agent/durable/library-rules.js';
+import { runWithRetries } from '../../core/runtime/agent/durable/run-code.js';
+import { type AiRole, beginExposed, pastStep } from '../../core/runtime/agent/durable/step.js';
+import { type Trial, trialOf } from '../../core/runtime/agent/durable/trial.js';
+import { decodeValue } from '../../core/runtime/agent/durable/values.js';
+import type { Decision, DecisionOptions, Named } from '../../core/runtime/agent/durable/waits.js';
+import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
+import type { RunningFlow } from '../../core/runtime/agent/workflow/running-flow.js';
+import type { StepRole } from '../../core/runtime/workflows/contract.js';
+import { Progress, type StepEntry } from '../../core/runtime/workflows/history.js';
+import { inSameCall } from './enclosing.js';
+
+export interface Steps {
+  readonly context: Context;
+  /** Unset in a request. */
+  readonly capability?: string;
+  readonly isWorkflow: boolean;
+  /** Set in a check or a rehearsal. */
+  readonly trial?: Trial | undefined;
+  /** Logs even during a replay. */
+  warn(line: string): void;
+  /** The retry policy of the task. */
+  readonly policy: RetryPolicy;
+  /** The steps that have ended, by name. */
+  recorded(): Promise<ReadonlyMap<string, StepEntry>>;
+  /** An earlier attempt has thrown, timed out or lost its agent. */
+  readonly hasFailed: boolean;
+  /** Call it after recorded(). */
+  progress(): Progress;
+  /** The entry of a step that has ended. Call it after recorded(). */
+  ended(name: string): StepEntry | undefined;
+  /** Of a step that has begun. Call it after recorded(). */
+  roleOf(name: string): StepRole;
+  /** Whether a step has ever begun, even if it has been dropped since. Call it after recorded(). */
+  knows(name: string): boolean;
+  /** Replays a step that has ended, whatever its kind. Rejects with its error. */
+  recall(name: string): Promise<StepEntry>;
+  /** Drops the result or the wait of a step. */
+  discard(name: string, keepsPlace?: true): Promise<void>;
+  /** Whether the code has reached the last step of the history. */
+  hasCaughtUp(): boolean;
+  /** The position in the history of the step whose end the code has received last. */
+  reached(): number;
+  /** Suspends the task as soon as no step is running, and resumes it immediately. */
+  replay(): Promise<never>;
+  /** See Probation.assume. */
+  assume(doubt: Error, others: readonly string[]): void;
+  /** Whether a step has failed, and the code has begun no step since. Call it after recorded(). */
+  isUnhandled(name: string): boolean;
+  /** Whether a step has ended, waits, or is an effect() that has started. Call it after recorded(). */
+  hasBegun(name: string): boolean;
+  /**
+   * Identifies the code that is calling, if a replay may skip it: the body of a step or of once(), a graph's node, or
+   * a handler that has received a handoff. Call it after recorded().
+   */
+  scope(): string | undefined;
+  /** Differs between the executions of a step's body or a node in one attempt. Undefined outside them. */
+  pass(): object | undefined;
+  /** Whether that execution belonged to a node and has not failed. If the node runs again, interrupt() has stopped it. */
+  wasInterrupted(pass: object | undefined): boolean;
+  /** A step that keeps the books of a call. */
+  code<T>(name: string, act: (idempotencyKey: string) => Promise<T>): Promise<T>;
+  /**
+   * code() for a model call or tool call: its start is recorded too, so the timeline shows an interrupted call. Without
+   * a role, a rehearsal treats it as a step of the application.
+   */
+  effect<T>(name: string, act: (idempotencyKey: string) => Promise<T>, role?: AiRole, retry?: RetryPolicy): Promise<T>;
+  decision(name: string, options: DecisionOptions): Promise<Decision>;
+  task(name: string, capability: Named, input: unknown, options: OwnSubtaskOptions): Promise<unknown>;
+  /** See Attempt.reportToolError. A request only logs it. */
+  reportToolError(tool: string, error: unknown): void;
+  /** Discards the chunks that the calling step has emitted so far. */
+  retract(): void;
+  /** Keeps the task from being suspended until the promise is settled. */
+  holding<T>(promise: Promise<T>): Promise<T>;
+  /** A request has no rules. */
+  enforce(rules: LibraryRules): void;
+  /** Fails the attempt, even if the caller catches the error. */
+  abort(error: unknown): Promise<never>;
+}
+
+const BOOKKEEPING: AiRole = { of: 'bookkeeping' };
+
+export const isFlow = (target: Flow | Context): target is Flow => 'context' in target;
+
+/** ContextSteps records the subtasks and approvals of a plain handler under names with a prefix. */
+const namesOf = (name: string): string[] => [name, `#task:${name}`, `#approval 1:${name}`];
+
+export function stepsOf(target: Flow | Context): Steps {
+  const context = isFlow(target) ? target.context : target;
+  if (!('steps' in context)) return unrecorded(context);
+  const attempt = context as Attempt;
+  // Undefined until the history of a plain handler is open, and in the replay that finds the `undo` functions.
+  let execution = attempt.steps.workflow?.execution;
+  let rules: LibraryRules | undefined;
+  const progress = (): Progress => (isFlow(target) ? (target as RunningFlow).progress : execution!.progress);
+  const ended = (name: string) =>
+    namesOf(name).reduce<StepEntry | undefined>((found, each) => found ?? progress().steps.get(each), undefined);
+  /** The approval or the task of a tool call. */
+  const ofTool = (name: string): string => {
+    for (const each of namesOf(name)) execution?.roles.declare(each, 'tool');
+    return name;
+  };
+  const common = {
+    context,
+    trial: trialOf(attempt),
+    warn: (line: string) => execution?.warn(line),
+    hasFailed: attempt.failedAttempts > 0,
+    progress,
+    ended,
+    roleOf: (name: string) => execution?.roles.of(name) ?? 'application',
+    knows: (name: string) => namesOf(name).some((each) => progress().knows(each)),
+    discard: async (name: string, keepsPlace?: true) =>
+      execution?.repeat(
+        namesOf(name).filter((each) => progress().knows(each)),
+        keepsPlace,
+      ),
+    hasCaughtUp: () => execution?.probation.hasCaughtUp ?? false,
+    reached: () => execution?.reached ?? 0,
+    replay: () => execution!.suspendFor({ until: execution!.now(), isReplay: true }),
+    assume: (doubt: Error, others: readonly string[]) => execution?.probation.assume(doubt, others),
+    capability: attempt.capability,
+    isWorkflow: isFlow(target) || execution !== undefined,
+    policy: { max_attempts: attempt.maxAttempts, ...policyOf(attempt) },
+    scope() {
+      // The replay that finds the `undo` functions of a workflow knows nothing of handoffs, and needs the same names.
+      const received = !isFlow(target) && execution?.isHandedOver === true ? attempt.capability : undefined;
+      // The key of a step begins with the id of its task, which a replayed dead letter may not keep, and with a number
+      // that a restore changes. The calls before the point of a restore remain valid, unlike those of an undone step.
+      const { node, scopeKey } = attempt.calls;
+      const key = node?.scope ?? scopeKey?.replace(`${context.id}/`, '').replace(/^#\d+ /, '');
+      const within = key ? (execution?.scopedKey(key) ?? key) : undefined;
+      return (received ?? within) && digestOf([received, within]).slice(0, 8);
+    },
+    pass: () => attempt.calls.node ?? attempt.calls.pass,
+    wasInterrupted: (pass: object | undefined) => (pass as StepRun | undefined)?.returned !== undefined,
+    hasBegun(name: string) {
+      const { steps, waits, requested } = progress();
+      return requested.has(name) || namesOf(name).some((each) => steps.has(each) || waits.has(each));
+    },
+    isUnhandled: (name: string) => progress().steps.get(name)?.error !== undefined && !progress().isFinal(name),
+    reportToolError: (tool: string, error: unknown) => attempt.reportToolError(tool, error),
+    retract: () => attempt.retractChunks(),
+    holding: <T>(promise: Promise<T>) => promise.finally(execution?.hold()),
+    enforce(given: LibraryRules) {
+      rules = given;
+      if (execution !== undefined) execution.rules = rules;
+    },
+    abort: (error: unknown) => execution?.abort(error) ?? Promise.reject(error),
+  };
+  if (isFlow(target))
+    return {
+      ...common,
+      recorded: async () => progress().steps,
+      code: (name, act) =>
+        (target as RunningFlow).code(name, inSameCall(context, act), { role: BOOKKEEPING }) as Promise<never>,
+      effect: (name, act, role, retry) =>
+        (target as RunningFlow).code(name, inSameCall(context, act), {
+          retry,
+          role,
+          recordsStart: true,
+        }) as Promise<never>,
+      recall: (name) => (target as RunningFlow).recall(ended(name)!),
+      decision: (name, options) => target.decision(ofTool(name), options),
+      task: (name, ...rest) => (target.task as Steps['task'])(ofTool(name), ...rest),
+    };
+  const open = async (): Promise<Execution> => {
+    execution = await attempt.steps.with(async (open) => open.execution);
+    execution.rules = rules;
+    return execution;
+  };
+  const effect: Steps['effect'] = async (name, given, role, retry) => {
+    const act = inSameCall(context, given);
+    const [read, recordsStart] = [decodeValue as () => never, role !== BOOKKEEPING];
+    return beginExposed(await open(), () => ({ kind: 'step', name, act, retry, role, recordsStart, read }));
+  };
+  return {
+    ...common,
+    recorded: async () => (await open()).progress.steps,
+    code: (name, act) => effect(name, act, BOOKKEEPING),
+    effect,
+    recall: async (name) => beginExposed(await open(), () => pastStep(ended(name)!)),
+    decision: (name, options) => context.decision(ofTool(name), options),
+    task: (name, ...rest) => (context.subtask as Steps['task'])(ofTool(name), ...rest),
+  };
+}
+
+/** A request is not stored and has one attempt, so its code simply runs. */
+function unrecorded(context: Context): Steps {
+  let failure: { readonly error: unknown } | undefined;
+  const effect: Steps['effect'] = async (name, act, _, retry) => {
+    if (failure !== undefined) throw failure.error;
+    const ran = await runWithRetries(context, retry, () => act(`${context.id}/${name}`));
+    if ('error' in ran) throw ran.error;
+    return ran.value;
+  };
+  return {
+    context,
+    isWorkflow: false,
+    warn: (line) => context.log.warn(line),
+    policy: {},
+    recorded: async () => new Map(),
+    hasFailed: false,
+    progress: () => new Progress(),
+    ended: () => undefined,
+    roleOf: () => 'application',
+    knows: () => false,
+    recall: (name) => Promise.reject(NotSupported(`A request has no step '${name}'`, 'Submit a task instead')),
+    discard: async () => undefined,
+    hasCaughtUp: () => true,
+    reached: () => 0,
+    replay: () => Promise.reject(NotSupported('A request cannot be replayed', 'Submit a task instead')),
+    assume: () => undefined,
+    hasBegun: () => false,
+    isUnhandled: () => false,
+    scope: () => undefined,
+    pass: () => undefined,
+    wasInterrupted: () => false,
+    code: (name, act) => effect(name, act, BOOKKEEPING),
+    effect,
+    decision: (name, options) => context.decision(name, options),
+    task: (name, capability, input, options) => context.subtask(name, capability as never, input, options),
+    reportToolError: (tool, error) => context.log.warn(toolErrorLine(tool, error), error),
+    retract: () => undefined,
+    holding: (promise) => promise,
+    enforce: () => undefined,
+    abort(error) {
+      failure ??= { error };
+      return Promise.reject(error);
+    },
+  };
+}

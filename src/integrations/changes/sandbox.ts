@@ -1,0 +1,181 @@
+// A private world in memory, in which the engine runs workflow code on copies of records.
+//
+// Invariant: nothing in it reaches a fleet. It has its own stores and queues, ignores the environment, and offers only
+// workflows, whose steps a trial answers (agent/durable/trial.ts).
+
+import { Client } from '../../app/client/client.js';
+import { Instance } from '../../app/instance.js';
+import { startManager } from '../../app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../app/memory-stores.js';
+import { onAbort } from '../../base/async/on-abort.js';
+import { BASE_LEVEL } from '../../base/defaults.js';
+import { loadConfig } from '../../base/process/config.js';
+import type { Emitter } from '../../core/emitter.js';
+import type { Amounts } from '../../core/queue/budgets/contract.js';
+import { openBudget } from '../../core/queue/budgets/open.js';
+import type { TaskMessage, TaskOutcome } from '../../core/queue/tasks/contract.js';
+import { withInputOffloaded } from '../../core/queue/tasks/large-input.js';
+import { oversize, prepareForeign } from '../../core/queue/tasks/prepare.js';
+import type { Trial } from '../../core/runtime/agent/durable/trial.js';
+import { WorkflowFull } from '../../core/runtime/workflows/errors.js';
+import type { Entry } from '../../core/runtime/workflows/history.js';
+import type { WorkflowRecord } from '../../core/runtime/workflows/record.js';
+import { MAX_HISTORY } from '../../core/runtime/workflows/store.js';
+
+/** The root of all tasks, whose budget they share. */
+const ROOT = 'sandbox';
+const TRACEPARENT = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-00`;
+const MAX_MS = 7 * 86_400_000;
+const SETTINGS = {
+  MUSTER_LOG_LEVEL: 'silent',
+  MUSTER_HEALTH_POLL_MS: '0',
+  MUSTER_DRAIN_MS: '5000',
+  MUSTER_API_RATE: '0',
+};
+
+/** The workflows under trial. */
+export interface Code {
+  /** By type: its versions, the current one first. */
+  readonly versions: ReadonlyMap<string, readonly string[]>;
+  /** The names of its other capabilities. Unset if they are unknown. */
+  readonly handlers?: readonly string[];
+  /** Its agent may have further workflows. */
+  readonly isPartial?: boolean | undefined;
+  /** Offers them in a sandbox, for this many tasks concurrently. */
+  start(sandbox: Sandbox, concurrency: number): Promise<{ stop(): Promise<unknown> }>;
+}
+
+export interface Case extends Trial {
+  readonly record: WorkflowRecord;
+  /** Resolves when the trial has its verdict. */
+  readonly ended: Promise<unknown>;
+  /** The code has submitted a task outside steps. No agent offers it here. */
+  onSubmitted(capability: string): void;
+  /** What the code has returned. */
+  output?: unknown;
+}
+
+export interface SandboxOptions {
+  readonly concurrency: number;
+  readonly budget?: Amounts;
+}
+
+export class Sandbox {
+  readonly client: Client;
+  /** By id: those that are running. */
+  readonly cases: Map<string, Case>;
+  readonly #budget: Amounts | undefined;
+
+  private constructor(client: Client, cases: Map<string, Case>, budget: Amounts | undefined) {
+    this.client = client;
+    this.cases = cases;
+    this.#budget = budget;
+  }
+
+  /** Opens a world for `work`, and discards it afterwards. Resolves to what its tasks have spent. */
+  static async use(code: Code, options: SandboxOptions, work: (sandbox: Sandbox) => Promise<void>): Promise<Amounts> {
+    const { concurrency, budget } = options;
+    const world = new MemoryWorld();
+    const config = loadConfig(SETTINGS, '/');
+    const cases = new Map<string, Case>();
+    const managerPorts = portsOf(world);
+    const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
+    const observe = (emitter: Emitter): void => {
+      emitter.on((event) => {
+        if (event.event === 'task.submitted') cases.get(event.parent ?? '')?.onSubmitted(event.capability);
+      });
+    };
+    const ports = { ...portsOf(world, observe), trials: cases };
+    // The tasks that these results came from do not exist here.
+    ports.tasks.dependencies = async (id) => outcomesOf(cases.get(id)?.record.dependencies ?? {});
+    const instance = await Instance.open(ports, config, 'sandbox');
+    const sandbox = new Sandbox(new Client(instance, () => instance.close()), cases, budget);
+    try {
+      await openBudget(ports.budgets, ROOT, { budget });
+      const agent = await code.start(sandbox, concurrency);
+      await work(sandbox).finally(() => agent.stop());
+      return await sandbox.spent();
+    } finally {
+      await sandbox.client.close();
+      await ports.close();
+      await manager.stop();
+      world.broker.close();
+    }
+  }
+
+  async spent(): Promise<Amounts> {
+    return (await this.client.instance.ports.budgets.find(ROOT))?.spent ?? {};
+  }
+
+  /** Runs the code on a record, from its beginning or behind its whole history, until the trial has ended. */
+  async run(trial: Case, from: 'beginning' | 'history', signal?: AbortSignal): Promise<void> {
+    const { record } = trial;
+    const { client } = this;
+    const over = new AbortController();
+    const failed = (error: unknown): void => trial.onEnded({ error });
+    this.cases.set(record.id, trial);
+    try {
+      if (from === 'history') await this.#copyHistory(record);
+      await this.#submit(record);
+    } catch (error) {
+      failed(error);
+      this.cases.delete(record.id);
+      return;
+    }
+    // The task may die before its code runs, such as under a spent budget.
+    const died = client.result(record.id, { signal: over.signal, timeoutMs: MAX_MS }).catch(failed);
+    // AbortSignal.any() would keep the sandbox in memory, through the stack of its reason.
+    const off = onAbort(signal, (reason) => over.abort(reason));
+    await trial.ended;
+    off();
+    over.abort();
+    await died;
+    await client.cancel(record.id);
+    this.cases.delete(record.id);
+  }
+
+  /** Stores the calls that the code has made through its client, so that they have their recorded results. */
+  async restoreCalls(id: string, token: number): Promise<void> {
+    const { tasks } = this.client.instance.ports;
+    for (const [key, value] of Object.entries(this.cases.get(id)?.record.calls ?? {}))
+      await tasks.once(id, token, key, value);
+  }
+
+  async #copyHistory({ id, type, first_type, version, state, doing, entries }: WorkflowRecord): Promise<void> {
+    const versions =
+      first_type === undefined ? { codeVersion: version } : { laterVersions: [[type, version] as never] };
+    const { outcome } = await this.client.instance.ports.workflows.write(id, {
+      creates: { type: first_type ?? type, hasTask: true, ifExists: 'refuse' },
+      entries: entries.map(({ entry }) => JSON.stringify(withoutOutsideData(entry))),
+      set: { state, doing, isReplayed: true, ...(version !== undefined && versions) },
+    });
+    if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
+  }
+
+  /** Under the id of the record, since the code may have put it into a prompt or the name of a step. */
+  async #submit({ id, type, input, labels, tenant, untrusted, defaults = BASE_LEVEL }: WorkflowRecord): Promise<void> {
+    const { taskCommands, values, config } = this.client.instance;
+    const lineage = { root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
+    const message = {
+      capability: type,
+      parameters: input,
+      labels,
+      tenant,
+      untrusted,
+      defaults,
+      ...lineage,
+    } as TaskMessage;
+    const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
+    let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY });
+    if (oversize(task, limits) !== undefined) task = await withInputOffloaded({ values, limits }, task, ROOT);
+    await taskCommands.submissions.resubmit(task, { traceparent: TRACEPARENT, root: ROOT, hops: 1 });
+  }
+}
+
+/** A record has neither the files of a workspace nor the chunks of a stream. */
+function withoutOutsideData(entry: Entry): Entry {
+  return 'files' in entry || 'emitted' in entry ? ({ ...entry, files: undefined, emitted: undefined } as never) : entry;
+}
+
+const outcomesOf = (results: Readonly<Record<string, unknown>>): Record<string, TaskOutcome> =>
+  Object.fromEntries(Object.entries(results).map(([key, output]) => [key, { status: 'completed', output } as never]));

@@ -1,0 +1,65 @@
+// Decisions of an end user. They apply only to approvals that an open answer of the user's conversation shows.
+import { Forbidden } from '../../../base/errors/http-errors.js';
+import { sleep } from '../../../base/time/clock.js';
+import type { Turn } from '../conversations/contract.js';
+import { ApprovalClosed } from '../conversations/errors.js';
+import { progressOf } from '../conversations/turns.js';
+import type { ChatApproval } from '../protocol.js';
+import type { Deciding } from './requests.js';
+import type { Visit } from './visit.js';
+
+/** A part is shown a moment before its task waits, and changes a moment after the decision. */
+const DELAYS_MS = [20, 50, 100, 200, 400, 800, 1500];
+
+async function approvalsOf({ instance, conversation }: Visit, turn: Turn): Promise<ChatApproval[]> {
+  const { answer } = turn.state === 'open' ? await progressOf(instance, conversation.id, turn) : turn;
+  return answer.parts.flatMap(({ type, data }) => (type === 'data-approval' ? [data as ChatApproval] : []));
+}
+
+const mayDecide = async ({ access }: Visit, approval: ChatApproval): Promise<boolean> =>
+  access.mayDecide === undefined || (await access.mayDecide(approval)) === true;
+
+/** Repeating a decision succeeds. Rejects with FORBIDDEN or APPROVAL_CLOSED. */
+export async function decide(visit: Visit, { task, key, approved, reason }: Omit<Deciding, 'id' | 'action'>) {
+  const { client, instance, conversation, access } = visit;
+  const { conversations, clock } = instance.ports;
+  const find = async (): Promise<ChatApproval | undefined> => {
+    const [running] = await conversations.openTurns(conversation.id);
+    const [ended] = await conversations.turns(conversation.id, { before: running?.number, limit: 1 });
+    const approvals = await Promise.all([running, ended].map((turn) => (turn ? approvalsOf(visit, turn) : [])));
+    return approvals.flat().findLast((approval) => approval.task === task && approval.key === key);
+  };
+  for (const delayMs of DELAYS_MS) {
+    const approval = await find();
+    if (approval === undefined) break;
+    if (!(await mayDecide(visit, approval))) throw Forbidden('This decision', 'it is reserved for another approver');
+    if (approval.state === (approved ? 'approved' : 'refused')) return;
+    if (approval.state !== 'waiting') break;
+    const by = access.user;
+    const isDecided = approved
+      ? await client.approve(task, { key, by, note: reason || undefined })
+      : await client.refuse(task, { key, by, reason: reason || 'the user declined' });
+    if (isDecided) return;
+    await sleep(clock, delayMs);
+  }
+  throw ApprovalClosed();
+}
+
+/**
+ * A user who writes instead of deciding has declined. Otherwise the message would wait until the approval expires.
+ * Resolves to whether an approval was waiting for this user.
+ */
+export async function refuseWaiting(visit: Visit, turn: Turn): Promise<boolean> {
+  const refuse = async (approval: ChatApproval): Promise<boolean> => {
+    if (approval.state !== 'waiting' || !(await mayDecide(visit, approval))) return false;
+    const { task, key } = approval;
+    await decide(visit, { task, key, approved: false, reason: 'the user wrote a new message instead' }).catch(
+      (error) => {
+        // It was decided first.
+        if (error?.code !== ApprovalClosed.code) throw error;
+      },
+    );
+    return true;
+  };
+  return (await Promise.all((await approvalsOf(visit, turn)).map(refuse))).includes(true);
+}

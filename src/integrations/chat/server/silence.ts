@@ -1,0 +1,38 @@
+// Times the checks of a turn's state. They are made only while its stream is silent, and less often the longer that lasts.
+
+import type { Instance } from '../../../app/instance.js';
+import type { Cancel } from '../../../base/time/clock.js';
+import type { UiChunk } from '../../../core/queue/output/web/parts.js';
+
+const MAX_CHECK_MS = 4000;
+
+export type Pages = AsyncGenerator<readonly UiChunk[], void>;
+
+/** Yields the pages, and undefined whenever a check is due. */
+export async function* withSilences(
+  instance: Instance,
+  pages: Pages,
+  firstMs: number,
+): AsyncGenerator<readonly UiChunk[] | undefined> {
+  try {
+    for (;;) {
+      const next = pages.next();
+      for (let ms = firstMs; !(await settlesWithin(instance, next, ms)); ms = Math.min(MAX_CHECK_MS, 2 * ms))
+        yield undefined;
+      const { done, value } = await next;
+      if (done) return;
+      yield value;
+    }
+  } finally {
+    // It waits for a pending read, which ends with the request's signal.
+    void pages.return();
+  }
+}
+
+function settlesWithin({ ports }: Instance, promise: Promise<unknown>, ms: number): Promise<boolean> {
+  let cancel: Cancel;
+  return new Promise<boolean>((resolve) => {
+    cancel = ports.clock.after(ms, () => resolve(false), 'poll');
+    void Promise.allSettled([promise]).then(() => resolve(true));
+  }).finally(() => cancel());
+}

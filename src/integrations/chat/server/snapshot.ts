@@ -1,0 +1,80 @@
+// A conversation as its page shows it.
+
+import type { Instance } from '../../../app/instance.js';
+import { onAbort } from '../../../base/async/on-abort.js';
+import { messageForUser } from '../../../core/queue/output/projections.js';
+import { Wakeups } from '../../../core/queue/output/wakeups.js';
+import { hiddenParts } from '../../../core/queue/output/web/parts.js';
+import type { ChatMessage, MessagePart, Turn } from '../conversations/contract.js';
+import { memoryOf, readTurns } from '../conversations/turns.js';
+import { type ChatEnding, isForPage, type Snapshot } from '../protocol.js';
+import { waitsForPage } from './page-stream.js';
+import type { Visit } from './visit.js';
+
+export const PAGE_TURNS = 50;
+/** Below the timeouts of proxies. The page then polls again, which also recovers a lost notification. */
+const WAIT_MS = 20_000;
+
+const wakeups = new WeakMap<Instance, Wakeups>();
+
+export async function readPage(visit: Visit, before: number | undefined, limit = PAGE_TURNS) {
+  const found = await readTurns(visit.instance, visit.conversation.id, { before, limit: limit + 1 });
+  const turns = found.slice(-limit);
+  return { turns, ...(found.length > limit && { before: turns[0]!.number }) };
+}
+
+export async function snapshot(visit: Visit, before?: number): Promise<Snapshot> {
+  // The revision first: a change between the two reads then causes another snapshot.
+  const revision = await revisionOf(visit);
+  const { turns, ...earlier } = await readPage(visit, before);
+  const messages = turns.flatMap((turn) => messagesOf(visit, turn));
+  const hasRunningTools = turns.some((turn) => memoryOf(turn).running !== undefined);
+  const isOpen = await isAnswering(visit, turns.at(-1));
+  return { revision, messages, ...earlier, isOpen, ...(hasRunningTools && { hasRunningTools }) };
+}
+
+async function isAnswering({ instance }: Visit, turn: Turn | undefined): Promise<boolean> {
+  if (turn?.state !== 'open') return false;
+  const idsOf = (parts: readonly MessagePart[]) => new Set(parts.map(({ toolCallId }) => toolCallId));
+  const { parts } = turn.answer;
+  return !(await waitsForPage(instance, turn.task, { seen: idsOf(parts), open: idsOf(parts.filter(isForPage)) }));
+}
+
+export const revisionOf = async ({ instance, conversation }: Visit): Promise<number> =>
+  (await instance.ports.conversations.find(conversation.id))?.revision ?? 0;
+
+export function messagesOf({ hide }: Visit, turn: Turn): ChatMessage[] {
+  const ending = endingOf(turn);
+  const parts = [...hiddenParts(turn.answer.parts, hide), ...(ending ? [{ type: 'data-ending', data: ending }] : [])];
+  return parts.length === 0 ? [turn.question] : [turn.question, { ...turn.answer, parts }];
+}
+
+export function endingOf({ state, error }: Turn): ChatEnding | undefined {
+  if (state !== 'failed') return state === 'stopped' ? { state } : undefined;
+  return { state, code: error?.code ?? 'TASK_DEAD', message: messageForUser(error?.code) };
+}
+
+/** Resolves to whether the conversation has left this revision, at the latest after WAIT_MS. */
+export async function waitForChange(visit: Visit, revision: number, signal: AbortSignal): Promise<boolean> {
+  const { instance, conversation } = visit;
+  const { conversations, clock } = instance.ports;
+  if (!wakeups.has(instance)) wakeups.set(instance, new Wakeups(conversations, clock, instance.emitter));
+  let wake = (): void => undefined;
+  const woken = new Promise<void>((resolve) => {
+    wake = resolve;
+  });
+  const offs = [
+    await wakeups.get(instance)!.listen(conversation.id, (isPoll) => isPoll || wake()),
+    clock.after(WAIT_MS, wake, 'poll'),
+    onAbort(signal, wake),
+    onAbort(instance.ending, wake),
+  ];
+  try {
+    if ((await revisionOf(visit)) !== revision) return true;
+    if (!signal.aborted) await woken;
+    instance.ending.throwIfAborted();
+    return !signal.aborted && (await revisionOf(visit)) !== revision;
+  } finally {
+    for (const off of offs) off();
+  }
+}

@@ -1,0 +1,108 @@
+// Streams one turn to a page: the answers that it waits for, and then its own.
+
+import { sleep } from '../../../base/time/clock.js';
+import { chunksOf, hiddenParts, type UiChunk } from '../../../core/queue/output/web/parts.js';
+import { uiChunks } from '../../../core/queue/output/web/read.js';
+import { isResult } from '../../../core/queue/output/web/ui-chunk.js';
+import type { ChatMessage, Turn } from '../conversations/contract.js';
+import { pageWaitsOf } from '../conversations/page-waits.js';
+import { ANSWER, keptOf, settleConversation, submissionOf } from '../conversations/turns.js';
+import type { TurnEvent } from '../protocol.js';
+import { refuseWaiting } from './approvals.js';
+import { Claims } from './claims.js';
+import { afterCall, callsOf, untilPageWait, withoutRunning } from './page-stream.js';
+import type { Sent } from './send.js';
+import { endingOf, messagesOf, PAGE_TURNS, readPage } from './snapshot.js';
+import { withStatus } from './status.js';
+import type { Visit } from './visit.js';
+
+/** useChat streams only the last message, so earlier answers are sent whole, at most this often. */
+const UPDATE_MS = 200;
+
+/** `isCurrent`: the page has all earlier messages. Ends without a last chunk if the page should connect again. */
+export async function* turnEvents(
+  visit: Visit,
+  { turn: given, isFirst, after }: Sent,
+  isCurrent: boolean,
+  signal: AbortSignal,
+): AsyncGenerator<TurnEvent> {
+  const { instance, conversation, hide } = visit;
+  const reread = () => instance.ports.conversations.turnOf(conversation.id, given.task);
+  if (!isCurrent) yield await messagesUpTo(visit, given, PAGE_TURNS);
+  if (!isFirst) yield* earlierAnswers(visit, given, signal);
+  const turn = isFirst ? given : await reread();
+  if (turn === undefined || turn.replaced) return yield { type: 'reset' };
+  const kept = keptOf(turn);
+  yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept) };
+  // The task's stream lets a page that reconnects continue, but the stored answer outlives it.
+  if (turn.state !== 'open' && (await instance.ports.tasks.missing([turn.task])).length > 0) {
+    if (after !== undefined) return yield { type: 'reset' };
+    const rest = { ...turn.answer, parts: turn.answer.parts.slice(kept.parts.length) };
+    return yield { type: 'chunks', chunks: [...finishedChunks(visit, rest), ...lastChunks(turn)] };
+  }
+  const claims = new Claims(visit, turn, isFirst);
+  const waits = isFirst ? [] : await pageWaitsOf(instance, turn.task);
+  const answered = callsOf(waits.filter(({ state }) => state === 'answered'));
+  const whole = untilPageWait(
+    instance,
+    turn.task,
+    uiChunks(instance, turn.task, { ...ANSWER, start: kept, hide, signal }),
+  );
+  for await (const event of withStatus(instance, turn.task, after === undefined ? whole : afterCall(after, whole))) {
+    if (event.type === 'status') {
+      yield event;
+      continue;
+    }
+    const chunks = withoutRunning(event.chunks, answered);
+    const taken = await claims.takenAmong(chunks);
+    if (taken.calls.length > 0) yield { type: 'taken', ...taken };
+    if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
+    if (!['abort', 'error'].includes(chunks.at(-1)!.type)) {
+      yield { type: 'chunks', chunks };
+      continue;
+    }
+    if (signal.aborted || instance.closed) return;
+    await settleConversation(instance, conversation.id);
+    const ended = await reread();
+    // The error is the reader's, not the task's.
+    if (ended === undefined || ended.state === 'open') return yield { type: 'reset' };
+    yield { type: 'chunks', chunks: [...chunks.slice(0, -1), ...lastChunks(ended)] };
+  }
+}
+
+async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): AsyncGenerator<TurnEvent> {
+  const { instance, conversation } = visit;
+  for (;;) {
+    signal.throwIfAborted();
+    const [first] = await settleConversation(instance, conversation.id);
+    if (first === undefined || first.number >= turn.number) break;
+    const declines = submissionOf(turn).declines && first.number === turn.number - 1 && visit.access.user === turn.user;
+    const pages = uiChunks(instance, first.task, { ...ANSWER, signal });
+    for await (const chunks of untilPageWait(instance, first.task, pages)) {
+      if (declines && chunks.some(({ type }) => type === 'data-approval')) await refuseWaiting(visit, first);
+      yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
+      await sleep(instance.ports.clock, UPDATE_MS);
+    }
+  }
+  yield await messagesUpTo(visit, turn, PAGE_TURNS);
+}
+
+async function messagesUpTo(visit: Visit, { number }: Turn, limit: number): Promise<TurnEvent> {
+  const { turns, ...earlier } = await readPage(visit, number + 1, limit);
+  const messages = turns.flatMap((turn) => (turn.number === number ? turn.question : messagesOf(visit, turn)));
+  return { type: 'messages', messages, ...earlier };
+}
+
+function finishedChunks({ hide }: Visit, { parts, metadata }: ChatMessage): UiChunk[] {
+  const chunks = chunksOf({ parts: hiddenParts(parts, hide), metadata });
+  return withoutRunning(chunks, new Set(chunks.filter(isResult).map(({ toolCallId }) => toolCallId)));
+}
+
+function lastChunks(turn: Turn): UiChunk[] {
+  const data = endingOf(turn);
+  if (data === undefined) return [{ type: 'finish' }];
+  return [
+    { type: 'data-ending', data },
+    data.state === 'stopped' ? { type: 'abort' } : { type: 'error', errorText: data.message },
+  ];
+}

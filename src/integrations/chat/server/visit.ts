@@ -1,0 +1,17 @@
+// What the parts of the route share while they serve one authorized request.
+import type { Client } from '../../../app/client/client.js';
+import type { Instance } from '../../../app/instance.js';
+import type { Hidden } from '../../../core/queue/output/web/parts.js';
+import type { ConversationName } from '../conversations/store.js';
+import type { ChatAccess } from './access.js';
+
+export interface Visit {
+  readonly client: Client;
+  readonly instance: Instance;
+  readonly conversation: ConversationName;
+  readonly access: ChatAccess;
+  readonly hide: readonly Hidden[];
+  readonly retentionMs: number;
+  /** Identifies the page, if it follows the conversation. */
+  readonly tab: string | undefined;
+}

@@ -1,0 +1,191 @@
+// The checkpointer for one attempt of a task. It retries while the store is unavailable, and reports the end of each
+// node.
+import type { RunnableConfig } from '@langchain/core/runnables';
+import { GraphRecursionError } from '@langchain/langgraph';
+import {
+  type CheckpointTuple,
+  ERROR,
+  INTERRUPT,
+  type PendingWrite,
+  RESUME,
+  SCHEDULED,
+} from '@langchain/langgraph-checkpoint';
+import { untilStored } from '../../base/async/retry-call.js';
+import { NonRetryableError } from '../../base/errors/retry-errors.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import type { Takeover } from './defaults-0.2/takeovers.js';
+import { openGraphThread } from './graphs/graph-thread.js';
+import type { GraphSpec } from './invoke.js';
+import { type ChainStart, startedNode } from './namespaces.js';
+import type { RecordedAsks } from './recorded-asks.js';
+import { removedNode } from './removed-nodes.js';
+import { MusterSaver } from './saver.js';
+import type { StepLimits } from './step-limits.js';
+import { FAILED_CALL } from './tool-calls.js';
+import { keepingTypes } from './values.js';
+
+/** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
+const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_source_node__']);
+const NO_WRITES = '__no_writes__';
+/** Precedes the key of a note, in place of a task id. The channel is SCHEDULED, since only special ones are replaced. */
+const NOTE = '#note ';
+
+const namespaceOf = ({ configurable }: RunnableConfig): string => configurable?.checkpoint_ns ?? '';
+const inNamespace = ({ configurable }: RunnableConfig, checkpoint_ns: string): RunnableConfig => ({
+  configurable: { ...configurable, checkpoint_ns },
+});
+
+export class AttemptSaver extends MusterSaver {
+  readonly #context: Attempt;
+  readonly #asks: RecordedAsks;
+  #graph: object = {};
+  #hasProgressed = false;
+  #takeover: Takeover | undefined;
+  /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
+  #prefix = '';
+  /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
+  readonly namespaces = new Set<string>();
+  /** Muster's own data about the current step of the root graph. */
+  readonly notes = new Map<string, unknown>();
+  /** Those of the current invocation. */
+  limits: StepLimits | undefined;
+  #root: RunnableConfig | undefined;
+  #openCalls = 0;
+  /** The ids of the nodes that have begun, and whose writes have not arrived. */
+  readonly #begun = new Set<string>();
+  /** Add it to the callbacks of the graph. */
+  readonly observer = {
+    name: 'MusterSaverObserver',
+    awaitHandlers: true,
+    handleChainStart: (...start: ChainStart): void => {
+      const id = startedNode(...start)
+        ?.split(':')
+        .at(-1);
+      if (id !== undefined) this.#begun.add(id);
+    },
+  };
+
+  constructor(context: Attempt, asks: RecordedAsks) {
+    // The thread has the id of its task, which no other tenant shares.
+    super(context.client, { token: context.token, perTenant: false });
+    this.#context = context;
+    this.#asks = asks;
+    if (context.client.marks.defaults.typedGraphState) this.serde = keepingTypes(this.serde);
+  }
+
+  /** Takes over the thread from earlier attempts. */
+  async open(spec: GraphSpec): Promise<void> {
+    this.#graph = spec.graph;
+    this.#prefix = await openGraphThread(this.#context, spec, (call) => this.#untilStored(call));
+  }
+
+  /** From now on, discards the questions and answers of each namespace that is loaded for the first time. */
+  discardAnswers(takeover: Takeover): void {
+    this.#takeover = takeover;
+  }
+
+  get isBusy(): boolean {
+    return this.#openCalls > 0;
+  }
+
+  async note(key: string, value: unknown): Promise<void> {
+    this.notes.set(key, value);
+    await this.#untilStored(() => super.putWrites(this.#root!, [[SCHEDULED, value]], NOTE + key));
+  }
+
+  override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
+    this.namespaces.add(namespaceOf(config));
+    const found = await this.#counted(super.getTuple(this.#toStored(config)));
+    const removed = found && removedNode(this.#graph, namespaceOf(config), found);
+    if (removed !== undefined)
+      throw new NonRetryableError(
+        `Node '${removed}' has yet to run, but the graph no longer has it. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
+        { code: 'GRAPH_CHANGED' },
+      );
+    if (this.#takeover?.has(namespaceOf(config)) === false) {
+      if (found !== undefined) await this.#discardAnswersOf(found);
+      this.#takeover.add(namespaceOf(config));
+    }
+    if (found?.metadata !== undefined) this.limits?.onLoaded(namespaceOf(config), found.metadata);
+    if (found !== undefined && namespaceOf(config) === '' && this.#root === undefined) this.#enter(found);
+    if (found !== undefined) found.config = this.#fromStored(found.config);
+    if (found?.parentConfig !== undefined) found.parentConfig = this.#fromStored(found.parentConfig);
+    return found;
+  }
+
+  override async put(
+    ...[config, checkpoint, metadata, versions]: Parameters<MusterSaver['put']>
+  ): ReturnType<MusterSaver['put']> {
+    const { recursionLimit } = config;
+    const counted = this.limits ? this.limits.counted(namespaceOf(config), metadata, recursionLimit) : metadata;
+    const parent = this.#toStored(config);
+    // An entrypoint begins before its checkpoint is stored.
+    if (namespaceOf(config) === '')
+      this.#enter({ config: { configurable: { ...parent.configurable, checkpoint_id: checkpoint.id } } });
+    const stored = await this.#untilStored(() => super.put(parent, checkpoint, counted ?? metadata, versions));
+    if (counted === undefined)
+      throw new GraphRecursionError(
+        `Recursion limit of ${recursionLimit} reached. Next: raise recursionLimit, or replay the task to allow as many steps again.`,
+        { lc_error_code: 'GRAPH_RECURSION_LIMIT' },
+      );
+    // The graph got further than in all earlier attempts, so their failures no longer count.
+    if (metadata.source === 'loop' && this.#context.attempt > 1 && !this.#hasProgressed) {
+      this.#hasProgressed = true;
+      this.#context.resetFailureCount();
+    }
+    return this.#fromStored(stored);
+  }
+
+  override async putWrites(...[config, given, taskId, path]: Parameters<MusterSaver['putWrites']>): Promise<void> {
+    const writes = given.map((write): PendingWrite => (write[1] === FAILED_CALL ? [ERROR, 'A tool failed.'] : write));
+    const has = (channel: string): boolean => writes.some(([written]) => written === channel);
+    // After a failure, LangGraph reports the nodes that maxConcurrency has delayed as finished.
+    if (!this.#begun.delete(taskId) && has(NO_WRITES)) return;
+    const end = has(ERROR) ? 'failed' : has(INTERRUPT) ? 'interrupted' : 'completed';
+    await this.#asks.onNodeEnd(taskId, end);
+    // A node may fail or be aborted after it has written its state and before it has triggered its successors.
+    // With those writes stored, LangGraph would take the node as finished and never run the successors.
+    const kept = end === 'failed' ? writes.filter(([channel]) => FAILURE_CHANNELS.has(channel)) : writes;
+    // LangGraph would run a node again that has read an answer and updated nothing. Only nodes have a path.
+    const isSilent = end === 'completed' && Boolean(path) && writes.every(([channel]) => channel === RESUME);
+    const stored: PendingWrite[] = isSilent ? [...kept, [NO_WRITES, null]] : kept;
+    await this.#untilStored(() => super.putWrites(this.#toStored(config), stored, taskId, path));
+  }
+
+  #enter({ config, pendingWrites = [] }: Pick<CheckpointTuple, 'config' | 'pendingWrites'>): void {
+    this.#root = config;
+    this.notes.clear();
+    for (const [id, , value] of pendingWrites) if (id.startsWith(NOTE)) this.notes.set(id.slice(NOTE.length), value);
+  }
+
+  /** The questions go first: a stored question without the answers before it would pass its answer to one of those. */
+  async #discardAnswersOf(found: CheckpointTuple): Promise<void> {
+    for (const discarded of [INTERRUPT, RESUME]) {
+      const writes = (found.pendingWrites ?? []).filter(([, channel]) => channel === discarded);
+      const empty: PendingWrite[] = [[discarded, []]];
+      await Promise.all(writes.map(([id]) => this.#untilStored(() => super.putWrites(found.config, empty, id))));
+      for (const write of writes) write[2] = [];
+    }
+  }
+
+  #toStored(config: RunnableConfig): RunnableConfig {
+    return inNamespace(config, this.#prefix + namespaceOf(config));
+  }
+
+  #fromStored(config: RunnableConfig): RunnableConfig {
+    return inNamespace(config, namespaceOf(config).slice(this.#prefix.length));
+  }
+
+  /** Repeats a call until the store responds or the attempt has ended. Otherwise the work of a node would be lost. */
+  #untilStored<T>(call: () => Promise<T>): Promise<T> {
+    const { client, signal } = this.#context;
+    const { emitter, ports } = client.instance;
+    const options = { what: 'store the state of a graph', emitter, clock: ports.clock, isOver: () => signal.aborted };
+    return this.#counted(untilStored(options, call));
+  }
+
+  #counted<T>(call: Promise<T>): Promise<T> {
+    this.#openCalls += 1;
+    return call.finally(() => (this.#openCalls -= 1));
+  }
+}

@@ -1,0 +1,88 @@
+// Runs a graph as a capability of an agent. Its state is stored after each step, so that another agent can continue it.
+
+import { RunControl } from '@langchain/langgraph';
+import type { z } from 'zod';
+import { NotSupported } from '../../base/errors/errors.js';
+import { name as nameSchema } from '../../base/names.js';
+import { validate } from '../../base/validation/validate.js';
+import type { CapabilityOptions } from '../../core/queue/tasks/capability-contract.js';
+import { GRAPH_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { capability, type Offer } from '../../core/runtime/agent/capability.js';
+import type { Price } from '../ai/prices.js';
+import { setHost } from './contexts.js';
+import { Takeovers } from './defaults-0.2/takeovers.js';
+import { type Graph, type GraphSpec, invokeGraph } from './invoke.js';
+import { ModelMeter } from './meter.js';
+import { separateCaches } from './node-cache.js';
+import { GraphRun } from './run.js';
+import { resultOf } from './values.js';
+
+export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> extends CapabilityOptions<In, Out> {
+  /**
+   * The version of the graph. Change it when the graph can no longer resume from the previous version's state: tasks
+   * started by another version then fail with GRAPH_CHANGED. Default: '1'.
+   */
+  readonly version?: string;
+  /** For every run of the graph: `recursionLimit`, `context`, `callbacks`, `tags` and others. */
+  readonly config?: Readonly<Record<string, unknown>>;
+  /** Emits the text of chat models, and what nodes pass to `runtime.writer`, to the task's stream. Default: false. */
+  readonly stream?: boolean;
+  /** By model name, in USD per million tokens. They override the bundled prices. */
+  readonly prices?: Readonly<Record<string, Price>>;
+}
+
+/**
+ * Creates a capability from a graph. The task's input is the graph's input. The result is the final state, or the part
+ * of it that the `output` schema names.
+ *
+ * interrupt() waits for a person without holding a slot. It returns the approver's data or note, true if there is
+ * neither, or false after a refusal. With defaults 0.3, a refusal ends the task unless `responseSchema` allows false.
+ * The graph may be compiled with or without a checkpointer: each task gets a MusterSaver.
+ */
+export function graphCapability<
+  In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
+  Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
+>(name: string, graph: Graph, options: GraphOptions<In, Out> = {}): Offer {
+  const { version = '1', config: given, stream = false, prices, ...rest } = options;
+  const config = { ...given };
+  validate(nameSchema, version, `The version of graph '${name}'`);
+  for (const stop of ['interruptBefore', 'interruptAfter'] as const)
+    if (isSet(graph[stop]) || isSet(config[stop]))
+      throw NotSupported(
+        `Graph '${name}' has ${stop}, but a task would continue past it without an approval`,
+        'Call interrupt() in a node instead',
+      );
+  const takeovers = new Takeovers();
+  for (const each of [graph, config]) separateCaches(each);
+  const start = async (run: GraphSpec, input: unknown, context: Context): Promise<unknown> => {
+    if (context.kind !== 'task') return answerRequest(run, input, context);
+    const attempt = context as Attempt;
+    // A graph resumes after its finished nodes, so an equal call in a later attempt may be that of another node.
+    return attempt.calls.within(`graph ${attempt.token}`, () =>
+      takeovers.during(attempt, (custody) => new GraphRun(run, attempt, custody).run(input)),
+    );
+  };
+  const offer = capability(name, rest as object).handle(async (input, context) => {
+    const meter = new ModelMeter(context, prices);
+    const state = await start({ name, version, graph, config, stream, meter }, input, context);
+    return rest.output === undefined ? resultOf(state) : state;
+  });
+  // A schema must see the state's own values.
+  const invoke: Offer['invoke'] =
+    rest.output === undefined ? offer.invoke : async (...given) => resultOf(await offer.invoke(...given));
+  return { ...offer, invoke, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
+}
+
+const isSet = (value: unknown): boolean => value !== undefined && (value as unknown[]).length !== 0;
+
+/** A request runs once, without checkpoints. */
+async function answerRequest(spec: GraphSpec, input: unknown, context: Context): Promise<unknown> {
+  const control = new RunControl();
+  setHost(control, { context });
+  const { state, questions } = await invokeGraph(spec, undefined, input, { signal: context.signal, control });
+  if (questions.length > 0)
+    throw NotSupported(`Graph '${spec.name}' asked a question, and a request cannot wait`, 'Submit a task instead');
+  return state;
+}

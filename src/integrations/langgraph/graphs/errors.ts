@@ -1,0 +1,17 @@
+// Errors of graphs.
+import { defineError } from '../../../base/errors/muster-error.js';
+
+/** Retryable, since another agent may still have the version that started the task. */
+export const GraphChanged = defineError(
+  'GRAPH_CHANGED',
+  { status: 409, retryable: true },
+  (id: string, before: string, now: string) =>
+    `Task '${id}' was started by ${before}, but this agent has ${now}, which may be incompatible with its state. The state was kept. Start an agent with the original version, and run 'muster dlq replay ${id}' if the task is dead. To start over, submit the task again.`,
+);
+
+export const QuestionRefused = defineError(
+  'QUESTION_REFUSED',
+  { status: 409, retryable: false },
+  (question: string, reason: string) =>
+    `The question '${question}' was not approved (${reason}), so its node was not resumed. Replay the task to ask again. To handle a refusal in the node, give interrupt() a response schema that allows false.`,
+);

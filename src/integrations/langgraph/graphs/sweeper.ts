@@ -1,0 +1,48 @@
+// Deletes expired graph checkpoints. Every manager runs this once a minute.
+
+import type { Instance } from '../../../app/instance.js';
+import { repeat, type Service } from '../../../base/async/service.js';
+
+const INTERVAL_MS = 60_000;
+const SWEEP_BATCH_SIZE = 100;
+
+export function graphSweeper(instance: Instance): Service {
+  const { graphs, retention, clock } = instance.ports;
+  const sweep = async (signal: AbortSignal): Promise<number> => {
+    const { tasksMs } = await retention.policy();
+    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted; ) {
+      const swept = await graphs.sweep(SWEEP_BATCH_SIZE);
+      for (const thread of swept.ofTasks) await check(instance, thread, tasksMs);
+      examined = swept.examined;
+    }
+    return Math.min(INTERVAL_MS, tasksMs);
+  };
+  return repeat('graphs', sweep, { clock, emitter: instance.emitter, everyMs: INTERVAL_MS });
+}
+
+/**
+ * Checks every thread, due or not. Without `retentionMs`, deletes only the threads of deleted tasks. Yields after each
+ * step.
+ */
+export async function* reviewGraphs(instance: Instance, retentionMs?: number): AsyncGenerator<void> {
+  for await (const threads of instance.ports.graphs.review(retentionMs === undefined)) {
+    await Promise.all(threads.map((thread) => check(instance, thread, retentionMs)));
+    yield;
+  }
+}
+
+/** Keeps the thread as long as its task. */
+async function check({ ports }: Instance, thread: string, retentionMs: number | undefined): Promise<void> {
+  const { graphs, tasks, clock } = ports;
+  const task = await tasks.find(thread);
+  if (task === undefined) {
+    // A task that Redis has lost returns when its message is claimed.
+    const lostAt = retentionMs === undefined ? 0 : await tasks.lastDataLoss();
+    const leftMs = lostAt === 0 ? 0 : lostAt + retentionMs! - clock.now();
+    return leftMs > 0 ? graphs.keep(thread, leftMs) : graphs.delete(thread);
+  }
+  if (retentionMs === undefined) return;
+  const age = task.finished_at === undefined ? 0 : clock.now() - Date.parse(task.finished_at);
+  // A task outlives its retention period while its run is in progress.
+  await graphs.keep(thread, Math.max(retentionMs - age, retentionMs / 10));
+}

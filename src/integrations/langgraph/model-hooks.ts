@@ -1,0 +1,205 @@
+// Gives a meter every call of a LangChain model, and the retries within it.
+//
+// Callbacks alone cannot: a call with its own `callbacks` inherits none, and retries are reported to none. So this module
+// wraps the methods with which a call begins, and AsyncCaller, through which the packages of providers send requests.
+// Without a meter they behave as before.
+import type { BaseCallbackHandler } from '@langchain/core/callbacks/base';
+import * as managers from '@langchain/core/callbacks/manager';
+import * as chatModels from '@langchain/core/language_models/chat_models';
+import * as textModels from '@langchain/core/language_models/llms';
+import type { LLMResult } from '@langchain/core/outputs';
+import * as callers from '@langchain/core/utils/async_caller';
+import { ContextVariable } from '../../base/async/context-variable.js';
+import type { ReportedUsage } from '../ai/remote-contract.js';
+
+export const METER_NAME = 'MusterModelMeter';
+
+/** The work in whose context a call begins. */
+interface Caller {
+  readonly chargesModels: boolean;
+  /** Throws if the call must not be sent. */
+  findMeter(): BaseCallbackHandler | undefined;
+}
+
+/** Follows one call. */
+export interface Watcher {
+  /** Gets the error of the previous try. If it rejects, the call fails with that error and is not sent again. */
+  beforeRetry(error: unknown): Promise<void>;
+  /** Called if the reader of a stream leaves it, which LangChain does not report. */
+  onLeft(): Promise<void>;
+  /** Called before a call that this call's model makes. Resolves to a function that gets the usage of that call. */
+  beforeInner(): Promise<(usage: ReportedUsage) => void>;
+  /** Called when the provider has accepted a request. */
+  onResponse(): void;
+}
+
+type Method = (this: unknown, ...args: unknown[]) => unknown;
+type Request = (...args: unknown[]) => Promise<unknown>;
+type FindCaller = () => Caller | undefined;
+
+interface Call {
+  /** Unset once the callbacks of the call include a meter. */
+  caller?: Caller | undefined;
+  watcher?: Watcher;
+  /** That of the call whose model makes this one. */
+  readonly outer: Watcher | undefined;
+}
+
+interface Start {
+  refusal?: { readonly error: unknown };
+}
+
+const currentCall = new ContextVariable<Call | undefined>();
+
+/** Set while LangChain tells its callbacks that a call begins. */
+const starting = new ContextVariable<Start>();
+
+function newCall(caller?: Caller): Call {
+  const around = currentCall.getStore();
+  return { caller, outer: around?.watcher ?? around?.outer };
+}
+
+export const asOneCall = <T>(code: () => T): T => currentCall.run(newCall(), code);
+
+export const outerWatcher = (): Watcher | undefined => currentCall.getStore()?.outer;
+
+/** Fails the call that is beginning. LangChain would print an error that a callback throws. */
+export function refuseCall(error: unknown): void {
+  const start = starting.getStore();
+  if (start === undefined) throw error;
+  start.refusal ??= { error };
+}
+
+/** Applies to the call that is beginning. The retries of its concurrent requests are reported one at a time. */
+export function watchCall(watcher: Watcher): void {
+  const call = currentCall.getStore();
+  if (call === undefined) return;
+  let previous = Promise.resolve();
+  call.watcher = {
+    ...watcher,
+    beforeRetry(error) {
+      previous = previous.then(() => watcher.beforeRetry(error));
+      return previous;
+    },
+  };
+}
+
+const meteredGenerate =
+  (findCaller: FindCaller) =>
+  (method: Method): Method =>
+    async function (prompts, ...rest) {
+      const caller = findCaller();
+      const generate = (some: unknown) =>
+        currentCall.run(caller && newCall(caller), () => method.call(this, some, ...rest));
+      if (!caller?.chargesModels || (prompts as unknown[]).length < 2) return generate(prompts);
+      // LangChain sends no prompt until all have begun, so their reservations would wait for each other.
+      const results = (await Promise.all((prompts as unknown[]).map((prompt) => generate([prompt])))) as LLMResult[];
+      const outputs = results.flatMap(({ llmOutput }) => llmOutput ?? []);
+      const model = this as { _combineLLMOutput?(...outputs: object[]): object };
+      return {
+        generations: results.flatMap(({ generations }) => generations),
+        llmOutput: outputs.length === 0 ? undefined : model._combineLLMOutput?.(...outputs),
+      };
+    };
+
+const meteredStream =
+  (findCaller: FindCaller) =>
+  (method: Method): Method =>
+    function (...args) {
+      const generator = method.apply(this, args) as AsyncGenerator;
+      const call = newCall(findCaller());
+      if (call.caller === undefined) return generator;
+      const next = generator.next.bind(generator);
+      const leave = generator.return.bind(generator);
+      // The body of a generator runs in the context of the caller of next().
+      generator.next = (...given) => currentCall.run(call, () => next(...given));
+      generator.return = (value) => leave(value).finally(call.watcher?.onLeft);
+      return generator;
+    };
+
+/** For CallbackManager.configure(), whose second argument is the callbacks that only this run has. */
+const addingMeter = (method: Method): Method =>
+  function (inherited, own, ...rest) {
+    const call = currentCall.getStore();
+    const caller = call?.caller;
+    if (call === undefined || caller === undefined) return method.call(this, inherited, own, ...rest);
+    call.caller = undefined;
+    const handlersOf = (given: unknown): unknown[] => (Array.isArray(given) ? given : (Object(given).handlers ?? []));
+    // The config of a node names its handler's meter, even if a shared queue makes the call in another's context.
+    const isMetered = [...handlersOf(inherited), ...handlersOf(own)].some((each) => Object(each).name === METER_NAME);
+    const added = isMetered ? undefined : caller.findMeter();
+    return method.call(this, inherited, added === undefined ? own : [...handlersOf(own), added], ...rest);
+  };
+
+const throwingRefusal = (method: Method): Method =>
+  async function (...args) {
+    const start: Start = {};
+    const managers = await starting.run(start, () => method.apply(this, args));
+    if (start.refusal !== undefined) throw start.refusal.error;
+    return managers;
+  };
+
+/** For a method of AsyncCaller whose argument at `index` sends the request. */
+const reportingRetries =
+  (index: number) =>
+  (method: Method): Method =>
+    async function (...args) {
+      const watcher = currentCall.getStore()?.watcher;
+      if (watcher === undefined) return method.apply(this, args);
+      const request = args[index] as Request;
+      let failure: { readonly error: unknown } | undefined;
+      let refusal: { readonly error: unknown } | undefined;
+      const tryOnce: Request = async (...given) => {
+        try {
+          if (failure !== undefined) await watcher.beforeRetry(failure.error);
+        } catch (error) {
+          // AsyncCaller would retry after a rejection.
+          refusal = { error };
+          return undefined;
+        }
+        return request(...given).catch((error) => {
+          failure = { error };
+          throw error;
+        });
+      };
+      // One method of AsyncCaller may call the other.
+      const result = await currentCall.run(undefined, () => method.apply(this, args.with(index, tryOnce)));
+      if (refusal !== undefined) throw refusal.error;
+      watcher.onResponse();
+      return result;
+    };
+
+const wrappers = new WeakSet<Method>();
+
+function wrap(owner: object, name: string, wrapper: (method: Method) => Method): void {
+  const methods = owner as Record<string, Method>;
+  if (wrappers.has(methods[name]!)) return;
+  methods[name] = wrapper(methods[name]!);
+  wrappers.add(methods[name]);
+}
+
+/** Wrapped in a string, because the build would rewrite import() to require(). */
+export const importModule = new Function('name', 'return import(name)') as (name: string) => Promise<unknown>;
+
+type Build = readonly [typeof chatModels, typeof textModels, typeof managers, typeof callers];
+
+/** The CommonJS and ES module builds of LangChain have separate classes, and a program may use either. */
+export async function hookModels(findCaller: FindCaller): Promise<void> {
+  const hook = ([{ BaseChatModel }, { BaseLLM }, { CallbackManager }, { AsyncCaller }]: Build): void => {
+    for (const { prototype } of [BaseChatModel, BaseLLM]) {
+      wrap(prototype, 'generate', meteredGenerate(findCaller));
+      wrap(prototype, '_streamIterator', meteredStream(findCaller));
+    }
+    wrap(CallbackManager, 'configure', addingMeter);
+    wrap(CallbackManager.prototype, 'handleChatModelStart', throwingRefusal);
+    wrap(CallbackManager.prototype, 'handleLLMStart', throwingRefusal);
+    wrap(AsyncCaller.prototype, 'call', reportingRetries(0));
+    wrap(AsyncCaller.prototype, 'callWithOptions', reportingRetries(1));
+  };
+  hook([chatModels, textModels, managers, callers]);
+  const paths = ['language_models/chat_models', 'language_models/llms', 'callbacks/manager', 'utils/async_caller'];
+  const modules = await Promise.allSettled(paths.map(async (path) => importModule(`@langchain/core/${path}`)));
+  const loaded = modules.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
+  // Where that build cannot be imported, as under Jest, the program cannot have imported it either.
+  if (loaded.length === paths.length) hook(loaded as unknown as Build);
+}

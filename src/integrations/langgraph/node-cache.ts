@@ -1,0 +1,45 @@
+// Gives each tenant its own entries in the cache of a graph's nodes, whose keys depend only on a node's input.
+import { BaseCache, type CacheFullKey, type CacheNamespace } from '@langchain/langgraph-checkpoint';
+import { currentWork } from '../../core/queue/tasks/untrusted/work.js';
+
+interface Cached {
+  cache?: BaseCache | undefined;
+  getSubgraphs?(namespace: undefined, recurse: true): Iterable<readonly [string, Cached]>;
+}
+
+/** No tenant's name has a slash. */
+function currentPrefix(): string {
+  const tenant = currentWork()?.tenant;
+  return tenant === undefined ? '' : `${tenant}/`;
+}
+
+class TenantCache extends BaseCache {
+  readonly #shared: BaseCache;
+
+  constructor(shared: BaseCache) {
+    super(shared.serde);
+    this.#shared = shared;
+  }
+
+  async get(keys: CacheFullKey[]): ReturnType<BaseCache['get']> {
+    const prefix = currentPrefix();
+    const found = await this.#shared.get(keys.map(([namespace, key]) => [namespace, prefix + key]));
+    return found.map(({ key: [namespace, key], value }) => ({ key: [namespace, key.slice(prefix.length)], value }));
+  }
+
+  set(pairs: Parameters<BaseCache['set']>[0]): Promise<void> {
+    const prefix = currentPrefix();
+    return this.#shared.set(pairs.map((pair) => ({ ...pair, key: [pair.key[0], prefix + pair.key[1]] })));
+  }
+
+  clear(namespaces: CacheNamespace[]): Promise<void> {
+    return this.#shared.clear(namespaces);
+  }
+}
+
+/** Replaces the `cache` of a graph and its subgraphs, or of a config. */
+export function separateCaches(owner: object): void {
+  const subgraphs = [...((owner as Cached).getSubgraphs?.(undefined, true) ?? [])].map(([, graph]) => graph);
+  for (const each of [owner as Cached, ...subgraphs])
+    if (each.cache && !(each.cache instanceof TenantCache)) each.cache = new TenantCache(each.cache);
+}

@@ -1,0 +1,226 @@
+// Asks people the questions at which a graph has stopped. Each question is a decision in the history of the task.
+
+import { markHandled } from '../../base/async/mark-handled.js';
+import { NonRetryableError } from '../../base/errors/retry-errors.js';
+import { digestOf } from '../../base/json/digest.js';
+import { changedReadings, replaceReadings } from '../../base/time/readings.js';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { MAX_CHANGES } from '../../core/runtime/agent/durable/completions.js';
+import { decisionStep } from '../../core/runtime/agent/durable/waits.js';
+import { type Asked, questionOf, type StepEntry } from '../../core/runtime/workflows/history.js';
+import { answerOf, dataSchemaOf, declines, expectsRefusal, keyOf, textOf } from './answers.js';
+import type { AttemptSaver } from './attempt-saver.js';
+import { QuestionRefused } from './graphs/errors.js';
+import type { Question } from './invoke.js';
+import { GRAPH_STEP, type GraphSteps } from './steps.js';
+
+export interface Answered {
+  readonly question: Question;
+  readonly value: unknown;
+  /** The reason of a refusal that the question does not expect. */
+  readonly refusal?: string;
+}
+
+interface Request {
+  /** Resolves when `answer` is set. */
+  readonly answered: Promise<void>;
+  answer?: Answered;
+}
+
+const QUESTION_STEP = `${GRAPH_STEP}question:`;
+/** A note: a refusal of this question has ended the task. */
+const REFUSED = 'refused ';
+/** A note: whether the latest answer to this question forbids what it proposes. */
+const DECLINED = 'declined ';
+
+const positionOf = ({ id }: Question): string => `${QUESTION_STEP}${id}/`;
+/** A different question at the same position is a different request. */
+const ownNameOf = (question: Question): string => positionOf(question) + digestOf(textOf(question));
+
+const ADVICE = 'compute what varies, such as the time, in an earlier node or in once()';
+
+export class Questions {
+  readonly #steps: GraphSteps;
+  readonly #context: Context;
+  readonly #saver: AttemptSaver;
+  /** The questions that have not been withdrawn, by the name of their step. */
+  readonly #requests = new Map<string, Request>();
+  /** By the own name of a question: the decided step that asked it at an earlier time. */
+  readonly #decided = new Map<string, { readonly name: string; readonly asked: Asked }>();
+
+  constructor(steps: GraphSteps, context: Context, saver: AttemptSaver) {
+    this.#saver = saver;
+    this.#steps = steps;
+    this.#context = context;
+  }
+
+  /** Asks these questions, and resolves to the answers that they have. If there are none, it withdraws all others. */
+  async ask(questions: readonly Question[]): Promise<Answered[]> {
+    if (questions.length === 0) return [];
+    const asked = new Map(questions.map((question) => [this.#nameOf(question), question]));
+    await this.#withdraw((name) => !asked.has(name) && questions.some((each) => name.startsWith(positionOf(each))));
+    for (const [name, question] of asked) if (!this.#requests.has(name)) this.#request(question);
+    await (await this.#steps.open()).caughtUp();
+    // Any answer runs all interrupted nodes, and a refused one might no longer ask.
+    for (const [name, { id }] of asked)
+      if (this.#saver.notes.has(REFUSED + id)) await this.#steps.whileStopped(this.#requests.get(name)!.answered);
+    const given = [...asked.keys()].flatMap((name) => this.#requests.get(name)!.answer ?? []);
+    await this.#requireNoRefusal(given);
+    for (const { question, value } of given) {
+      const isDeclined = declines(question, value);
+      if (isDeclined !== this.#isDeclined(question.id)) await this.#saver.note(DECLINED + question.id, isDeclined);
+    }
+    // Until then, a node that receives its earlier answers again may still be on the way to its open question.
+    if (given.length === 0) await this.#withdraw((name) => !asked.has(name));
+    return given;
+  }
+
+  /**
+   * Finds the decisions that differ from these questions only in the time, or in words that differ from `earlier`, the
+   * questions of the run before. Resolves to false if a question was decided with another text.
+   */
+  async recognize(questions: readonly Question[], earlier: readonly Question[] = []): Promise<boolean> {
+    const now = (await this.#steps.open()).now();
+    for (const [question, decided] of await this.#changed(questions)) {
+      const other = textOf(earlier.find(({ id }) => id === question.id) ?? question);
+      const same = decided.findLast((step) => {
+        const value = withSeenWords(textOf(question), other, questionOf(step.asked) ?? '');
+        return isAskedLater({ ...question, value }, step, now);
+      });
+      if (same !== undefined) this.#decided.set(ownNameOf(question), { name: same.name, asked: same.asked! });
+    }
+    return (await this.#changed(questions)).length === 0;
+  }
+
+  /** Reports the questions that were decided with another text, which ask() will ask again. Rejects with GRAPH_CHANGED. */
+  async reportChanges(questions: readonly Question[]): Promise<void> {
+    const execution = await this.#steps.open();
+    const { exactQuestions } = this.#context.client.marks.defaults;
+    for (const [question, decided] of await this.#changed(questions)) {
+      if (exactQuestions && decided.length >= MAX_CHANGES) {
+        // A replay then asks again.
+        await execution.repeat(decided.map(({ name }) => name));
+        throw new NonRetryableError(
+          `The question '${keyOf(question)}' has changed after each of ${decided.length} answers. Next: ${ADVICE}, and replay the task.`,
+          { code: 'GRAPH_CHANGED' },
+        );
+      }
+      this.#context.log.warn(`A question has changed, and is asked again. If that recurs, ${ADVICE}`, {
+        approval: keyOf(question),
+      });
+    }
+  }
+
+  /** Resolves when a question has its answer. The task is suspended if there is none yet. */
+  async answered(): Promise<void> {
+    await this.#steps.whileStopped(Promise.race([...this.#requests.values()].map(({ answered }) => answered)));
+    await (await this.#steps.open()).caughtUp();
+  }
+
+  /** Drops the answer to a question, which is asked again if the graph still stops there. */
+  async reject(question: Question, problem: string): Promise<void> {
+    this.#requests.delete(this.#nameOf(question));
+    await this.#drop(question, problem);
+  }
+
+  /** By the id of each decided question: whether its latest decision allows what it proposes. */
+  async decisions(): Promise<Map<string, boolean>> {
+    const { steps } = (await this.#steps.open()).progress;
+    const decided = [...steps.values()].filter(({ name }) => name.startsWith(QUESTION_STEP));
+    return new Map(
+      decided.map(({ name, output }) => {
+        const id = name.slice(QUESTION_STEP.length).split('/')[0]!;
+        return [id, output === true && !this.#isDeclined(id)];
+      }),
+    );
+  }
+
+  #isDeclined(id: string): boolean {
+    return this.#saver.notes.get(DECLINED + id) === true;
+  }
+
+  /** Code that expects no refusal could ignore or misread it. A replay asks again. */
+  async #requireNoRefusal(given: readonly Answered[]): Promise<void> {
+    const refused = given.filter(({ refusal }) => refusal !== undefined);
+    const [first] = refused;
+    if (first === undefined) return;
+    for (const { question } of refused) await this.#saver.note(REFUSED + question.id, true);
+    await (await this.#steps.open()).repeat(refused.map(({ question }) => this.#nameOf(question)));
+    throw QuestionRefused(keyOf(first.question), first.refusal!);
+  }
+
+  /** The questions without a step of their own, each with the decisions that were made at its position. */
+  async #changed(questions: readonly Question[]): Promise<[Question, StepEntry[]][]> {
+    const { steps, waits } = (await this.#steps.open()).progress;
+    return questions.flatMap((question): [Question, StepEntry[]][] => {
+      const own = this.#nameOf(question);
+      const decided = [...steps.values()].filter(({ name }) => name.startsWith(positionOf(question)));
+      return decided.length === 0 || steps.has(own) || waits.has(own) ? [] : [[question, decided]];
+    });
+  }
+
+  #nameOf(question: Question): string {
+    const own = ownNameOf(question);
+    return this.#decided.get(own)?.name ?? own;
+  }
+
+  async #withdraw(isObsolete: (name: string) => boolean): Promise<void> {
+    const execution = await this.#steps.open();
+    const obsolete = [...this.#requests].filter(([name]) => isObsolete(name));
+    for (const [name] of obsolete) this.#requests.delete(name);
+    await execution.repeat(obsolete.flatMap(([name, { answer }]) => (answer === undefined ? [name] : [])));
+  }
+
+  #request(question: Question): void {
+    const answered = this.#fittingAnswer(question).then((answer) => {
+      request.answer = answer;
+    });
+    const request: Request = { answered: markHandled(answered) };
+    this.#requests.set(this.#nameOf(question), request);
+  }
+
+  async #fittingAnswer(question: Question): Promise<Answered> {
+    const schema = dataSchemaOf(question);
+    const options = { question: textOf(question), ...(schema && { schema }) };
+    const own = ownNameOf(question);
+    const step = { ...decisionStep(own, keyOf(question), options), ...this.#decided.get(own) };
+    const execution = await this.#steps.open();
+    for (;;) {
+      const decision = await execution.begin(step);
+      if (!decision.approved && this.#context.client.marks.defaults.refusalEndsGraph && !expectsRefusal(question))
+        return { question, value: false, refusal: decision.comment ?? decision.outcome };
+      const answer = answerOf(question, decision);
+      if ('value' in answer) return { question, value: answer.value };
+      const release = execution.hold();
+      await this.#drop(question, answer.problem).finally(release);
+    }
+  }
+
+  async #drop(question: Question, problem: string): Promise<void> {
+    this.#context.log.warn('An answer does not fit the responseSchema of its question, which is asked again', {
+      approval: keyOf(question),
+      problem,
+    });
+    await (await this.#steps.open()).repeat([this.#nameOf(question)]);
+  }
+}
+
+/** The words of a string, and what separates them. A time of day is one part. */
+const partsOf = (text: string): string[] => text.split(/(\d{1,2}:\d\d:\d\d(?:\.\d+)?(?:\s[AP]M)?|[^\p{L}\p{N}]+)/u);
+
+/** Two runs of the same code have asked `text` and `other`. Where they differ, the result has the words of `seen`. */
+function withSeenWords(text: string, other: string, seen: string): string {
+  const parts = partsOf(text);
+  const otherParts = partsOf(other);
+  const seenParts = partsOf(seen);
+  if (parts.length !== otherParts.length) return text;
+  return parts.map((part, i) => (part === otherParts[i] ? part : (seenParts[i] ?? part))).join('');
+}
+
+/** Whether the question is exactly the decided one, once the time at which that was asked replaces the present time. */
+function isAskedLater(question: Question, { name, asked, at = 0, ms = 0 }: StepEntry, now: number): boolean {
+  const shown = questionOf(decisionStep('', '', { question: textOf(question) }).asked) ?? '';
+  const changed = changedReadings(questionOf(asked) ?? '', shown, { before: at - ms, after: now, atAnyDistance: true });
+  const earlier = new Map(changed?.map(([before, after]) => [after, before]));
+  return ownNameOf({ ...question, value: replaceReadings(textOf(question), earlier) }) === name;
+}

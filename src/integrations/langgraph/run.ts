@@ -1,0 +1,250 @@
+// Runs a graph for one attempt at a task: resumes it from its checkpoint, and delivers answers until it has finished.
+//
+// Invariant: a decision applies only to the question that the person saw. LangGraph matches stored answers by position,
+// and interrupt() reveals its question only if it has no answer. So after every wait, the stored answers are discarded.
+// The nodes then ask again, and `Questions` answers from the task's history those questions that are unchanged.
+// With defaults 0.2, they are discarded only at a takeover.
+
+import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
+import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
+import { markHandled } from '../../base/async/mark-handled.js';
+import { onAbort } from '../../base/async/on-abort.js';
+import { inBackground } from '../../base/async/service.js';
+import { errorMessage } from '../../base/errors/record.js';
+import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
+import { AttemptSaver } from './attempt-saver.js';
+import { concurrentQuestions, type QuestionWatcher } from './concurrent-questions.js';
+import { setHost } from './contexts.js';
+import type { Custody } from './defaults-0.2/takeovers.js';
+import { type GraphSpec, type Invocation, invokeGraph, isQuestion, type Question } from './invoke.js';
+import { callingNode } from './namespaces.js';
+import { NodeLog } from './node-log.js';
+import { GraphOutput } from './output.js';
+import { type Answered, Questions } from './questions.js';
+import { RecordedAsks } from './recorded-asks.js';
+import { Refusals } from './refusals.js';
+import { RunningNodes } from './running-nodes.js';
+import { StepLimits } from './step-limits.js';
+import { GraphSteps } from './steps.js';
+
+/** Stands for a node in the write which records that a suspended graph has asked concurrent questions. */
+const LATE_BRANCH = 'concurrent-questions';
+
+export class GraphRun {
+  readonly #spec: GraphSpec;
+  readonly #context: Attempt;
+  readonly #saver: AttemptSaver;
+  readonly #questions: Questions;
+  readonly #log: NodeLog;
+  readonly #output: GraphOutput;
+  /** Undefined if questions are compared after every answer. */
+  readonly #custody: Custody | undefined;
+  readonly #watcher: Omit<QuestionWatcher, 'onInterrupt'>;
+  /** Rejects when concurrent code has asked questions. */
+  readonly #refused: Promise<never>;
+  #isRefused = false;
+  /** That of the current invocation. */
+  #refusals: Refusals | undefined;
+  /** Aborts the nodes of the latest invocation. */
+  #abort: AbortController | undefined;
+  readonly #nodes: RunningNodes;
+  readonly #control = new RunControl();
+  /**
+   * The ids of questions whose answers the graph may have used. Such a question can still be in the checkpoint, and
+   * LangGraph gives the answer to a node's first question to whichever question is next. So an answer is delivered
+   * again only after the graph has repeated its question.
+   */
+  readonly #delivered = new Set<string>();
+
+  constructor(spec: GraphSpec, context: Attempt, custody: Custody | undefined) {
+    const steps = new GraphSteps(context);
+    const asks = new RecordedAsks(context, steps);
+    this.#spec = spec;
+    this.#custody = custody;
+    this.#context = context;
+    this.#saver = new AttemptSaver(context, asks);
+    this.#questions = new Questions(steps, context, this.#saver);
+    this.#log = new NodeLog(context, steps);
+    this.#output = new GraphOutput(context, this.#log, spec.stream, (namespace) =>
+      this.#saver.namespaces.has(namespace),
+    );
+    context.calls.findRun = () => this.#output.currentRun;
+    const { nodesOutlastFailure } = context.client.marks.defaults;
+    this.#nodes = new RunningNodes(context, this.#saver, () => this.#refusals?.hasStopped === true);
+    context.calls.graph = {
+      isWorking: () => this.#nodes.isWorking,
+      waitFor: (wait) => this.#nodes.waitFor(wait),
+      beforeEffect: (effect) => this.#refusals?.beforeEffect(callingNode(), effect),
+    };
+    // LangGraph numbers the tasks of a node, and the code of once() is not repeated with it.
+    const recordsToolCalls = () => nodesOutlastFailure && context.calls.node !== undefined;
+    setHost(this.#control, { context, asks, recordsToolCalls });
+    let refuse!: (error: Error) => void;
+    this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
+    this.#watcher = {
+      owners: custody?.owners,
+      onConcurrent: () => {
+        if (context.signal.aborted && !this.#isRefused)
+          inBackground(context.client.instance.emitter, 'stop a graph', this.#markDelivered([[LATE_BRANCH, [true]]]));
+        this.#isRefused = true;
+        refuse(concurrentQuestions());
+      },
+    };
+  }
+
+  async run(input: unknown): Promise<unknown> {
+    const context = this.#context;
+    await this.#saver.open(this.#spec);
+    const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
+    try {
+      let { state, questions } = await this.#begin(input);
+      while (questions.length > 0) {
+        await this.#markDelivered(questions.filter(({ id }) => this.#delivered.has(id)).map(({ id }) => [id, []]));
+        if (this.#custody?.takeover !== undefined && !(await this.#questions.recognize(questions))) {
+          // A second run shows which words of the questions vary without a deployment.
+          const earlier = questions;
+          ({ state, questions } = await this.#invoke(null));
+          if (questions.length === 0) break;
+          await this.#questions.recognize(questions, earlier);
+        }
+        await this.#questions.reportChanges(questions);
+        ({ state, questions } = await this.#answer(questions));
+      }
+      return state;
+    } catch (error) {
+      // Another agent continues after the last step.
+      if (isGraphDrained(error)) context.handBack(error);
+      throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
+    } finally {
+      off();
+      await this.#log.flush();
+    }
+  }
+
+  async #begin(input: unknown): Promise<Invocation> {
+    const stored = await this.#checkpoint();
+    const open = stored === undefined ? [] : this.#openQuestions(stored);
+    if (this.#delivered.has(LATE_BRANCH)) {
+      await this.#markDelivered([[LATE_BRANCH, []]]);
+      throw concurrentQuestions();
+    }
+    // This moves the decisions that were made during the suspension into the history.
+    const given = await this.#questions.ask(open);
+    const takeover = this.#custody === undefined ? new Set<string>() : this.#custody.takeover;
+    const isUnchecked = takeover?.has('') === false;
+    if (takeover !== undefined) this.#saver.discardAnswers(takeover);
+    if (stored === undefined) return this.#invoke(input);
+    return isUnchecked ? this.#askAgain() : this.#resume(given);
+  }
+
+  async #answer(questions: readonly Question[]): Promise<Invocation> {
+    const given = await this.#questions.ask(questions);
+    if (given.length > 0) return this.#resume(given);
+    await Promise.race([this.#questions.answered(), this.#refused]);
+    const answers = await this.#questions.ask(questions);
+    if (this.#custody !== undefined) return this.#resume(answers);
+    this.#saver.discardAnswers(new Set());
+    return this.#askAgain();
+  }
+
+  #askAgain(): Promise<Invocation> {
+    this.#delivered.clear();
+    return this.#invoke(null);
+  }
+
+  #checkpoint(): Promise<CheckpointTuple | undefined> {
+    return this.#saver.getTuple({ configurable: { thread_id: this.#context.id } });
+  }
+
+  #openQuestions({ pendingWrites = [] }: CheckpointTuple): Question[] {
+    for (const [id, channel, answers] of pendingWrites)
+      if (channel === RESUME && (answers as unknown[]).length > 0) this.#delivered.add(id);
+    return pendingWrites
+      .flatMap(([, channel, value]) => (channel === INTERRUPT ? ([value].flat() as Interrupt[]) : []))
+      .filter(isQuestion)
+      .filter(({ id }) => !this.#delivered.has(id));
+  }
+
+  async #resume(given: readonly Answered[]): Promise<Invocation> {
+    if (given.length === 0) return this.#invoke(null);
+    // A zod schema may reject what its JSON Schema allows, and the error does not name the question.
+    const checked = given.find(hasSchema);
+    const answers = given.filter((answer) => answer === checked || !hasSchema(answer));
+    await this.#markDelivered(answers.map(({ question, value }) => [question.id, [value]]));
+    try {
+      const resume = Object.fromEntries(answers.map(({ question, value }) => [question.id, value]));
+      return await this.#invoke(new Command({ resume }));
+    } catch (error) {
+      const errors: unknown[] = error instanceof AggregateError ? error.errors : [error];
+      const invalid = errors.find(isInvalidResume);
+      if (checked === undefined || invalid === undefined) throw error;
+      await this.#questions.reject(checked.question, errorMessage(invalid));
+      if (!errors.every(isInvalidResume)) throw error;
+      return this.#invoke(null);
+    }
+  }
+
+  /**
+   * Stores `#delivered` in the writes that LangGraph makes for a resume command. LangGraph itself starts the nodes
+   * without waiting for these writes. An empty list of answers removes the mark.
+   */
+  async #markDelivered(marks: readonly (readonly [id: string, answers: readonly unknown[]])[]): Promise<void> {
+    if (marks.length === 0) return;
+    const { config } = (await this.#checkpoint())!;
+    await Promise.all(marks.map(([id, answers]) => this.#saver.putWrites(config, [[RESUME, answers]], id)));
+    for (const [id, answers] of marks)
+      if (answers.length > 0) this.#delivered.add(id);
+      else this.#delivered.delete(id);
+  }
+
+  /** Prepares the next invocation for the decisions that have been made. */
+  async #applyDecisions(): Promise<Refusals> {
+    const decisions = await this.#questions.decisions();
+    if (this.#context.client.marks.defaults.countsGraphSteps) this.#saver.limits = new StepLimits(decisions.size);
+    const refused = [...decisions.keys()].filter((id) => !decisions.get(id));
+    this.#refusals = new Refusals(this.#saver, refused);
+    this.#refusals.check();
+    return this.#refusals;
+  }
+
+  async #invoke(input: unknown): Promise<Invocation> {
+    if (this.#abort !== undefined) {
+      if (!(await this.#nodes.ended())) this.#abort.abort();
+      this.#context.signal.throwIfAborted();
+    }
+    if (this.#isRefused) throw concurrentQuestions();
+    const refusals = await this.#applyDecisions();
+    const { id, signal } = this.#context;
+    const abort = new AbortController();
+    this.#abort = abort;
+    const off = onAbort(signal, (reason) => abort.abort(reason));
+    try {
+      const config = {
+        configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: id },
+        // Otherwise a node that has finished could run again after a crash.
+        durability: 'sync',
+        signal: abort.signal,
+        control: this.#control,
+        ...(this.#spec.stream && { writer: this.#context.emit }),
+      };
+      const callbacks = [this.#output, this.#saver.observer, refusals, this.#nodes];
+      const watcher = { ...this.#watcher, onInterrupt: refusals.onInterrupt.bind(refusals) };
+      const invocation = await invokeGraph(this.#spec, this.#saver, input, config, callbacks, watcher);
+      if (this.#isRefused) throw concurrentQuestions();
+      refusals.check();
+      return invocation;
+    } catch (error) {
+      // LangGraph leaves a subgraph running when a parallel node fails. It must not overlap with the retry.
+      abort.abort(error);
+      refusals.check();
+      throw error;
+    } finally {
+      off();
+    }
+  }
+}
+
+const hasSchema = ({ question }: Answered): boolean => question.response_schema !== undefined;
+
+/** The graph took more steps than `recursionLimit`. Another attempt would take as many again. */
+const isEndless = (error: unknown): error is Error => error instanceof Error && error.name === 'GraphRecursionError';

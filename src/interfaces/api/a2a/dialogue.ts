@@ -1,0 +1,84 @@
+// The questions that a task has asked its caller, and their answers, as its history records them.
+import type { Instance } from '../../../app/instance.js';
+import type { Task } from '../../../core/queue/tasks/contract.js';
+import {
+  type CallerQuestion,
+  type Entry,
+  type MessageEntry,
+  Progress,
+  type WaitEntry,
+} from '../../../core/runtime/workflows/history.js';
+import { adopt } from '../../../core/runtime/workflows/ownership.js';
+
+const READ_BATCH = 5000;
+
+export interface Question extends CallerQuestion {
+  /** The position in the history. */
+  readonly number: number;
+  /** The event that answers it. */
+  readonly event: string;
+  /** Unix ms. */
+  readonly at: number;
+}
+
+/** An answer from inside the fleet has no `messageId`, and is not part of the dialogue. */
+export type Answer = MessageEntry & { readonly messageId: string };
+
+const questionOf = ({ step, at, question }: WaitEntry, number: number): Question[] =>
+  question === undefined ? [] : [{ ...question, number, event: step, at }];
+
+export class Dialogue {
+  /** Oldest first. */
+  readonly turns: (Question | Answer)[] = [];
+  readonly #instance: Instance;
+  readonly #progress = new Progress();
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+  }
+
+  /** Reads what the history has gained since the last call. */
+  async read(task: Task): Promise<this> {
+    const { workflows } = this.#instance.ports;
+    const history = await workflows.find(task.id);
+    if (history === undefined || !(await adopt(this.#instance, history, task))) return this;
+    while (this.#progress.length < history.entries) {
+      const page = await workflows.log(task.id, this.#progress.length, READ_BATCH);
+      if (page.length === 0) break;
+      for (const { text, at, number } of page) {
+        const entry = JSON.parse(text) as Entry;
+        this.#progress.add(entry, at);
+        if (entry.kind === 'wait') this.turns.push(...questionOf(entry, number));
+        if (entry.kind === 'message' && entry.messageId !== undefined) this.turns.push(entry as Answer);
+      }
+    }
+    return this;
+  }
+
+  /** The oldest question that can still be answered. Approvals and other events are never among them. */
+  get open(): Question | undefined {
+    const { waits, events } = this.#progress;
+    const now = this.#instance.ports.clock.now();
+    return [...waits.values()]
+      .filter(({ step, until = Infinity }) => now < until && !events.has(step))
+      .flatMap((wait) => questionOf(wait, wait.number))[0];
+  }
+
+  /**
+   * Records that the caller is shown `question`. Resolves to true if it may still believe an earlier question to be
+   * open: one has closed without its answer, and it has not been shown this one before. A message does not name the
+   * question that it answers.
+   */
+  async reveal(task: Task, question: Question): Promise<boolean> {
+    const answered = new Set(this.turns.flatMap((turn) => ('topic' in turn ? [turn.topic] : [])));
+    const isMissed = (turn: Question | Answer): boolean =>
+      'event' in turn && turn.number < question.number && turn.event !== question.event && !answered.has(turn.event);
+    if (!this.turns.some(isMissed)) return false;
+    const { outcome } = await this.#instance.ports.workflows.write(task.id, { once: `shown ${question.number}` });
+    return outcome === 'written';
+  }
+
+  has(messageId: string): boolean {
+    return this.turns.some((turn) => 'messageId' in turn && turn.messageId === messageId);
+  }
+}

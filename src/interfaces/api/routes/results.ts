@@ -1,0 +1,107 @@
+// Long-polling routes for the outcome of a task or run. With `wait`, they respond as soon as it finishes.
+
+import { z } from 'zod';
+import { runId, taskId } from '../../../base/names.js';
+import { gives } from '../../../base/validation/named-schemas.js';
+import { missingPermission } from '../../../core/queue/access/rules.js';
+import { isFinal, run, taskOutcome, taskState } from '../../../core/queue/tasks/contract.js';
+import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
+import { forgetWait, recordWaitOverHttp } from '../../../core/queue/tasks/replay/client-waits.js';
+import { areInScope } from '../../../core/queue/tasks/scope.js';
+import { VALUE_ERRORS } from '../../../core/queue/values/errors.js';
+import { OF_TASK, ofRun } from '../../operations/scoping.js';
+import { namedAgent } from '../actor.js';
+import { longPoll, waitQuery } from '../long-poll.js';
+import { type Call, ok, type RouteResponse, route } from '../route.js';
+
+const outcome = gives('Outcome', taskOutcome);
+const pendingTask = gives('PendingTask', z.strictObject({ id: taskId, status: taskState }));
+const runOutcome = gives('RunOutcome', z.strictObject({ run: runId, status: z.enum(['completed', 'failed']) }));
+const pendingRun = gives(
+  'PendingRun',
+  z.strictObject({ run: runId, status: run.shape.status, done: z.int(), total: z.int() }),
+);
+
+export const taskResult = route({
+  method: 'GET',
+  path: '/api/v1/tasks/{task_id}/result',
+  id: 'taskResult',
+  tag: 'tasks',
+  scope: OF_TASK,
+  summary: 'Get the outcome of a task, or wait for it',
+  role: 'viewer',
+  params: z.strictObject({ task_id: taskId }),
+  query: z.strictObject(waitQuery),
+  responses: {
+    200: { description: 'The task has finished: it is completed, dead or cancelled.', schema: outcome },
+    202: { description: 'The task has not finished. Poll again.', schema: pendingTask },
+  },
+  errors: ['TASK_NOT_FOUND', 'CLOSED', ...VALUE_ERRORS],
+  async handle(call) {
+    const { client, params, query } = call;
+    const waiter = await recordWait(call, params.task_id);
+    const ended = await longPoll(call, query.wait, (signal) => client.outcome(params.task_id, signal));
+    if (waiter !== undefined && ended?.status === 'completed')
+      await forgetWait(client.instance.ports.tasks, waiter, params.task_id);
+    return ended === undefined ? currentState(call, params.task_id) : ok(ended);
+  },
+});
+
+/** Records the wait of a handler, and resolves to its task. A replay may have come first, so it drops a cached failure. */
+async function recordWait(
+  { client, headers, principal }: Pick<Call, 'client' | 'headers' | 'principal'>,
+  id: string,
+): Promise<string | undefined> {
+  const { ports, outcomes } = client.instance;
+  const named = missingPermission(principal, 'agent') ? undefined : taskId.safeParse(headers['muster-submitter']).data;
+  const isOwn =
+    named !== undefined && (principal.scope === undefined || (await areInScope(ports.tasks, principal.scope, [named])));
+  const waiter = await recordWaitOverHttp(ports.tasks, id, {
+    agent: namedAgent(headers),
+    submitter: isOwn ? named : undefined,
+  });
+  if (waiter !== undefined) outcomes.invalidate(id);
+  return waiter;
+}
+
+/** The response after a timeout: the task's state, or its outcome if it has just finished. */
+async function currentState({ client }: Pick<Call, 'client'>, id: string): Promise<RouteResponse> {
+  const task = await client.instance.ports.tasks.find(id);
+  if (task === undefined) throw TaskNotFound(id);
+  // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
+  if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
+  if (isFinal(task.status)) return ok(await client.outcome(id));
+  return { status: 202, body: { id, status: task.status } };
+}
+
+export const runResult = route({
+  method: 'GET',
+  path: '/api/v1/runs/{run_id}/result',
+  id: 'runResult',
+  tag: 'runs',
+  scope: ofRun('run'),
+  summary: 'Get the outcome of a run, or wait for it',
+  role: 'viewer',
+  params: z.strictObject({ run_id: runId }),
+  query: z.strictObject(waitQuery),
+  responses: {
+    200: { description: 'All tasks of the run have finished.', schema: runOutcome },
+    202: { description: 'The run has not finished. Poll again.', schema: pendingRun },
+  },
+  errors: ['TASK_NOT_FOUND', 'CLOSED'],
+  async handle(call) {
+    const { client, params, query } = call;
+    const { run_id: id } = params;
+    await recordWait(call, id);
+    const ended = await longPoll(call, query.wait, (signal) => client.runOutcome(id, signal));
+    return ended === undefined ? currentRunState(call, id) : ok(ended);
+  },
+});
+
+async function currentRunState(call: Pick<Call, 'client'>, id: string): Promise<RouteResponse> {
+  const found = await call.client.runState(id);
+  if (found === undefined) throw TaskNotFound(id);
+  const { status, done, total } = found;
+  if (status !== 'completed' && status !== 'failed') return { status: 202, body: { run: id, status, done, total } };
+  return ok({ run: id, status });
+}

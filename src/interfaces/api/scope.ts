@@ -1,0 +1,148 @@
+// Enforces the scope of credentials, by the declarations of src/interfaces/operations/scoping.ts.
+//
+// Invariant: a scoped caller neither sees nor changes work outside its scope, and cannot tell it from missing work.
+import type { z } from 'zod';
+import { Forbidden } from '../../base/errors/http-errors.js';
+import { splitTaskId } from '../../base/names.js';
+import type { Scope } from '../../core/queue/access/contract.js';
+import { forbiddenCapability, tenantWithin } from '../../core/queue/access/rules.js';
+import { LetterNotFound } from '../../core/queue/dead-letters/errors.js';
+import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
+import { TaskNotFound } from '../../core/queue/tasks/errors.js';
+import { areInScope, isInScope, isTreeInScope } from '../../core/queue/tasks/scope.js';
+import type { TaskStore } from '../../core/queue/tasks/store.js';
+import { findRoot } from '../../core/queue/tasks/views/list.js';
+import { WorkflowNotFound } from '../../core/runtime/workflows/errors.js';
+import { ConversationNotFound } from '../../integrations/chat/conversations/errors.js';
+import type { Scoping, Work } from '../operations/scoping.js';
+import type { Call, Route, RouteResponse } from './route.js';
+
+type Fields = Readonly<Record<string, unknown>>;
+type Filters = Readonly<Record<string, string | undefined>>;
+type AnyCall = Call<never, never, never>;
+
+const NOT_FOUND = {
+  task: TaskNotFound,
+  workflow: WorkflowNotFound,
+  letter: LetterNotFound,
+  conversation: ConversationNotFound,
+} as const;
+
+/** Calls `handle` with the filters of the caller's scope. Rejects with FORBIDDEN, INVALID_INPUT or a 404 error. */
+export async function handleInScope(
+  route: Route,
+  call: AnyCall,
+  handle: (call: AnyCall) => Promise<RouteResponse>,
+): Promise<RouteResponse> {
+  const { scope } = call.principal;
+  if (scope === undefined) return handle(call);
+  const what = `'${route.id}'`;
+  const { work, filters, calls, refuses } = scopingOf(route);
+  const { tasks, letters, conversations } = call.client.instance.ports;
+  const part = route.method === 'GET' ? 'query' : 'body';
+  const input = (route.bodyType === undefined ? call[part] : undefined) as Fields | undefined;
+  const given = { ...input, ...(call.params as Fields) } as never;
+
+  const called = calls?.(given).filter((name) => name !== undefined) ?? [];
+  const why = refuses?.(given, scope) ?? forbiddenCapability(scope.capabilities, called);
+  if (why !== undefined) throw Forbidden(what, why);
+  for (const named of work?.(given) ?? [])
+    if (named?.kind === 'conversation') {
+      const found = await conversations.find(named.id);
+      if (found === undefined || !covers(scope, found.tenant, found.chat)) throw ConversationNotFound(named.id);
+    } else if (named !== undefined && !(await isOwnLetter(letters, scope, named)))
+      await requireWork(tasks, scope, named, what);
+  if (filters === undefined || filters.unless?.(given) === true) return handle(call);
+
+  const { in: field, item, capability = 'capability' } = filters;
+  const schema = route[part] as z.ZodObject;
+  const { shape } = (field === undefined ? schema : schema.shape[field]) as z.ZodObject;
+  const own = ((field === undefined ? input : input?.[field]) ?? {}) as Filters;
+  const forced = {
+    ...(scope.tenants && { tenant: tenantWithin(scope, own.tenant, what) }),
+    ...(scope.capabilities && item === undefined && { [capability]: capabilityWithin(scope, own[capability], what) }),
+  };
+  // A handler ignores a filter that its schema lacks.
+  const lacking = Object.keys(forced).find((name) => !(name in shape));
+  if (lacking !== undefined) throw Forbidden(what, `it cannot be restricted by ${lacking}, as these credentials need`);
+  const restricted = field === undefined ? { ...own, ...forced } : { ...input, [field]: { ...own, ...forced } };
+  const response = await handle({ ...call, [part]: restricted });
+  if (item === undefined || scope.capabilities === undefined) return response;
+  return { ...response, body: await pageInScope(tasks, scope, response.body as Page, item) };
+}
+
+/** Throws FORBIDDEN if the route is not for scoped credentials. */
+export function scopingOf({ id, scope }: Route): Scoping<never> {
+  if (scope !== undefined) return scope;
+  throw Forbidden(`'${id}'`, 'it concerns the whole installation, so it needs credentials without a scope');
+}
+
+/** For a stream of a tree: rejects a page if a task outside the scope has joined since the stream was opened. */
+export function scopeGuard({ principal: { scope }, client }: Pick<Call, 'principal' | 'client'>) {
+  if (scope === undefined) return undefined;
+  const checked = new Set<string>();
+  return async (ids: readonly string[]): Promise<void> => {
+    for (const id of ids) {
+      if (checked.has(id)) continue;
+      if (!(await isInScope(client.instance.ports.tasks, scope, id)))
+        throw Forbidden('Reading this stream', 'its tree now has tasks outside the scope of these credentials');
+      checked.add(id);
+    }
+  };
+}
+
+/** A dead letter may outlast its task. It is then judged as the lists of dead letters judge it. */
+async function isOwnLetter(letters: DeadLetterStore, scope: Scope, work: Work): Promise<boolean> {
+  const letter = work.kind === 'letter' ? await letters.find(work.id) : undefined;
+  return letter !== undefined && covers(scope, letter.tenant, letter.capability);
+}
+
+function covers({ tenants, capabilities }: Scope, tenant: string | undefined, capability: string): boolean {
+  return (tenants?.some((one) => one === tenant) ?? true) && (capabilities?.includes(capability) ?? true);
+}
+
+async function requireWork(tasks: TaskStore, scope: Scope, work: Work, what: string): Promise<void> {
+  const { reach = 'self', kind = 'task' } = work;
+  const named = kind === 'letter' ? work.id.split(':', 1)[0]! : work.id;
+  if (!(await isInScope(tasks, scope, named))) throw NOT_FOUND[kind](work.id);
+  if (reach === 'self') return;
+  const id = (await tasks.survivorOf(named)) ?? named;
+  const isBelow = (other: string): boolean => other === id || splitTaskId(other).run === id;
+  const isWhole =
+    reach === 'run'
+      ? await areInScope(tasks, scope, await tasks.runTasks(splitTaskId(id).run))
+      : await isTreeInScope(
+          tasks,
+          scope,
+          await findRoot(tasks, id),
+          (member) => reach === 'tree' || isBelow(member.id) || member.path.some(isBelow),
+        );
+  if (!isWhole)
+    throw Forbidden(
+      what,
+      `it would include tasks outside the scope of these credentials, which are related to '${id}'`,
+    );
+}
+
+function capabilityWithin({ capabilities = [] }: Scope, named: string | undefined, what: string): string {
+  const capability = named ?? (capabilities.length === 1 ? capabilities[0] : undefined);
+  if (capability === undefined)
+    throw Forbidden(what, 'these credentials are for several capabilities, so the request must select one of them');
+  const why = forbiddenCapability(capabilities, [capability]);
+  if (why !== undefined) throw Forbidden(what, why);
+  return capability;
+}
+
+interface Page {
+  readonly items: readonly Fields[];
+  readonly total?: number;
+}
+
+/** No index knows the ancestors of a task, so a page is filtered after it has been read, and may be short. */
+async function pageInScope(tasks: TaskStore, scope: Scope, page: Page, field: string): Promise<Page> {
+  const answers = await Promise.all(
+    page.items.map(({ [field]: id }) => typeof id === 'string' && isInScope(tasks, scope, id)),
+  );
+  const items = page.items.filter((_, i) => answers[i]);
+  return { ...page, items, ...(page.total !== undefined && { total: items.length }) };
+}

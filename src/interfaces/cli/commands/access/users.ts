@@ -1,0 +1,190 @@
+// `muster access render|apply`: prints RabbitMQ and Redis users as configuration, or updates running servers.
+
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { InvalidConfig, InvalidInput } from '../../../../base/errors/errors.js';
+import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
+import { type Config, loadConfig, refusePlaintext } from '../../../../base/process/config.js';
+import { isCluster } from '../../../../base/redis/address.js';
+import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { list } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { makeChanges, planAccess } from '../../../../modules/tenancy/server-users/apply.js';
+import type { RedisChange } from '../../../../modules/tenancy/server-users/apply-redis.js';
+import { type BrokerUser, brokerUsers } from '../../../../modules/tenancy/server-users/broker-users.js';
+import { aclFile, definitions, script } from '../../../../modules/tenancy/server-users/definitions.js';
+import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
+import { type RedisUser, redisUsers } from '../../../../modules/tenancy/server-users/redis-users.js';
+import { type Roster, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
+import { readRosterFile } from '../../input/roster-file.js';
+import { type Output, paint } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { withRedis, withStores } from '../../runtime/connections.js';
+import { RedisUserChanges } from './redis-users.js';
+import { openSecrets, type Secrets, writePrivateFile } from './secrets-file.js';
+
+interface Users {
+  readonly config: Config;
+  readonly vhost: string;
+  readonly broker: readonly BrokerUser[];
+  readonly redis: (inCluster: boolean) => readonly RedisUser[];
+  readonly secrets: Secrets;
+  /** The number of agents in the roster. */
+  readonly agents: number;
+}
+
+const FORMATS = ['definitions', 'script', 'redis', 'passwords'] as const;
+
+export async function accessRender(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
+  const format = text(options, 'format') ?? 'definitions';
+  if (!(FORMATS as readonly string[]).includes(format))
+    throw InvalidInput('--format', `use one of ${FORMATS.join(', ')}`);
+  const users = await usersOf(options);
+  const { broker, secrets, vhost, config } = users;
+  const redis = users.redis(config.REDIS_URL !== undefined && isCluster(config.REDIS_URL));
+  const { passwords } = secrets;
+  secrets.saveNew();
+  const texts = {
+    definitions: `${JSON.stringify(definitions(broker, passwords, vhost, config.MUSTER_PREFIX), undefined, 2)}\n`,
+    script: script(broker, vhost),
+    redis: aclFile(redis, passwords),
+    passwords: broker.map(({ name }) => `${name} ${passwords[name]}\n`).join(''),
+  };
+  const directory = text(options, 'out');
+  if (directory === undefined) {
+    const printed = texts[format as (typeof FORMATS)[number]];
+    output.result({ format, text: printed }, () => printed.trimEnd());
+    return undefined;
+  }
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const files = {
+    'definitions.json': texts.definitions,
+    'rabbitmqctl.sh': texts.script,
+    'users.acl': texts.redis,
+    passwords: texts.passwords,
+  };
+  for (const [name, content] of Object.entries(files)) writePrivateFile(join(directory, name), content);
+  output.result({ directory, files: Object.keys(files), users: broker.map(({ name }) => name) }, () => [
+    `Wrote ${broker.length} RabbitMQ users and ${redis.length} Redis users to ${directory}:`,
+    '  definitions.json  for rabbitmqctl import_definitions, or load_definitions in rabbitmq.conf',
+    '  rabbitmqctl.sh    the same as a script: sh rabbitmqctl.sh < passwords',
+    '  users.acl         for aclfile in redis.conf',
+    '  passwords         give each password to its agent, then delete the file',
+  ]);
+  return undefined;
+}
+
+export async function accessApply(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
+  const { config, vhost, broker, redis, secrets, agents } = await usersOf(options);
+  const url = text(options, 'management') ?? config.MUSTER_MANAGEMENT_URL;
+  if (url === undefined) throw InvalidConfig('MUSTER_MANAGEMENT_URL is not set; set it, or use --management');
+  if (!URL.canParse(url)) throw InvalidInput('--management', 'it is not a URL');
+  refusePlaintext('--management', url, config);
+  const dry = options.dryRun === true;
+  const how = {
+    prefix: config.MUSTER_PREFIX,
+    prune: options.prune === true,
+    rotate: options.rotate === true,
+    // The registry has no information about pools.
+    keepsPools: options.fromRegistry === true,
+  };
+  if (how.prune && agents === 0)
+    throw InvalidInput(
+      '--prune',
+      'the roster has no agents, so all agents would lose their logins; correct the roster, or remove users manually',
+    );
+  const { passwords } = secrets;
+  const management = openManagement(url);
+  const plan = await planAccess(management, broker, passwords, { vhost, ...how });
+  const redisChanges = options.redis === true ? await RedisUserChanges.plan(redis, passwords, how) : undefined;
+  try {
+    refuseOtherPasswords(secrets, [...plan.differing, ...(redisChanges?.differing ?? [])]);
+    const all = [...plan.changes, ...(redisChanges?.changes ?? [])];
+    const journalNotes: string[] = [];
+    if (!dry) {
+      // Save the passwords before setting them on the servers, so that they cannot be lost.
+      secrets.saveNew();
+      let outcome = 'done';
+      try {
+        await makeChanges(management, plan.changes);
+        await redisChanges?.make();
+      } catch (error) {
+        outcome = `stopped before the end: ${errorRecord(error).code}`;
+        throw error;
+      } finally {
+        journalNotes.push(...(await addToJournal(config, all, outcome)));
+      }
+    }
+    const notes = [...(redisChanges?.notes ?? []), ...journalNotes];
+    output.result({ dry_run: dry, changes: all.map(shown), notes }, () => [
+      ...all.flatMap(({ what, before, after }) => [
+        paint.bold(what),
+        ...(before === undefined ? [] : [paint.red(`  - ${before}`)]),
+        ...(after === undefined ? [] : [paint.green(`  + ${after}`)]),
+      ]),
+      all.length === 0 ? 'Nothing to change.' : `${all.length} changes ${dry ? 'would be made' : 'made'}.`,
+      ...notes.map((note) => paint.yellow(note)),
+    ]);
+    // Exit 0 even if a replica is unreachable: the primary is up to date, so a waiting deployment can continue.
+    return undefined;
+  } finally {
+    redisChanges?.disconnect();
+  }
+}
+
+type Shown = Pick<RedisChange, 'what' | 'before' | 'after'>;
+/** Omits the request that applies the change, because it contains a password hash. */
+const shown = ({ what, before, after }: Shown): Shown => JSON.parse(JSON.stringify({ what, before, after }));
+
+/**
+ * Adds a journal entry per user. The journal is in Redis, and this command may be needed to repair Redis logins, so a
+ * failed write returns a warning instead of throwing.
+ */
+async function addToJournal(
+  config: Config,
+  changes: readonly (Shown & { readonly user: string })[],
+  outcome: string,
+): Promise<string[]> {
+  const users = [...new Set(changes.map(({ user }) => user))];
+  if (users.length === 0) return [];
+  try {
+    await withRedis(async ({ journal }) => {
+      for (const object of users) {
+        const details = { changes: changes.filter(({ user }) => user === object).map(shown) };
+        await journal.append({ actor: currentActor(config), action: 'access.apply', object, outcome, details });
+      }
+    });
+    return [];
+  } catch (error) {
+    return [`The changes are not in the journal: ${errorMessage(error)}`];
+  }
+}
+
+/** Throws INVALID_INPUT if the passwords of existing users differ from those in the file. */
+function refuseOtherPasswords({ place }: Secrets, names: readonly string[]): void {
+  const differing = [...new Set(names)];
+  if (differing.length === 0) return;
+  throw InvalidInput(
+    '--secrets',
+    `${list(differing, 5)} ${differing.length === 1 ? 'exists' : 'exist'} with a password different from the one in ${place}; ` +
+      'use the file with their passwords, or --rotate, which sets new ones that you must then pass to the agents',
+  );
+}
+
+async function usersOf(options: Options): Promise<Users> {
+  const config = loadConfig();
+  const prefix = config.MUSTER_PREFIX;
+  const roster = await rosterFrom(options);
+  const broker = brokerUsers(prefix, roster);
+  const vhost = text(options, 'vhost') ?? vhostOf(config.AMQP_URL);
+  const secrets = openSecrets(text(options, 'secrets'), broker);
+  const redis = (inCluster: boolean): RedisUser[] => redisUsers(prefix, roster, inCluster);
+  return { config, vhost, broker, redis, secrets, agents: roster.agents.length };
+}
+
+async function rosterFrom(options: Options): Promise<Roster> {
+  const file = text(options, 'agents');
+  if ((file === undefined) === (options.fromRegistry !== true))
+    throw InvalidInput('The roster', 'use either --agents with a file, or --from-registry for the registered agents');
+  if (file === undefined) return withStores(async ({ agents }) => rosterOf(await agents.all()));
+  return readRosterFile(file).content;
+}

@@ -1,0 +1,123 @@
+// `muster agent list|show|drain`: inspects and drains agents.
+
+import { PROTOCOLS } from '../../../../core/ports/exposure/contract.js';
+import { type AgentRecord, busySlots } from '../../../../core/queue/registry/contract.js';
+import { AgentNotFound } from '../../../../core/queue/registry/errors.js';
+import { matchAgents } from '../../../../core/queue/registry/search.js';
+import { stuckText } from '../../../../core/queue/registry/stuck-slots.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { msSince } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { exposedAs } from '../../../../modules/tenancy/exposure/rules.js';
+import { perform } from '../../../operations/operation.js';
+import { drainAgent, undrainAgent } from '../../../operations/registry.js';
+import { readName } from '../../input/option-values.js';
+import { type Output, paint, painted, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function agentList(output: Output, _words: Args, options: Options): Promise<number> {
+  const capabilities = ((options.capability as string[] | undefined) ?? []).map((name) =>
+    readName(name, '--capability'),
+  );
+  const tags = (options.tag as string[] | undefined) ?? [];
+  const keyword = text(options, 'search');
+  return withStores(async ({ agents, now }) => {
+    const found = matchAgents(await agents.all(), {
+      include_offline: options.online !== true,
+      ...(capabilities.length === 0 ? {} : { capabilities }),
+      ...(tags.length === 0 ? {} : { tags }),
+      keyword,
+    });
+    const nowMs = await now();
+    const stuck = stuckText(found.map(({ agent }) => agent));
+    output.result(found, () =>
+      found.length === 0
+        ? 'No matching agents.'
+        : [
+            ...table(
+              ['agent', 'state', 'in flight', 'health', 'heartbeat', 'capabilities'],
+              found.map(({ agent }) => row(agent, nowMs)),
+            ),
+            ...(stuck === undefined ? [] : ['', `${stuck}.`]),
+          ],
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function row(agent: AgentRecord, nowMs: number): string[] {
+  return [
+    agent.agent_id,
+    painted(stateOf(agent)),
+    `${busySlots(agent)}/${agent.capacity}`,
+    painted(agent.health_status),
+    `${formatDuration(msSince(agent.last_heartbeat, nowMs))} ago`,
+    agent.capabilities.map((capability) => capability.name).join(', '),
+  ];
+}
+
+function stateOf(agent: AgentRecord): string {
+  return agent.draining && agent.status !== 'offline' ? 'draining' : agent.status;
+}
+
+export async function agentShow(output: Output, [word]: Args): Promise<number> {
+  const id = readName(word ?? '', 'The agent id');
+  return withStores(async ({ agents }) => {
+    const agent = (await agents.all()).find((record) => record.agent_id === id);
+    if (agent === undefined) throw AgentNotFound(id);
+    output.result(agent, () => agentText(agent));
+    return EXITS.ok.code;
+  });
+}
+
+function agentText(agent: AgentRecord): string[] {
+  return [
+    ...pairs([
+      ['agent', `${paint.bold(agent.agent_id)} (${agent.agent_name})`],
+      ['state', painted(stateOf(agent))],
+      ['instance', `${agent.instance} (${agent.kind})`],
+      ['in flight', `${busySlots(agent)} of ${agent.capacity}`],
+      ['stuck', stuckText([agent])],
+      ['health', painted(agent.health_status)],
+      ['heartbeat', agent.last_heartbeat],
+      ['joined', agent.created_at],
+      ['address', agent.base_url],
+      ['tags', agent.tags.length === 0 ? undefined : agent.tags.join(', ')],
+      ['exposed', exposedText(agent)],
+      ['metadata', Object.keys(agent.metadata).length === 0 ? undefined : JSON.stringify(agent.metadata)],
+    ]),
+    '',
+    ...table(
+      ['capability', 'cost', 'description'],
+      agent.capabilities.map(({ name, cost_estimate, description }) => [name, cost_estimate ?? '', description]),
+    ),
+  ];
+}
+
+/** Such as 'review (a2a, mcp)'. */
+function exposedText({ capabilities }: AgentRecord): string | undefined {
+  const exposed = capabilities.flatMap((one) => {
+    const protocols = PROTOCOLS.filter((protocol) => exposedAs(one, protocol) !== undefined);
+    return protocols.length === 0 ? [] : [`${one.name} (${protocols.join(', ')})`];
+  });
+  return exposed.length === 0 ? undefined : exposed.join(', ');
+}
+
+export async function agentDrain(output: Output, [word]: Args, options: Options): Promise<number> {
+  const id = readName(word ?? '', 'The agent id');
+  const draining = options.undo !== true;
+  return withClient(async (client) => {
+    const operation = draining ? drainAgent : undrainAgent;
+    const { in_flight: inFlight } = await perform(operation, cliCaller(client), { agent_id: id });
+    output.result({ agent: id, draining, in_flight: inFlight }, () =>
+      draining
+        ? `${id} is draining and receives no new tasks; ${inFlight} still running`
+        : `${id} receives tasks again`,
+    );
+    return EXITS.ok.code;
+  });
+}

@@ -1,0 +1,50 @@
+// `muster agent remote URL --as NAME`: offers a remote A2A agent as a capability, until Ctrl-C.
+
+import { agent } from '../../../../app/agent/define.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { errorMessage } from '../../../../base/errors/record.js';
+import { randomName } from '../../../../base/time/clock.js';
+import { AgentReplaced } from '../../../../core/queue/registry/errors.js';
+import { codeOf, REFUSED } from '../../../../integrations/a2a/errors.js';
+import { remote } from '../../../../integrations/a2a/remote.js';
+import { readAmounts } from '../../input/budget-options.js';
+import { readName } from '../../input/option-values.js';
+import { type Output, paint } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { liveConfig } from '../../runtime/connections.js';
+import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
+
+export async function agentRemote(
+  output: Output,
+  [url]: readonly (string | undefined)[],
+  options: Options,
+): Promise<number> {
+  const as = readName(text(options, 'as') ?? '', '--as');
+  // Copies of the command must not replace each other.
+  const id = readName(text(options, 'id') ?? `${as.slice(0, 50)}-${randomName(6).toLowerCase()}`, '--id');
+  const prices = (options.price as string[] | undefined) ?? [];
+  const price = prices.length === 0 ? undefined : readAmounts(prices, '--price');
+  liveConfig();
+  const description = text(options, 'description');
+  const offers = await remote(url ?? '', { as, token_env: text(options, 'tokenEnv'), price, description }).catch(
+    (error) => {
+      throw codeOf(error) === REFUSED ? InvalidInput('The URL or token', errorMessage(error)) : error;
+    },
+  );
+  const bridge = agent(id, offers);
+  const interruption = listenForInterrupt();
+  const running = await exitOnInterrupt(
+    interruption,
+    retryWhileUnreachable(
+      () => bridge.start({ signals: false }),
+      (line) => output.note(line),
+    ),
+    () => undefined,
+  );
+  output.result({ agent: id, capability: as }, () => `${paint.bold(id)} offers ${as}; press Ctrl-C to stop`);
+  if ((await Promise.race([untilInterrupted(interruption), running.ended])) === 'replaced') throw AgentReplaced(id);
+  await running.stop();
+  return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;
+}

@@ -1,0 +1,123 @@
+// `muster approvals`: lists the tasks and session actions that are awaiting approval, or past decisions.
+
+import { labelsText } from '../../../../core/queue/tasks/labels.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { shorten } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { listApprovals } from '../../../../core/queue/tasks/views/approvals.js';
+import type { WaitingApproval } from '../../../../core/queue/tasks/views/contract.js';
+import { type PendingAction, pendingActions } from '../../../../modules/collaboration/sessions/pending.js';
+import { actionText } from '../../../../modules/collaboration/sessions/rules.js';
+import type { PastDecision } from '../../../../modules/views/approvals/contract.js';
+import { readDecisions } from '../../../../modules/views/approvals/decisions.js';
+import { readCount, readTenant } from '../../input/option-values.js';
+import { namedTable } from '../../output/named-table.js';
+import type { Output } from '../../output/output.js';
+import { table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+const MAX_LIMIT = 1000;
+
+export async function approvals(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
+  const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_LIMIT);
+  const tenant = readTenant(text(options, 'tenant'));
+  if (options.history === true) return history(output, limit, tenant);
+  return withStores(async ({ tasks, sessions, now }) => {
+    const [{ items, next }, actions, nowMs] = await Promise.all([
+      listApprovals(tasks, limit, undefined, tenant),
+      tenant === undefined ? pendingActions(sessions) : [],
+      now(),
+    ]);
+    // A full page has `next` even if it is the last one.
+    const hasMore =
+      actions.length > limit || (next !== undefined && (await listApprovals(tasks, 1, next, tenant)).items.length > 0);
+    output.redactedResult({ items, ...(actions.length > 0 && { actions: actions.slice(0, limit) }) }, (found) => {
+      const tables = [
+        taskLines(found.items, nowMs),
+        actionLines(found.actions ?? [], nowMs),
+        ...found.items.flatMap(longQuestions),
+      ];
+      const lines = tables.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines]));
+      return lines.length === 0 ? 'No tasks are awaiting approval.' : lines.slice(1);
+    });
+    if (hasMore) noteMore(output, limit);
+    return EXITS.ok.code;
+  });
+}
+
+function history(output: Output, limit: number, tenant: string | undefined): Promise<number> {
+  return withStores(async (stores) => {
+    const items: PastDecision[] = [];
+    let next: string | undefined;
+    do {
+      const page = await readDecisions(stores, limit - items.length, next, tenant);
+      items.push(...page.items);
+      next = page.next;
+    } while (next !== undefined && items.length < limit);
+    output.redactedResult({ items }, ({ items }) =>
+      items.length === 0
+        ? 'The journal has no decisions.'
+        : table(
+            ['at', 'decision', 'by', 'of', 'question', 'comment'],
+            items.map(({ at, outcome, by, by_label: label, name, key = '', question = key, comment = '' }) => [
+              at,
+              outcome,
+              label === undefined ? by : `${label} (${by})`,
+              name,
+              shorten(question),
+              shorten(comment),
+            ]),
+          ),
+    );
+    if (next !== undefined) noteMore(output, limit);
+    return EXITS.ok.code;
+  });
+}
+
+function noteMore(output: Output, limit: number): void {
+  if (!output.json)
+    output.note(`There are more${limit < MAX_LIMIT ? `: --limit ${Math.min(MAX_LIMIT, limit * 2)}` : ''}`);
+}
+
+function taskLines(items: readonly WaitingApproval[], nowMs: number): string[] {
+  if (items.length === 0) return [];
+  return namedTable(
+    ['task', 'capability', 'waits', 'approval', 'labels'],
+    items.map((item) => [
+      item.task,
+      item.capability,
+      formatDuration(nowMs - Date.parse(item.since)),
+      (item.approvals.length === 0 ? [''] : item.approvals).map((key) => approvalText(key, item)).join(', '),
+      labelsText(item.labels),
+    ]),
+    items.map(({ path }) => path),
+  );
+}
+
+/** The questions that the table shortens, each in full. They are indented, so that none can pass for another task. */
+function longQuestions({ task, questions = {} }: WaitingApproval): string[][] {
+  return Object.entries(questions)
+    .filter(([, question]) => shorten(question) !== question.replace(/\s+/g, ' ').trim())
+    .map(([key, question]) => [`${task}, ${key}:`, ...question.split('\n').map((line) => `  ${line}`)]);
+}
+
+function actionLines(actions: readonly PendingAction[], nowMs: number): string[] {
+  if (actions.length === 0) return [];
+  return table(
+    ['session', 'action', 'waits', 'approval'],
+    actions.map(({ session, action }) => [
+      session,
+      action.id,
+      formatDuration(nowMs - Date.parse(action.at)),
+      shorten(actionText(action)),
+    ]),
+  );
+}
+
+/** Such as 'ship (risk 0.4): Ship 3 files?'. An empty `key` is the approval required before the task runs. */
+function approvalText(key: string, { risks = {}, questions = {} }: WaitingApproval): string {
+  const [risk, question] = [risks[key], questions[key]];
+  const named = risk === undefined ? key : key === '' ? `risk ${risk}` : `${key} (risk ${risk})`;
+  return question === undefined ? named : `${named}: ${shorten(question)}`;
+}

@@ -1,0 +1,40 @@
+// `muster autonomy`: the share of tasks and runs that finished without human intervention.
+import type { Autonomy, AutonomySeries } from '../../../../modules/automation/autonomy/contract.js';
+import { showAutonomy } from '../../../operations/autonomy.js';
+import { checked } from '../../../operations/operation.js';
+import { type Output, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+export async function autonomy(output: Output, _words: unknown, options: Options): Promise<number> {
+  const days = text(options, 'days');
+  const given = checked(showAutonomy, days === undefined ? {} : { days }, 'The input');
+  const seen = await withStores((stores) => showAutonomy.run(stores, given));
+  output.result(seen, () => linesOf(seen));
+  return EXITS.ok.code;
+}
+
+function linesOf({ target, tasks, runs, capabilities, workflows }: Autonomy): string | string[] {
+  if (tasks.ended + runs.ended === 0) return 'No tasks finished in this period, or no API was running to count them.';
+  const row = (name: string, { ended, by_itself, share, deeds: [top] }: AutonomySeries): string[] => [
+    name,
+    String(ended),
+    String(by_itself),
+    percent(share),
+    percent(target),
+    top === undefined ? '-' : `${top.deed} ${top.times}`,
+  ];
+  return table(
+    ['type', 'finished', 'autonomous', 'share', 'target', 'top intervention'],
+    [
+      ...capabilities.map((one) => row(one.type, one)),
+      row('all tasks', tasks),
+      ...workflows.map((one) => row(`run: ${one.type}`, one)),
+      ...(runs.ended === 0 ? [] : [row('all runs', runs)]),
+    ],
+  );
+}
+
+/** Rounded down: 94.96 % does not reach 95 %. */
+const percent = (share: number | null): string => (share === null ? '-' : `${Math.floor(share * 1000) / 10} %`);

@@ -1,0 +1,120 @@
+// `muster breaker list|show|open|close`: inspects the fleet's circuit breakers, and opens or closes them manually.
+
+import { describeError } from '../../../../base/errors/describe.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { breakerName } from '../../../../core/queue/breakers/contract.js';
+import { BreakerNotFound } from '../../../../core/queue/breakers/errors.js';
+import { closeBreaker as close, scopeOf, toBreaker } from '../../../../core/queue/breakers/manage.js';
+import { triedIn } from '../../../../core/queue/breakers/rules.js';
+import type { BreakerChange, BreakerState } from '../../../../core/queue/breakers/store.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { closeBreaker, openBreaker } from '../../../operations/breakers.js';
+import { perform } from '../../../operations/operation.js';
+import { readAs, readDuration } from '../../input/option-values.js';
+import { type Output, painted, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+const MAX_REASON = 500;
+
+export async function breakerList(output: Output, _: Args, options: Options): Promise<number> {
+  return withStores(async ({ breakers }) => {
+    const all = await breakers.list();
+    const shown = options.all === true ? all : all.filter(({ state }) => state?.state !== 'closed');
+    output.result(shown.map(toBreaker), () => {
+      if (shown.length > 0) return listText(shown);
+      return all.length === 0
+        ? 'All breakers are closed.'
+        : `All breakers are closed. ${all.length} were open within the last day: --all shows them.`;
+    });
+    return EXITS.ok.code;
+  });
+}
+
+function listText(shown: readonly BreakerChange[]): string[] {
+  const rows = shown.map(({ name, now, state }) => [
+    name,
+    painted(state!.state),
+    formatDuration(Math.max(0, now - state!.since)),
+    state!.state === 'closed' ? '-' : nextOf(state!, now),
+    String(state!.trips),
+    causeOf(state!),
+  ]);
+  return table(['breaker', 'state', 'since', 'next probe', 'trips', 'reason'], rows);
+}
+
+function nextOf(state: BreakerState, now: number): string {
+  if (state.probe !== undefined) return `${state.probe.holder} is probing`;
+  const inMs = triedIn(state, now);
+  if (inMs === undefined) return "'muster breaker close'";
+  return inMs === 0 ? 'due' : `in ${formatDuration(inMs)}`;
+}
+
+function causeOf({ reason, error, by }: BreakerState): string {
+  if (reason !== undefined) return `${by}: ${reason}`;
+  return error === undefined ? '' : describeError(error).replace(/\s+/g, ' ').slice(0, 100);
+}
+
+export async function breakerShow(output: Output, [word]: Args): Promise<number> {
+  const name = readAs(breakerName, word ?? '', 'The breaker');
+  return withStores(async ({ breakers }) => {
+    const found = (await breakers.list()).find((breaker) => breaker.name === name);
+    if (found?.state === undefined) throw BreakerNotFound(name);
+    const { state, now } = found;
+    const { windowMs, volume, percent, openMs, maxOpenMs } = state.rules;
+    const span = (ms: number): string => formatDuration(ms);
+    output.result(toBreaker(found), () =>
+      pairs([
+        ['breaker', name],
+        ['scope', scopeOf(name)],
+        ['state', `${painted(state.state)} for ${span(Math.max(0, now - state.since))}`],
+        ['next probe', state.state === 'closed' ? undefined : nextOf(state, now)],
+        ['opened', `${state.trips} in a row`],
+        ['by', state.by],
+        ['reason', state.reason],
+        ['last error', state.error === undefined ? undefined : describeError(state.error)],
+        ['opens at', `${percent} % failures of at least ${volume} calls in ${span(windowMs)}`],
+        ['stays open', `${span(openMs)}, doubling with each consecutive trip up to ${span(maxOpenMs)}`],
+      ]),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+export async function breakerOpen(output: Output, [word]: Args, options: Options): Promise<number> {
+  const name = readAs(breakerName, word ?? '', 'The breaker');
+  const reason = reasonOf(options);
+  const during = text(options, 'for');
+  const forMs = during === undefined ? undefined : Math.round(readDuration(during, '--for'));
+  return withClient(async (client) => {
+    const given = { breaker: name, reason, for_seconds: forMs === undefined ? undefined : forMs / 1000 };
+    const answer = await perform(openBreaker, cliCaller(client), given);
+    const until = forMs === undefined ? `until 'muster breaker close ${name}'` : `for ${formatDuration(forMs)}`;
+    output.result(answer, () => `'${name}' is open ${until}: calls are blocked`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function breakerClose(output: Output, [word]: Args, options: Options): Promise<number> {
+  const name = readAs(breakerName, word ?? '', 'The breaker');
+  const reason = reasonOf(options);
+  return withClient(async (client) => {
+    const caller = cliCaller(client);
+    const answer = await perform(closeBreaker, caller, { breaker: name, reason }, () =>
+      close(client.instance, name, { by: caller.actor, reason }),
+    );
+    if (answer.changed === undefined) output.note(`'${name}' was already closed.`);
+    output.result(toBreaker(answer), () => `'${name}' is closed: calls are allowed again`);
+    return EXITS.ok.code;
+  });
+}
+
+function reasonOf(options: Options): string {
+  const reason = text(options, 'reason')?.trim() ?? '';
+  if (reason === '' || reason.length > MAX_REASON)
+    throw InvalidInput('--reason', `write 1 to ${MAX_REASON} characters; rejected callers see the reason`);
+  return reason;
+}

@@ -1,0 +1,56 @@
+// `muster cost`: reported usage by task, step, capability, model, label or day.
+
+import { systemClock } from '../../../../base/time/clock.js';
+import type { Amounts } from '../../../../core/queue/budgets/contract.js';
+import type { CostReport } from '../../../../core/queue/costs/contract.js';
+import { costText, reportedOf, unitsOf } from '../../../../core/queue/costs/report.js';
+import { dayOf } from '../../../../core/queue/costs/rules.js';
+import { showCosts } from '../../../operations/costs.js';
+import { checked } from '../../../operations/operation.js';
+import { readDuration } from '../../input/option-values.js';
+import { type Output, paint, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+export async function cost(output: Output, _words: unknown, options: Options): Promise<number> {
+  const { by, root, label, tenant, limit } = options;
+  const typed = { by, root, label, tenant, limit, from: readDay(options, 'from'), to: readDay(options, 'to') };
+  // Validate before connecting, so that invalid options fail immediately.
+  const query = checked(showCosts, typed, 'The input');
+  const report = await withStores((stores) => showCosts.run(stores, query));
+  output.result(report, () => linesOf(report));
+  if (report.uncertain !== undefined) {
+    output.note(
+      `Another ${costText(report.uncertain)} may match the filter. Those days had too many label values to record them all.`,
+    );
+  }
+  return EXITS.ok.code;
+}
+
+/** Anything but a duration is passed through for the schema to check. */
+function readDay(options: Options, option: string): string | undefined {
+  const typed = text(options, option);
+  if (typed === undefined || !/^[\d.]+[a-z]/.test(typed)) return typed;
+  return dayOf(Math.max(0, systemClock.now() - readDuration(typed, `--${option}`)));
+}
+
+function linesOf({ by, root, from, to, total, estimated, saved, items, rest, omitted }: CostReport): string | string[] {
+  const scope = [root && `in the tree of ${root}`, from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ');
+  const units = unitsOf(total);
+  if (units.length === 0) return `No usage found ${scope}. Handlers report it with context.spend().`;
+  const row = (key: string, name: string | undefined, amounts: Amounts): string[] => [
+    key,
+    ...(by === 'task' ? [name ?? ''] : []),
+    ...units.map((unit) => (Object.hasOwn(amounts, unit) ? String(amounts[unit]) : '-')),
+  ];
+  const rows = items.map(({ key, name, cost }) => row(key ?? '(none)', name, cost));
+  if (rest !== undefined) rows.push(row(`(${rest.groups} more)`, undefined, rest.cost));
+  if (omitted !== undefined) rows.push(row('(too many values)', undefined, omitted));
+  rows.push(row(paint.bold('total'), undefined, total));
+  if (estimated !== undefined)
+    rows.push(row('  reported', undefined, reportedOf(total, estimated)), row('  estimated', undefined, estimated));
+  if (saved !== undefined) rows.push(row('saved by the cache', undefined, saved));
+  const titles = [by.replace(/^label:/, ''), ...(by === 'task' ? ['name'] : []), ...units];
+  return [paint.dim(`Usage ${scope}`), ...table(titles, rows)];
+}

@@ -1,0 +1,229 @@
+// `muster dlq list|groups|stats|show`: shows dead letters. Changes nothing.
+
+import { describeError } from '../../../../base/errors/describe.js';
+import { indentedJson } from '../../../../base/json/parse.js';
+import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
+import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../core/queue/dead-letters/dead-letters.js';
+import type { Judged } from '../../../../core/queue/dead-letters/superseded.js';
+import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { count } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import type { TaskStore } from '../../../../core/queue/tasks/store.js';
+import { withPaths } from '../../../../core/queue/tasks/tree-view/paths.js';
+import { readCount } from '../../input/option-values.js';
+import { errorPairs } from '../../output/error-lines.js';
+import { lastLinesText } from '../../output/log-lines.js';
+import { namedTable } from '../../output/named-table.js';
+import { columns, type Output, paint, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withClient } from '../../runtime/connections.js';
+import { filterOf, warnIfIncomplete } from './options.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function dlqList(output: Output, _: Args, options: Options): Promise<number> {
+  const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
+  return withLetters(output, options, async (deadLetters, filter, now, tasks) => {
+    const found = (await deadLetters.select(filter)).reverse();
+    const judged = await deadLetters.judge(found.slice(0, limit));
+    output.redactedResult(await withPaths(tasks, judged, ({ task }) => task), (shown) => {
+      if (found.length === 0) return 'No dead letters.';
+      const rows = shown.map((letter) => [
+        letter.id,
+        letter.capability,
+        letter.superseded ? `${letter.reason} (superseded)` : letter.reason,
+        ago(letter.died_at, now),
+        String(letter.attempts),
+        letter.fingerprint,
+        errorOf(letter),
+      ]);
+      const rest = found.length - shown.length;
+      return [
+        ...namedTable(
+          ['dead letter', 'capability', 'reason', 'died', 'attempts', 'fingerprint', 'error'],
+          rows,
+          shown.map(({ path }) => path),
+        ).map(fitted),
+        ...(rest > 0 ? [`... and ${rest} more: show them with --limit, or group them with 'muster dlq groups'`] : []),
+      ];
+    });
+    return EXITS.ok.code;
+  });
+}
+
+export async function dlqGroups(output: Output, _: Args, options: Options): Promise<number> {
+  return withLetters(output, options, async (deadLetters, filter, now) => {
+    const groups = await deadLetters.groups(filter);
+    output.result(groups, () =>
+      groups.length === 0 ? 'No dead letters.' : groups.flatMap((group) => groupText(group, now)),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function groupText(group: LetterGroup, now: number): string[] {
+  const { fingerprint, reason, code, message, first_seen, last_seen, capabilities, agents, versions, sample, changed } =
+    group;
+  const head = `${paint.bold(count(group.count, 'dead letter'))}  ${fingerprint}  ${paint.red(code)}: ${oneLine(message)}`;
+  const isWanted = group.superseded !== group.count;
+  const facts = pairs([
+    ['  reason', reason],
+    ['  superseded', group.superseded === undefined ? undefined : `${group.superseded}, which a replay skips`],
+    ['  seen', `first ${ago(first_seen, now)} ago, last ${ago(last_seen, now)} ago`],
+    ['  capabilities', capabilities.join(', ')],
+    [
+      '  agents',
+      agents.length === 0
+        ? undefined
+        : `${agents.join(', ')}${versions.length === 0 ? '' : ` (version ${versions.join(', ')})`}`,
+    ],
+    ['  show', `muster dlq show ${sample}`],
+    ['  correct', isWanted && isInputError(reason) ? `muster dlq edit ${sample} --replay` : undefined],
+    isWanted
+      ? ['  replay', `muster dlq replay --fingerprint ${fingerprint} --canary 3`]
+      : ['  discard', `muster dlq discard --fingerprint ${fingerprint} --because superseded`],
+  ]);
+  return [fitted(head), ...changed.map((what) => `  ${paint.yellow('changed')}  ${what}`), ...facts, ''];
+}
+
+/** The input was rejected, so replaying it unchanged would probably fail again. */
+const isInputError = (reason: string): boolean => reason === 'invalid_input' || reason === 'malformed';
+
+export async function dlqStats(output: Output, _: Args, options: Options): Promise<number> {
+  return withLetters(output, options, async (deadLetters, filter, now) => {
+    const stats = await deadLetters.stats(filter);
+    output.result(stats, () => {
+      const part = (title: string, counts: Readonly<Record<string, number>>): string[] => [
+        '',
+        ...table(
+          [title, 'dead letters'],
+          Object.entries(counts).map(([name, n]) => [name, String(n)]),
+        ),
+      ];
+      const span = stats.oldest === undefined ? '' : `, the oldest from ${ago(stats.oldest, now)} ago`;
+      return [
+        `${count(stats.letters, 'dead letter')} of ${stats.bytes} bytes${span}`,
+        ...(stats.letters === 0
+          ? []
+          : [
+              ...part('capability', stats.by_capability),
+              ...part('reason', stats.by_reason),
+              ...part('age', stats.by_age),
+            ]),
+      ];
+    });
+    return EXITS.ok.code;
+  });
+}
+
+export async function dlqShow(output: Output, [id = '']: Args): Promise<number> {
+  return withClient(async ({ instance }) => {
+    const deadLetters = await DeadLetters.of(instance);
+    const { letter: stored, body, edits: made } = await deadLetters.show(id);
+    const [letter = stored] = await withPaths(
+      instance.ports.tasks,
+      await deadLetters.judge([stored]),
+      ({ task }) => task,
+    );
+    const edits = made.map((edit) => ({ ...edit, before: redactBody(edit.before), after: redactBody(edit.after) }));
+    const text = body.toString();
+    const isText = Buffer.from(text).equals(body);
+    const shown = redactBody(text);
+    const content = isText ? { body: shown } : { body_base64: body.toString('base64') };
+    const { logs } = await logsOfFailure(instance.ports, letter.task);
+    const document = { ...(redactPayload(letter) as DeadLetter), edits, logs, ...content };
+    output.result(document, () => [
+      ...showText(
+        letter,
+        edits,
+        isText ? shown : `${body.length} bytes that are not text; 'muster dlq export' prints them`,
+      ),
+      ...lastLinesText(logs),
+    ]);
+    return EXITS.ok.code;
+  });
+}
+
+function showText(
+  letter: Judged<DeadLetter> & { readonly path?: string },
+  edits: readonly { by: string; at: string; before: string; after: string }[],
+  body: string,
+): string[] {
+  const { error, history } = letter;
+  return [
+    ...pairs([
+      ['dead letter', letter.id],
+      ['task', letter.task ?? 'unknown'],
+      ['name', letter.path],
+      ['capability', letter.capability],
+      ['reason', letter.reason],
+      ['superseded', letter.superseded?.why],
+      ...errorPairs(error),
+      ['fingerprint', letter.fingerprint],
+      ['died', letter.died_at],
+      ['submitted', letter.submitted_at],
+      ['attempts', String(letter.attempts)],
+      ['redriven before', letter.redriven_before === 0 ? undefined : `${letter.redriven_before} times`],
+      [
+        'agent',
+        letter.agent === undefined
+          ? undefined
+          : `${letter.agent}${letter.agent_version === undefined ? '' : ` (version ${letter.agent_version})`}`,
+      ],
+      ['published to', letter.exchange === undefined ? undefined : `${letter.exchange}, key ${letter.routing_key}`],
+      ['queue', letter.queue],
+      ['trace', letter.traceparent?.split('-')[1]],
+    ]),
+    ...(error.stack === undefined ? [] : ['', ...error.stack.split('\n').map((line) => paint.dim(line))]),
+    ...(history.length === 0
+      ? []
+      : [
+          '',
+          ...table(
+            ['attempt', 'agent', 'ended', 'error'],
+            history.map((past) => [
+              String(past.attempt),
+              past.agent,
+              past.ended_at,
+              oneLine(describeError(past.error)),
+            ]),
+          ),
+        ]),
+    ...edits.map(({ by, at, before, after }) => `edited by ${by} at ${at}: ${before} became ${after}`),
+    '',
+    indentedJson(body),
+    '',
+    letter.superseded
+      ? `next: muster dlq discard ${letter.id} --because superseded`
+      : `next: muster dlq replay ${letter.id} | muster dlq edit ${letter.id} --replay | muster dlq discard ${letter.id} --because WHY`,
+  ];
+}
+
+async function withLetters(
+  output: Output,
+  options: Options,
+  work: (
+    deadLetters: DeadLetters,
+    filter: ReturnType<typeof filterOf>,
+    now: number,
+    tasks: TaskStore,
+  ) => Promise<number>,
+): Promise<number> {
+  return withClient(async ({ instance }) => {
+    const now = instance.ports.clock.now();
+    const deadLetters = await DeadLetters.of(instance);
+    const exit = await work(deadLetters, filterOf([], options, now), now, instance.ports.tasks);
+    warnIfIncomplete(output, deadLetters);
+    return exit;
+  });
+}
+
+const errorOf = ({ error }: DeadLetter): string => oneLine(describeError(error));
+const oneLine = (words: string): string => words.replace(/\s+/g, ' ').slice(0, 200);
+const ago = (at: string, now: number): string => formatDuration(Math.max(0, now - Date.parse(at)));
+
+/** Truncates a line to the terminal width, if stdout is a terminal. */
+function fitted(line: string): string {
+  return process.stdout.isTTY === true && line.length > columns() + 20 ? `${line.slice(0, columns() - 1)}…` : line;
+}

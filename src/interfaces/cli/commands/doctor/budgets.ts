@@ -1,0 +1,40 @@
+// The findings of `muster doctor` about tenants whose spending no budget limits.
+
+import type { Stores } from '../../../../app/stores.js';
+import { errorMessage } from '../../../../base/errors/record.js';
+import { MAX_GROUPS } from '../../../../core/queue/costs/contract.js';
+import { readCosts } from '../../../../core/queue/costs/read.js';
+import { list } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import type { Finding } from './findings.js';
+
+const check = 'budgets';
+
+export function budgetFindings(stores: Stores, now: number): Promise<Finding[]> {
+  return uncapped(stores, now).catch((error) => [
+    { check, level: 'note', cause: `they were not checked: ${errorMessage(error)}` },
+  ]);
+}
+
+async function uncapped(stores: Stores, now: number): Promise<Finding[]> {
+  const units = new Map((await stores.tenants.list()).map(({ name, budget }) => [name, Object.keys(budget)]));
+  if (![...units.values()].some(({ length }) => length > 0)) return [];
+  const { items } = await readCosts(stores, { by: 'tenant', limit: MAX_GROUPS }, {}, now);
+  const unknown = items.flatMap(({ key }) => (key === null || units.has(key) ? [] : [key]));
+  const idle = items.flatMap(({ key, cost }) =>
+    (units.get(key ?? '') ?? []).filter((unit) => !Object.hasOwn(cost, unit)).map((unit) => `${unit} of ${key}`),
+  );
+  const note = (names: string[], cause: string, next: string): Finding[] =>
+    names.length === 0 ? [] : [{ check, level: 'note', cause: `${cause}: ${list(names)}`, next }];
+  return [
+    ...note(
+      unknown,
+      'tenants that have spent, but were never created and have no budget',
+      "correct the name, or run 'muster tenant create'",
+    ),
+    ...note(
+      idle,
+      'budgets in a unit that their tenant has never reported',
+      "use a unit that 'muster cost --by tenant' shows",
+    ),
+  ];
+}

@@ -1,0 +1,128 @@
+// `muster limit set|list|show|clear|pause|resume`: manages concurrency and rate limits.
+
+import { toLimit } from '../../../../core/queue/limits/client.js';
+import type { Limit } from '../../../../core/queue/limits/contract.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { clearLimit, pauseLimit, resumeLimit, setLimit, showLimit } from '../../../operations/limits.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { readDuration } from '../../input/option-values.js';
+import { type Output, paint, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function limitSet(output: Output, words: Args, options: Options): Promise<number> {
+  const [concurrency, burst] = [text(options, 'concurrency'), text(options, 'burst')].map((given) =>
+    given !== undefined && /^\d+$/.test(given) ? Number(given) : given,
+  );
+  // Validate before connecting, so that invalid options fail immediately.
+  const given = checked(setLimit, { key: words[0], concurrency, rate: text(options, 'rate'), burst }, 'The limit');
+  const { key } = given;
+  return withClient(async (client) => {
+    const limit = await perform(setLimit, cliCaller(client), given);
+    output.result(limit, () => `${key}: ${terms(limit)}; ${limit.in_use} in use, ${limit.waiting} waiting`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function limitList(output: Output): Promise<number> {
+  return withStores(async ({ limits }) => {
+    const all = (await limits.list()).map(toLimit);
+    output.result(all, () =>
+      all.length === 0
+        ? "No limits; 'muster limit set' defines one."
+        : table(
+            ['limit', 'concurrency', 'rate', 'in use', 'waiting', 'tenants', 'note'],
+            all.map((limit) => [
+              limit.key,
+              String(limit.concurrency ?? '-'),
+              limit.rate ?? '-',
+              String(limit.in_use),
+              String(limit.waiting),
+              String(new Set(limit.tenants.map(({ tenant }) => tenant)).size),
+              [
+                limit.pattern && `by ${limit.pattern}`,
+                limit.paused_ms && `paused for ${formatDuration(limit.paused_ms)}`,
+              ]
+                .filter(Boolean)
+                .join(', '),
+            ]),
+          ),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+export async function limitShow(output: Output, words: Args): Promise<number> {
+  const given = checked(showLimit, { key: words[0] }, 'The limit');
+  const { key } = given;
+  return withStores(async (stores) => {
+    const limit = await showLimit.run(stores, given);
+    output.result(limit, () => [
+      ...pairs([
+        ['limit', paint.bold(key)],
+        ['settings', terms(limit)],
+        ['pattern', limit.pattern],
+        ['pause ends', limit.paused_ms === undefined ? undefined : inTime(limit.paused_ms)],
+        ['in use', String(limit.in_use)],
+        ['waiting', String(limit.waiting)],
+        ['next token', limit.next_token_ms === undefined ? undefined : inTime(limit.next_token_ms)],
+      ]),
+      ...(limit.tenants.length === 0
+        ? []
+        : table(
+            ['position', 'priority', 'tenant', 'tasks'],
+            limit.tenants.map(({ tenant, priority, tasks }, i) => [
+              String(i + 1),
+              priority,
+              tenant === '' ? '-' : tenant,
+              String(tasks),
+            ]),
+          )),
+    ]);
+    return EXITS.ok.code;
+  });
+}
+
+export async function limitClear(output: Output, words: Args): Promise<number> {
+  const given = checked(clearLimit, { key: words[0] }, 'The limit');
+  const { key } = given;
+  return withClient(async (client) => {
+    await perform(clearLimit, cliCaller(client), given);
+    output.result({ key, cleared: true }, () => `${key} cleared; managers will release all waiting tasks`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function limitPause(output: Output, [key, duration = '']: Args): Promise<number> {
+  const given = checked(pauseLimit, { key, for_seconds: readDuration(duration, 'The pause') / 1000 }, 'The pause');
+  return withClient(async (client) => {
+    const pause = await perform(pauseLimit, cliCaller(client), given);
+    output.result(pause, () => `${key} paused for ${formatDuration(pause.paused_ms)}; running tasks continue`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function limitResume(output: Output, [key]: Args): Promise<number> {
+  const given = checked(resumeLimit, { key }, 'The limit');
+  return withClient(async (client) => {
+    output.result(await perform(resumeLimit, cliCaller(client), given), () => `${key} is not paused`);
+    return EXITS.ok.code;
+  });
+}
+
+function terms({ concurrency, rate, burst }: Limit): string {
+  const parts = [
+    concurrency === undefined ? '' : `concurrency ${concurrency}`,
+    rate ?? '',
+    burst === undefined ? '' : `burst ${burst}`,
+  ].filter((part) => part !== '');
+  return parts.length === 0 ? 'not defined' : parts.join(', ');
+}
+
+function inTime(ms: number): string {
+  return ms === 0 ? 'now' : `in ${formatDuration(ms)}`;
+}

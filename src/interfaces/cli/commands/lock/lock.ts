@@ -1,0 +1,85 @@
+// `muster lock list|show|free`: shows lock holders and waiters, and force-releases locks.
+
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import type { Lock } from '../../../../core/queue/locks/contract.js';
+import { freeLock, freeLocksOf, listLocks, showLock } from '../../../operations/locks.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { type Output, paint, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function lockList(output: Output, _words: Args, options: Options): Promise<number> {
+  const [type, agent, task, limit] = ['type', 'agent', 'task', 'limit'].map((name) => text(options, name));
+  const filter = Object.entries({ resource_type: type, agent, task, limit }).filter(([, value]) => value !== undefined);
+  const given = checked(listLocks, Object.fromEntries(filter), 'The filter');
+  return withStores(async (stores) => {
+    const { items, next } = await listLocks.run(stores, given);
+    output.result(items, () =>
+      items.length === 0
+        ? 'No locks are held.'
+        : table(
+            ['lock', 'mode', 'held by', 'since', 'waiting'],
+            items
+              .map((lock) => [lock.lock, lock.lock_mode, holdersOf(lock), lock.holders[0]?.since, lock.waiting])
+              .map((row) => row.map((cell) => String(cell ?? '-'))),
+          ),
+    );
+    if (next !== undefined && !output.json) output.note('There are more: raise --limit to list them.');
+    return EXITS.ok.code;
+  });
+}
+
+export async function lockShow(output: Output, [name]: Args): Promise<number> {
+  const given = checked(showLock, { lock: name }, 'The lock');
+  return withStores(async (stores) => {
+    const lock = await showLock.run(stores, given);
+    output.result(lock, () => [
+      ...pairs([
+        ['lock', paint.bold(lock.lock)],
+        ['mode', lock.lock_mode],
+        ['waiting', String(lock.waiting)],
+      ]),
+      ...table(
+        ['', 'instance', 'task', 'mode', 'since', 'token', 'expires'],
+        [
+          ...lock.holders.map((one) => [
+            'holder',
+            one.instance,
+            one.task ?? '-',
+            lock.lock_mode,
+            one.since,
+            String(one.token),
+            one.ends_at ?? '-',
+          ]),
+          ...lock.line.map((one) => ['waiter', one.instance, one.task ?? '-', one.lock_mode, one.since, '-', '-']),
+        ],
+      ),
+    ]);
+    return EXITS.ok.code;
+  });
+}
+
+export async function lockFree(output: Output, [name]: Args, options: Options): Promise<number> {
+  const [agent, task, reason] = ['agent', 'task', 'reason'].map((option) => text(options, option));
+  if ([name, agent, task].filter((one) => one !== undefined).length !== 1)
+    throw InvalidInput('The command', 'name a lock, or give --agent or --task');
+  const one = name === undefined ? undefined : checked(freeLock, { lock: name, reason }, 'The lock');
+  const of = agent === undefined ? { task } : { agent };
+  const all = one === undefined ? checked(freeLocksOf, { ...of, reason }, 'The locks') : undefined;
+  return withClient(async (client) => {
+    const caller = cliCaller(client);
+    const freed = one === undefined ? await perform(freeLocksOf, caller, all!) : await perform(freeLock, caller, one);
+    output.result(freed, () => `freed ${freed.locks.join(', ')}`);
+    return EXITS.ok.code;
+  });
+}
+
+function holdersOf({ holders }: Lock): string {
+  const [first, ...others] = holders;
+  if (first === undefined) return '-';
+  return `${first.task ?? first.agent}${others.length === 0 ? '' : ` and ${others.length} more`}`;
+}

@@ -1,0 +1,66 @@
+// `muster notification set|list|test`: manages the rules that report approvals and failures.
+import { toRule } from '../../../../modules/automation/notifications/rules.js';
+import { setNotificationRule, testNotificationRule } from '../../../operations/notifications.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { readDuration } from '../../input/option-values.js';
+import { type Output, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function notificationSet(output: Output, [name]: Args, options: Options): Promise<number> {
+  const list = (option: string) => text(options, option)?.split(/\s*,\s*/);
+  const group = text(options, 'group');
+  const spec = {
+    name,
+    on: list('on'),
+    url_env: text(options, 'urlEnv'),
+    format: text(options, 'format'),
+    secret_env: text(options, 'secretEnv'),
+    team: text(options, 'team'),
+    filters: { capabilities: list('capabilities'), except_capabilities: list('exceptCapabilities') },
+    group_ms: group === undefined ? undefined : readDuration(group, '--group'),
+  };
+  // Validate before connecting, so that invalid options fail immediately.
+  const given = checked(setNotificationRule, spec, 'The notification rule');
+  return withClient(async (client) => {
+    const rule = await perform(setNotificationRule, cliCaller(client), given);
+    output.result(rule, () => [
+      `${rule.name} reports ${rule.on.join(', ')} to the URL in ${rule.url_env}`,
+      `Check it with 'muster notification test ${rule.name}'.`,
+    ]);
+    return EXITS.ok.code;
+  });
+}
+
+export async function notificationList(output: Output): Promise<number> {
+  const all = (await withStores(({ notifications }) => notifications.list())).map(toRule);
+  output.result(all, () =>
+    all.length === 0
+      ? "No notification rules; 'muster notification set' creates one."
+      : table(
+          ['rule', 'on', 'format', 'url', 'last delivery', 'problem'],
+          all.map((one) => [
+            one.name,
+            one.on.join(','),
+            one.format,
+            one.url_env,
+            one.last_delivered_at ?? '-',
+            one.problem ?? '-',
+          ]),
+        ),
+  );
+  return EXITS.ok.code;
+}
+
+export async function notificationTest(output: Output, [name]: Args): Promise<number> {
+  const given = checked(testNotificationRule, { name }, 'The notification rule');
+  return withClient(async (client) => {
+    const outcome = await perform(testNotificationRule, cliCaller(client), given);
+    output.result(outcome, () => (outcome.delivered ? 'Delivered.' : `Not delivered: ${outcome.problem}.`));
+    return outcome.delivered ? EXITS.ok.code : EXITS.failed.code;
+  });
+}

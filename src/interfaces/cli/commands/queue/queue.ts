@@ -1,0 +1,84 @@
+// `muster queue list|pause|resume`: shows the waiting tasks of each capability, and pauses capabilities.
+
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { msSince } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { type QueueRow, queues } from '../../../../core/queue/tasks/views/queues.js';
+import { MAX_READY } from '../../../../core/queue/tasks/views/ready.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { pauseQueue, resumeQueue } from '../../../operations/queues.js';
+import { readName } from '../../input/option-values.js';
+import { andLimited } from '../../output/limited.js';
+import { type Output, painted, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function queueList(output: Output): Promise<number> {
+  return withClient(async ({ instance }) => {
+    const [rows, nowMs] = await Promise.all([queues(instance), instance.ports.schedules.now()]);
+    output.result(rows, () =>
+      rows.length === 0
+        ? 'There are no queues: no agent has joined yet, and no tasks are waiting.'
+        : queueText(rows, nowMs),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function queueText(rows: readonly QueueRow[], nowMs: number): string[] {
+  const lines = rows.flatMap(({ capability, paused, pause, agents, classes }) =>
+    classes.map(({ priority, ready, is_more, limited, limited_is_more, in_broker, consumers }, i) => [
+      i === 0 ? capability : '',
+      priority,
+      `${ready}${is_more === true ? '+' : ''}${andLimited({ limited, limited_is_more })}`,
+      in_broker === null ? '-' : String(in_broker),
+      consumers === null ? '-' : String(consumers),
+      i === 0 ? String(agents) : '',
+      i === 0 && paused ? `${painted('paused')}${pauseText(pause ?? {}, nowMs)}` : '',
+    ]),
+  );
+  const shown = table(['capability', 'priority', 'ready', 'in broker', 'consumers', 'agents', ''], lines);
+  const isMore = rows.some(({ classes }) => classes.some(({ is_more }) => is_more));
+  return isMore
+    ? [
+        ...shown,
+        '',
+        `+: there may be more, since only the first ${MAX_READY.toLocaleString('en-US')} ready tasks are counted`,
+      ]
+    : shown;
+}
+
+function pauseText({ by, reason, since }: NonNullable<QueueRow['pause']>, nowMs: number): string {
+  const ago = since === undefined ? '' : ` ${formatDuration(msSince(since, nowMs))} ago`;
+  return `${by === undefined ? '' : ` by ${by}${ago}`}${reason === undefined ? '' : `: ${reason}`}`;
+}
+
+export function queuePause(output: Output, words: Args, options: Options): Promise<number> {
+  const reason = text(options, 'reason');
+  return pauseOrResume(output, words, true, reason === undefined ? {} : { reason });
+}
+
+export const queueResume = (output: Output, words: Args): Promise<number> => pauseOrResume(output, words, false, {});
+
+async function pauseOrResume(
+  output: Output,
+  [word]: Args,
+  paused: boolean,
+  why: { readonly reason?: string },
+): Promise<number> {
+  const capability = readName(word ?? '', 'The capability');
+  const given = paused ? checked(pauseQueue, { capability, ...why }, 'The input') : { capability };
+  return withClient(async (client) => {
+    const { agents } = await perform(paused ? pauseQueue : resumeQueue, cliCaller(client), given);
+    if (agents === 0) output.note(`No agent offers '${capability}' now. This applies to agents that join later.`);
+    output.result({ capability, paused }, () =>
+      paused
+        ? `'${capability}' is paused: running tasks continue, no new ones start`
+        : `'${capability}' is no longer paused`,
+    );
+    return EXITS.ok.code;
+  });
+}

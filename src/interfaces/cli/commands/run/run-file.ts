@@ -1,0 +1,20 @@
+// Reads the run file of `muster run`.
+
+import { isSwarmFile, patternOfSwarm } from '../../../../base/wire/swarm.js';
+import type { RunSpec } from '../../../../core/queue/tasks/contract.js';
+import { validateRunSpec } from '../../../../core/queue/tasks/prepare.js';
+import { checkPattern } from '../../../../modules/automation/patterns/check.js';
+import type { Pattern } from '../../../../modules/automation/patterns/contract.js';
+import { type ReadDocument, readDocument } from '../../input/read-document.js';
+
+/** The file may be a bare list of tasks, without the `tasks:` key, or a swarm file. */
+export function readRunFile(file: string): ReadDocument<RunSpec | Pattern> {
+  return readDocument(
+    file,
+    (value) =>
+      isSwarmFile(value)
+        ? checkPattern(patternOfSwarm(value))
+        : validateRunSpec(Array.isArray(value) ? { tasks: value } : value),
+    (value, path) => (Array.isArray(value) && path[0] === 'tasks' ? path.slice(1) : path),
+  );
+}

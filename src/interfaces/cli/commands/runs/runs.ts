@@ -1,0 +1,57 @@
+// `muster runs`: lists runs, newest first.
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { run } from '../../../../core/queue/tasks/contract.js';
+import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { readPaths } from '../../../../core/queue/tasks/tree-view/paths.js';
+import type { ListedRun } from '../../../../core/queue/tasks/views/contract.js';
+import { listRuns } from '../../../../core/queue/tasks/views/runs.js';
+import { quote, readCount, readTenant } from '../../input/option-values.js';
+import { namedTable } from '../../output/named-table.js';
+import { type Output, painted } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+const STATES: readonly string[] = run.shape.status.options;
+
+export async function runs(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
+  const states = options.status as string[] | undefined;
+  const wrong = states?.find((state) => !STATES.includes(state));
+  if (wrong !== undefined)
+    throw InvalidInput('--status', `${quote(wrong)} is not a run status; use one of ${STATES.join(', ')}`);
+  const filter = {
+    ...(states !== undefined && { states }),
+    labels: readLabels(options.label as string[] | undefined),
+    tenant: readTenant(text(options, 'tenant')),
+    alone: options.alone !== false,
+    limit: readCount(text(options, 'limit') ?? '50', '--limit', 1000),
+  };
+  return withStores(async (stores) => {
+    const items: ListedRun[] = [];
+    let page = await listRuns(stores, filter);
+    items.push(...page.items);
+    // A page ends early if few runs match.
+    while (page.next !== undefined && items.length < filter.limit) {
+      page = await listRuns(stores, { ...filter, limit: filter.limit - items.length }, page.next);
+      items.push(...page.items);
+    }
+    const paths = await readPaths(stores.tasks, output.json ? [] : items.map(({ id }) => id));
+    output.result({ items }, () =>
+      items.length === 0
+        ? 'No runs found.'
+        : namedTable(
+            ['run', 'status', 'tasks', 'failed', 'duration', 'submitted', 'capability and labels'],
+            items.map(row),
+            items.map(({ id }) => paths.get(id)),
+          ),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function row({ id, status, total, done, failed, duration_ms, submitted_at, capability, labels }: ListedRun): string[] {
+  const about = `${capability ?? ''} ${labelsText(labels)}`.trim();
+  const tasks = done === total ? String(total) : `${done} of ${total}`;
+  return [id, painted(status), tasks, String(failed), formatDuration(duration_ms), submitted_at, about];
+}

@@ -1,0 +1,201 @@
+// `muster schedule add|list|show|pause|resume|run|remove`: manages schedules, from which managers submit tasks.
+
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { costText } from '../../../../core/queue/costs/report.js';
+import { nextMoments } from '../../../../core/queue/schedules/client.js';
+import { MAX_CATCH_UP, type Schedule, type ScheduleSpec } from '../../../../core/queue/schedules/contract.js';
+import { ScheduleNotFound } from '../../../../core/queue/schedules/errors.js';
+import { schedulesOf, toSchedule } from '../../../../core/queue/schedules/prepare.js';
+import { labelsText } from '../../../../core/queue/tasks/labels.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { ownedBy } from '../../../../core/queue/tasks/tenant-names.js';
+import { perform } from '../../../operations/operation.js';
+import {
+  addSchedule,
+  pauseSchedule,
+  putSchedule,
+  removeSchedule,
+  resumeSchedule,
+  runSchedule,
+} from '../../../operations/schedules.js';
+import {
+  quote,
+  readCount,
+  readDuration,
+  readInput,
+  readName,
+  readPriority,
+  readTenant,
+} from '../../input/option-values.js';
+import { readRootOptions } from '../../input/root-options.js';
+import { warnIfNoAgent } from '../../output/no-agent-warning.js';
+import { type Output, paint, painted, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+import { warnIfUncapped } from '../../runtime/starting.js';
+
+type Args = readonly (string | undefined)[];
+const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
+
+export async function scheduleAdd(output: Output, words: Args, options: Options): Promise<number> {
+  // Validate before connecting, so that invalid options fail immediately.
+  const spec = readSchedule(nameOf(words), options);
+  return withClient(async (client) => {
+    await warnIfUncapped(output, options, client);
+    const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
+    await warnIfNoAgent(output, client, [added.task.capability]);
+    output.redactedResult(
+      added,
+      () =>
+        `${added.name} stored; ${added.paused ? 'it is paused, and submits tasks once it is resumed' : `its next task is submitted at ${added.next_at}`}`,
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function readSchedule(name: string, options: Options): ScheduleSpec {
+  const [cron, every, zone, jitter] = ['cron', 'every', 'tz', 'jitter'].map((option) => text(options, option));
+  const [priority, timeout, attempts, agent] = ['priority', 'timeout', 'maxAttempts', 'agent'].map((option) =>
+    text(options, option),
+  );
+  if ((cron === undefined) === (every === undefined)) {
+    throw InvalidInput('The schedule', 'use exactly one of --cron and --every');
+  }
+  if (every !== undefined && zone !== undefined) throw InvalidInput('--tz', 'it has no effect on --every; omit it');
+  const overlap = text(options, 'overlap');
+  const catchUp = text(options, 'catchUp');
+  return {
+    name,
+    cron,
+    ...(every === undefined ? {} : { every_ms: Math.round(readDuration(every, '--every')) }),
+    time_zone: zone,
+    task: {
+      capability: readName(text(options, 'capability') ?? '', '--capability'),
+      parameters: readInput(text(options, 'input')) as ScheduleSpec['task']['parameters'],
+      ...(priority === undefined ? {} : { priority: readPriority(priority) }),
+      ...(timeout === undefined ? {} : { constraints: { timeout: readDuration(timeout, '--timeout') / 1000 } }),
+      ...(attempts === undefined ? {} : { retry: { max_attempts: readCount(attempts, '--max-attempts', 100) } }),
+      ...(agent === undefined ? {} : { assigned_to: readName(agent, '--agent') }),
+      order_key: text(options, 'orderKey'),
+      ...ownedBy(readTenant(text(options, 'tenant'))),
+      ...readRootOptions(options),
+    },
+    ...(overlap === undefined ? {} : { overlap: overlap as NonNullable<ScheduleSpec['overlap']> }),
+    ...(catchUp === undefined ? {} : readCatchUp(catchUp)),
+    ...(jitter === undefined ? {} : { jitter_ms: Math.round(readDuration(jitter, '--jitter')) }),
+  };
+}
+
+function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_limit'> {
+  const [policy, max] = given.split(':', 2) as [string, string | undefined];
+  if (policy === 'all' && max !== undefined) {
+    return { catch_up: 'all', catch_up_limit: readCount(max, '--catch-up', MAX_CATCH_UP) };
+  }
+  if (max === undefined && (policy === 'none' || policy === 'last' || policy === 'all')) return { catch_up: policy };
+  throw InvalidInput('--catch-up', `${quote(given)} is not valid; use none, last, all, or a number such as all:20`);
+}
+
+export async function scheduleList(output: Output, _: Args, options: Options): Promise<number> {
+  const tenant = readTenant(text(options, 'tenant'));
+  return withStores(async ({ schedules }) => {
+    const all = await schedulesOf(schedules, tenant);
+    output.redactedResult(all, () =>
+      all.length === 0
+        ? "No schedules; 'muster schedule add' creates one."
+        : table(
+            ['schedule', 'when', 'capability', 'next', 'last task', 'tasks', 'skipped', ''],
+            all.map((schedule) => [
+              schedule.name,
+              when(schedule),
+              schedule.task.capability,
+              schedule.next_at ?? '-',
+              schedule.last_task ?? '-',
+              String(schedule.fired),
+              String(schedule.skipped),
+              schedule.paused ? painted('paused') : '',
+            ]),
+          ),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function when({ cron, every_ms, time_zone }: ScheduleSpec): string {
+  if (every_ms !== undefined) return `every ${formatDuration(every_ms)}`;
+  return `${cron} ${time_zone ?? 'UTC'}`;
+}
+
+export async function scheduleShow(output: Output, words: Args, options: Options): Promise<number> {
+  const name = nameOf(words);
+  const count = readCount(text(options, 'next') ?? '5', '--next', 100);
+  return withStores(async ({ schedules, now }) => {
+    const stored = await schedules.find(name);
+    if (stored === undefined) throw ScheduleNotFound(name);
+    const schedule = toSchedule(stored);
+    const next = nextMoments(stored, await now(), count);
+    output.redactedResult({ ...schedule, next }, (shown) => scheduleText(shown, next));
+    return EXITS.ok.code;
+  });
+}
+
+function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
+  const { task, catch_up: catchUp = 'last', catch_up_limit: limit = 10 } = schedule;
+  return pairs([
+    ['schedule', paint.bold(schedule.name)],
+    ['when', when(schedule)],
+    ['state', schedule.paused ? painted('paused') : 'on'],
+    ['capability', task.capability],
+    ['input', JSON.stringify(task.parameters ?? {})],
+    ['budget', task.budget && `${costText(task.budget)} per task${task.on_budget_spent === 'ask' ? ', then ask' : ''}`],
+    ['labels', task.labels && labelsText(task.labels)],
+    ['order key', task.order_key],
+    ['overlap', schedule.overlap ?? 'skip'],
+    ['catch-up', catchUp === 'all' ? `all, at most ${limit}` : catchUp],
+    ['jitter', schedule.jitter_ms === undefined ? undefined : formatDuration(schedule.jitter_ms)],
+    ['submitted', `${schedule.fired} tasks, ${schedule.skipped} skipped`],
+    ['last', schedule.last_task === undefined ? undefined : `${schedule.last_task}, for ${schedule.last_at}`],
+    [
+      'queued',
+      schedule.queued_at === undefined ? undefined : `the task for ${schedule.queued_at} waits for the previous one`,
+    ],
+    [schedule.paused ? 'next, once resumed' : 'next', next.join('  ')],
+    ['stored', schedule.updated_at],
+  ]);
+}
+
+export const schedulePause = (output: Output, words: Args): Promise<number> => change(output, words, 'pause');
+export const scheduleResume = (output: Output, words: Args): Promise<number> => change(output, words, 'resume');
+
+async function change(output: Output, words: Args, what: 'pause' | 'resume'): Promise<number> {
+  const name = nameOf(words);
+  return withClient(async (client) => {
+    const changed = await perform(what === 'pause' ? pauseSchedule : resumeSchedule, cliCaller(client), { name });
+    output.redactedResult(changed, () =>
+      what === 'pause'
+        ? `${name} is paused; tasks already submitted continue`
+        : `${name} is active again; its next task is submitted at ${changed.next_at}`,
+    );
+    return EXITS.ok.code;
+  });
+}
+
+export async function scheduleRun(output: Output, words: Args, options: Options): Promise<number> {
+  const name = nameOf(words);
+  const idempotencyKey = text(options, 'idempotencyKey');
+  return withClient(async (client) => {
+    const { id } = await perform(runSchedule, { ...cliCaller(client), idempotencyKey }, { name });
+    output.result({ id }, () => id);
+    return EXITS.ok.code;
+  });
+}
+
+export async function scheduleRemove(output: Output, words: Args): Promise<number> {
+  const name = nameOf(words);
+  return withClient(async (client) => {
+    await perform(removeSchedule, cliCaller(client), { name });
+    output.result({ name, removed: true }, () => `${name} removed; tasks already submitted are kept`);
+    return EXITS.ok.code;
+  });
+}

@@ -1,0 +1,140 @@
+// `muster session list|show|findings`: shows shared investigations.
+
+import { redactPayload } from '../../../../base/telemetry/redact.js';
+import { toSession } from '../../../../modules/collaboration/sessions/client.js';
+import type { Action, Claimed, Finding, SessionRecord } from '../../../../modules/collaboration/sessions/contract.js';
+import { SessionNotFound } from '../../../../modules/collaboration/sessions/errors.js';
+import { checked } from '../../../operations/operation.js';
+import { listFindings, listSessions, showSession } from '../../../operations/sessions.js';
+import { readCount } from '../../input/option-values.js';
+import { type Output, paint, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+/** How many of the latest findings and actions `muster session show` prints. */
+const MAX_SHOWN = 10;
+
+export async function sessionList(output: Output, _: Args, options: Options): Promise<number> {
+  const given = checked(listSessions, pageOf(options, 1000), 'The query');
+  return withStores(async (stores) => {
+    const page = await listSessions.run(stores, given);
+    output.redactedResult(page, ({ items }) =>
+      items.length === 0
+        ? "No sessions; 'muster session start' starts one."
+        : table(
+            ['session', 'state', 'findings', 'actions', 'changed', 'topic'],
+            items.map(({ id, state, findings, actions, changed_at, topic }) => [
+              id,
+              painted(state),
+              String(findings),
+              String(actions),
+              changed_at,
+              topic,
+            ]),
+          ),
+    );
+    if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function sessionShow(output: Output, words: Args): Promise<number> {
+  const { session_id: id } = checked(showSession, { session_id: words[0] }, 'The session');
+  return withStores(async ({ sessions }) => {
+    const stored = await sessions.find(id);
+    if (stored === undefined) throw SessionNotFound(id);
+    const last = (count: number) => ({ after: Math.max(0, count - MAX_SHOWN), limit: MAX_SHOWN });
+    const findings = (await sessions.findings(id, last(stored.findings))) ?? [];
+    const actions = (await sessions.actions(id, last(stored.actions))) ?? [];
+    const session = toSession(stored);
+    const latest = redactPayload({ findings, actions }) as { findings: Finding[]; actions: Action[] };
+    output.redactedResult(session, (shown) => [
+      ...factsOf(shown),
+      ...findingLines(latest.findings),
+      ...actionLines(id, latest.actions),
+    ]);
+    return EXITS.ok.code;
+  });
+}
+
+export async function sessionFindings(output: Output, words: Args, options: Options): Promise<number> {
+  const given = checked(
+    listFindings,
+    {
+      session_id: words[0],
+      ...pageOf(options, 100),
+      category: text(options, 'category'),
+    },
+    'The query',
+  );
+  return withStores(async (stores) => {
+    const page = await listFindings.run(stores, given);
+    output.redactedResult(page, ({ items }) => (items.length === 0 ? 'No findings.' : findingLines(items)));
+    if (page.items.length === given.limit && !output.json) output.note(`There may be more: --cursor ${page.next}`);
+    return EXITS.ok.code;
+  });
+}
+
+const pageOf = (options: Options, max: number) => ({
+  limit: readCount(text(options, 'limit') ?? '50', '--limit', max),
+  cursor: text(options, 'cursor'),
+});
+
+function factsOf(session: SessionRecord): readonly string[] {
+  const { participants, questions, context, outcome, findings } = session;
+  return pairs([
+    ['session', paint.bold(session.id)],
+    ['topic', session.topic],
+    ['state', painted(session.state)],
+    ['outcome', outcome],
+    ['started', `${session.started_at} by ${session.started_by}`],
+    ['completed', session.completed_at && `${session.completed_at} by ${session.completed_by}`],
+    ['context', Object.keys(context).length === 0 ? undefined : JSON.stringify(context)],
+    [
+      'participants',
+      participants.map(({ name, focus }) => (focus === undefined ? name : `${name} (${focus})`)).join(', '),
+    ],
+    ['open questions', questions.length === 0 ? undefined : questions.map(asked).join(', ')],
+    ['findings', findings === 0 ? '0' : `${findings}, with a confidence of ${session.confidence.toFixed(2)}`],
+  ]);
+}
+
+const asked = ({ question, by }: Claimed): string => `${question} (${by})`;
+const painted = (state: SessionRecord['state']): string => (state === 'open' ? paint.cyan(state) : paint.green(state));
+
+function findingLines(findings: readonly Finding[]): readonly string[] {
+  if (findings.length === 0) return [];
+  return table(
+    ['finding', 'category', 'by', 'confidence', 'evidence', 'content'],
+    findings.map(({ id, category, by, confidence, evidence, content, status, tests, holds }) => [
+      id,
+      status === undefined || status === 'proposed' ? category : `${category}, ${status}`,
+      by,
+      String(confidence),
+      String(evidence.length),
+      tests === undefined ? content : `${holds ? 'confirms' : 'refutes'} ${tests}: ${content}`,
+    ]),
+  );
+}
+
+function actionLines(id: string, actions: readonly Action[]): readonly string[] {
+  if (actions.length === 0) return [];
+  const waiting = actions.find(({ status }) => status === 'proposed');
+  return [
+    ...table(
+      ['action', 'status', 'by', 'type', 'target', 'parameters'],
+      actions.map(({ id: number, status, by, type, target, parameters }) => [
+        number,
+        status === 'proposed' ? paint.yellow(status) : status,
+        by,
+        type,
+        target,
+        JSON.stringify(parameters),
+      ]),
+    ),
+    ...(waiting === undefined ? [] : [`To approve it: muster session approve ${id} ${waiting.id}`]),
+  ];
+}

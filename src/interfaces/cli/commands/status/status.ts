@@ -1,0 +1,89 @@
+// `muster status`: problems that need attention, the commands that fix them, and the fleet's load.
+
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { count, msSince } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
+import { sharedOverview } from '../../../operations/overview.js';
+import { andLimited } from '../../output/limited.js';
+import { type Output, paint, painted, table } from '../../output/output.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+export async function status(output: Output): Promise<number> {
+  const seen = await withStores(sharedOverview);
+  output.result(seen, () => linesOf(seen));
+  return EXITS.ok.code;
+}
+
+function linesOf(seen: Overview): string[] {
+  const { total, needs, more, capabilities, idle } = seen;
+  const left = Object.values(more).reduce((sum, one) => sum + one, 0);
+  return [
+    total === 0 ? 'Nothing needs attention.' : `${count(total, 'item')} ${total === 1 ? 'needs' : 'need'} attention.`,
+    fleetLine(seen),
+    ...needs.flatMap((need) => ['', ...needLines(need, Date.parse(seen.at))]),
+    ...(left === 0 ? [] : ['', `${left} more are not shown.`]),
+    ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities)]),
+    ...(idle.length === 0 ? [] : ['', `Idle: ${idle.join(', ')}`]),
+  ];
+}
+
+function fleetLine({ agents, slots, finished_last_minute: finished }: Overview): string {
+  const draining = agents.draining === 0 ? '' : ` (${agents.draining} draining)`;
+  const online = `${count(agents.online, 'agent')} online${draining}`;
+  return `${online}, ${slots.busy} of ${count(slots.total, 'slot')} busy, ${count(finished, 'task')} finished in the last full minute.`;
+}
+
+function needLines({ kind, title, detail, note, since, last_at, until, command }: Need, nowMs: number): string[] {
+  const ago = (at: string): string => `${formatDuration(msSince(at, nowMs))} ago`;
+  const times = [
+    ...(last_at === undefined
+      ? since === undefined
+        ? []
+        : [`For ${formatDuration(msSince(since, nowMs))}.`]
+      : [`Last ${ago(last_at)}.`]),
+    ...(until === undefined ? [] : [`Ends in ${formatDuration(Math.max(0, Date.parse(until) - nowMs))}.`]),
+  ];
+  const rest = [...times, ...(note === undefined ? [] : [note])].join(' ');
+  const isBad = kind === 'server_away' || kind === 'no_manager' || kind === 'failures';
+  return [
+    isBad ? paint.red(title) : paint.yellow(title),
+    ...(detail === undefined ? [] : [`  ${detail.replace(/\s+/g, ' ')}`]),
+    ...(rest === '' ? [] : [`  ${rest}`]),
+    `  ${paint.dim('$')} ${command}`,
+  ];
+}
+
+function capabilityTable(capabilities: readonly CapabilityState[]): string[] {
+  const sum = (counts: readonly number[]): string => String(counts.reduce((total, count) => total + count, 0));
+  const rows = capabilities.map(
+    ({
+      capability,
+      waiting,
+      waiting_is_more,
+      busy,
+      slots,
+      agents,
+      completed,
+      dead,
+      last_minute,
+      typical_ms,
+      paused,
+      limited,
+      limited_is_more,
+    }) => [
+      capability,
+      `${waiting}${waiting_is_more === true ? '+' : ''}${andLimited({ limited, limited_is_more })}`,
+      String(busy),
+      String(slots),
+      String(agents),
+      sum(completed),
+      sum(dead),
+      String(last_minute),
+      typical_ms === undefined ? '-' : formatDuration(typical_ms),
+      paused ? painted('paused') : '',
+    ],
+  );
+  const titles = ['capability', 'waiting', 'running', 'slots', 'agents', 'finished in 20 min', 'failed', 'last min'];
+  return table([...titles, 'typical time', ''], rows);
+}

@@ -1,0 +1,342 @@
+// `muster task list|ready|show|why|cancel|approve|refuse`: inspects and changes tasks and runs.
+
+import type { Client } from '../../../../app/client/client.js';
+import { type StoreReader, storeReader } from '../../../../app/stores.js';
+import { describeError } from '../../../../base/errors/describe.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { redactPayload } from '../../../../base/telemetry/redact.js';
+import { ownCost } from '../../../../core/queue/costs/read.js';
+import { costText } from '../../../../core/queue/costs/report.js';
+import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
+import { approvalBelow } from '../../../../core/queue/tasks/approvals/below.js';
+import type { GivenApproval } from '../../../../core/queue/tasks/approvals/contract.js';
+import { questionsOf } from '../../../../core/queue/tasks/approvals/questions.js';
+import { isFinal, type PastAttempt, type Task } from '../../../../core/queue/tasks/contract.js';
+import { TaskNotFound } from '../../../../core/queue/tasks/errors.js';
+import { labelsText, readLabels } from '../../../../core/queue/tasks/labels.js';
+import { attemptColumn, countedAttempt } from '../../../../core/queue/tasks/rules/attempt-count.js';
+import { errorLine } from '../../../../core/queue/tasks/rules/error-line.js';
+import { countsByName, STATE_NAMES, stateName, statesNamed } from '../../../../core/queue/tasks/rules/state-names.js';
+import { formatDuration, renderWaterfall } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { openApprovalText } from '../../../../core/queue/tasks/rules/why-approval.js';
+import { count, msSince, shorten, type Why } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { tasksWithPaths, withPaths } from '../../../../core/queue/tasks/tree-view/paths.js';
+import { chainText } from '../../../../core/queue/tasks/untrusted/rules.js';
+import type { ShownTask } from '../../../../core/queue/tasks/views/contract.js';
+import { findTasks } from '../../../../core/queue/tasks/views/list.js';
+import { MAX_READY, readyForWork } from '../../../../core/queue/tasks/views/ready.js';
+import { summarize } from '../../../../core/queue/tasks/views/runs.js';
+import { MAX_ROWS, readWaterfall } from '../../../../core/queue/tasks/views/waterfall.js';
+import { explain } from '../../../../core/queue/tasks/views/why.js';
+import { blobText, MAX_SHOWN_BYTES } from '../../../../core/queue/values/rules.js';
+import { approvalReason } from '../../../../modules/automation/autonomy/risk/rules.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { cancelRun } from '../../../operations/runs.js';
+import { approveTask, cancelTask, cancelTree, isRun, refuseTask, setTaskPriority } from '../../../operations/tasks.js';
+import {
+  quote,
+  readCount,
+  readInputOnce,
+  readName,
+  readPastTime,
+  readTaskId,
+  readTenant,
+} from '../../input/option-values.js';
+import { reportCancelled } from '../../output/cancelled.js';
+import { errorPairs } from '../../output/error-lines.js';
+import { lastLinesText } from '../../output/log-lines.js';
+import { namedTable } from '../../output/named-table.js';
+import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+import { runText, short } from '../run/run.js';
+
+type Args = readonly (string | undefined)[];
+const MAX_TRACE_ROWS = 200;
+
+export async function taskList(output: Output, _words: Args, options: Options): Promise<number> {
+  const words = ((options.state as string[] | undefined) ?? []).flatMap((given) => given.split(','));
+  const states = [...new Set(words.flatMap(statesNamed))];
+  const wrong = words.find((word) => statesNamed(word).length === 0);
+  if (wrong !== undefined)
+    throw InvalidInput('--state', `${quote(wrong)} is not a state; use one of ${STATE_NAMES.join(', ')}`);
+  const capability = text(options, 'capability');
+  const run = text(options, 'run');
+  const filter = {
+    limit: readCount(text(options, 'limit') ?? '50', '--limit', 10_000),
+    ...(states.length === 0 ? {} : { states }),
+    ...(capability === undefined ? {} : { capability: readName(capability, '--capability') }),
+    ...(run === undefined ? {} : { run: readTaskId(run) }),
+  };
+  const agent = text(options, 'agent');
+  const [root, parent] = [text(options, 'root'), text(options, 'parent')].map((id) =>
+    id === undefined ? id : readTaskId(id),
+  );
+  const labels = readLabels(options.label as string[] | undefined);
+  const tenant = readTenant(text(options, 'tenant'));
+  return withStores(async ({ tasks, now }) => {
+    const nowMs = await now();
+    const [since, until] = ['since', 'until'].map((option) => {
+      const typed = text(options, option);
+      return typed === undefined ? undefined : readPastTime(typed, `--${option}`, nowMs).getTime();
+    });
+    const sought = { since, until, agent, root, parent, labels, tenant, text: text(options, 'search') };
+    const found = await findTasks(tasks, { ...filter, ...sought });
+    output.redactedResult(await tasksWithPaths(tasks, found, tenant), (shown) =>
+      found.length === 0
+        ? 'No tasks found.'
+        : namedTable(
+            ['task', 'capability', 'priority', 'state', 'attempt', 'age', 'agent'],
+            found.map((task) => row(task, nowMs)),
+            shown.map(({ path }) => path),
+          ),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+export async function taskReady(output: Output, _words: Args, options: Options): Promise<number> {
+  const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_READY);
+  return withStores(async (stores) => {
+    const found = await readyForWork({ ports: stores }, limit, readLabels(options.label as string[] | undefined));
+    output.redactedResult(await withPaths(stores.tasks, found, ({ id }) => id), (shown) =>
+      found.length === 0
+        ? 'No tasks are ready.'
+        : namedTable(
+            ['task', 'capability', 'priority', 'where'],
+            found.map(({ id, capability, priority, dispatched }) => [
+              id,
+              capability,
+              priority,
+              dispatched ? 'queued' : 'awaiting dispatch',
+            ]),
+            shown.map(({ path }) => path),
+          ),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+function row(task: Task, nowMs: number): string[] {
+  const age = formatDuration(msSince(task.submitted_at, nowMs));
+  return [
+    task.id,
+    task.capability,
+    task.priority,
+    painted(stateName(task.status)),
+    attemptColumn(task),
+    age,
+    task.agent ?? '',
+  ];
+}
+
+export async function taskShow(output: Output, [word]: Args, options: Options): Promise<number> {
+  const named = readTaskId(word ?? '');
+  return withStores(async (stores) => {
+    const id = (await stores.tasks.survivorOf(named)) ?? named;
+    if (options.trace === true) return trace(output, stores, id);
+    if (options.summary === true) return summary(output, stores, id);
+    const [found, attempts, given] = await Promise.all([
+      stores.tasks.find(id),
+      stores.tasks.history(id),
+      stores.risks.given(id),
+    ]);
+    if (found !== undefined) {
+      const cost = await ownCost(stores, found);
+      const loaded = await stores.values.load(found, output.json ? undefined : MAX_SHOWN_BYTES);
+      const [named] = await tasksWithPaths(stores.tasks, [loaded]);
+      output.redactedResult(
+        { ...named, ...cost, attempts, ...(given && { approved_by_rules: given }) } as ShownTask,
+        taskText,
+      );
+      return EXITS.ok.code;
+    }
+    const run = await stores.tasks.findRun(id);
+    if (run === undefined) throw TaskNotFound(id);
+    const tasks = await stores.tasks.list({ run: id, limit: run.total });
+    output.redactedResult({ run, tasks: tasks.map(short) }, (shown) =>
+      runText(shown.run, redactPayload(tasks) as Task[]),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+async function summary(output: Output, stores: StoreReader, id: string): Promise<number> {
+  const found = await summarize(stores, id.split('.', 1)[0]!);
+  const countsOf = (states: object): string =>
+    countsByName(Object.entries(states))
+      .map(([state, count]) => `${count} ${state}`)
+      .join(', ');
+  output.result(found, () => [
+    `run ${found.run.id}  ${countsOf(found.states)}`,
+    ...table(
+      ['capability', 'tasks', 'states'],
+      found.capabilities.map(({ capability, tasks, states }) => [capability, String(tasks), countsOf(states)]),
+    ),
+  ]);
+  return EXITS.ok.code;
+}
+
+async function trace(output: Output, stores: StoreReader, id: string): Promise<number> {
+  const { view } = await readWaterfall(stores, { run: id.split('.', 1)[0]!, limit: MAX_ROWS });
+  output.result(view, () => renderWaterfall(view, { width: columns(), maxRows: MAX_TRACE_ROWS }));
+  return EXITS.ok.code;
+}
+
+/** Such as '3.2 s on ann-x1y2z3, HANDLER_FAILED: no such branch'. */
+function attemptText({ agent, started_at: started, ended_at: ended, error }: PastAttempt): string {
+  const ran = started === undefined ? '' : `${formatDuration(Date.parse(ended) - Date.parse(started))} `;
+  return `${ran}on ${agent}, ${errorLine(describeError(error))}`;
+}
+
+/** Such as 'by a rule: its risk of 0.2 is below 0.3, the threshold of the rule for deploy; succeeded'. */
+function approvalText({ approval, outcome, reason, ...one }: GivenApproval): string {
+  const what = approval === undefined ? '' : `'${approval}' `;
+  return `${what}by a rule: ${approvalReason(one)}; ${outcome}${reason === undefined ? '' : `: ${shorten(reason)}`}`;
+}
+
+function taskText(task: ShownTask): string[] {
+  const json = (value: unknown): string | undefined => (value === undefined ? undefined : JSON.stringify(value));
+  const progress =
+    task.progress === undefined
+      ? undefined
+      : `${Math.round(task.progress.fraction * 100)} % ${task.progress.note ?? ''}`;
+  return pairs([
+    ['task', paint.bold(task.id)],
+    ['name', task.path],
+    ['capability', task.capability],
+    ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
+    ['state', painted(stateName(task.status))],
+    ['reason', task.reason],
+    ['retired by', task.retired_by],
+    [
+      'attempt',
+      `${countedAttempt(task)} of ${task.max_attempts}, ${task.failed_attempts} failed${task.lost_attempts === 0 ? '' : `; ${task.lost_attempts} more lost with their agent, which do not count`}`,
+    ],
+    ['schedule', task.schedule === undefined ? undefined : `${task.schedule.name}, for ${task.schedule.at}`],
+    [
+      'limit',
+      task.limits
+        ?.map((key) => (Object.hasOwn(task.weights ?? {}, key) ? `${key}=${task.weights![key]}` : key))
+        .join(', '),
+    ],
+    ['untrusted', task.untrusted && `from ${chainText(task.untrusted)}`],
+    ['tenant', task.tenant],
+    ['defaults', task.defaults],
+    ['order key', task.order_key],
+    ['merged submissions', task.merged?.toString()],
+    ['risk', task.risk === undefined ? undefined : String(task.risk)],
+    ...(task.approved_by_rules ?? []).map((one): [string, string] => ['approved', approvalText(one)]),
+    ['labels', labelsText(task.labels) || undefined],
+    ['parent', task.parent && `${task.parent}${task.detached ? ' (detached)' : ''}`],
+    ['root', task.root],
+    ['assigned to', task.assigned_to],
+    ['agent', task.agent],
+    ['waiting for', task.waiting_for.length === 0 ? undefined : task.waiting_for.join(', ')],
+    ['after', task.after.length === 0 ? undefined : task.after.map((edge) => edge.task).join(', ')],
+    ['progress', progress],
+    ['cost', task.cost && costText(task.cost)],
+    ['submitted', task.submitted_at],
+    ['ready', task.ready_at],
+    ['started', task.started_at],
+    ['finished', task.finished_at],
+    ['due', task.due_at],
+    ['deadline', task.deadline_at],
+    ['trace', task.traceparent?.split('-')[1]],
+    ['input', task.parameters_blob ? `${blobText(task.parameters_blob)}; --json prints it` : json(task.parameters)],
+    ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],
+    ...errorPairs(task.error),
+    ...task.attempts.map((attempt): [string, string] => [`attempt ${attempt.attempt}`, attemptText(attempt)]),
+  ]);
+}
+
+export async function taskCancel(output: Output, [word]: Args, options: Options): Promise<number> {
+  const id = readTaskId(word ?? '');
+  return withClient(async (client) => {
+    const isWholeRun = await isRun(client, id);
+    if (options.run === true || (options.tree === true && isWholeRun)) {
+      const run = id.split('.', 1)[0]!;
+      const answer = await perform(cancelRun, cliCaller(client), { run_id: run });
+      const others = answer.descendants === undefined ? '' : `, and ${count(answer.descendants, 'descendant')}`;
+      output.result(answer, () => `${answer.cancelled} tasks of run ${run} cancelled${others}`);
+      return EXITS.ok.code;
+    }
+    if (isWholeRun) throw InvalidInput('The id', `'${id}' is a run of several tasks; add --run to cancel all of them`);
+    if (options.tree === true)
+      return reportCancelled(output, await perform(cancelTree, cliCaller(client), { task_id: id }));
+    return reportCancelled(output, await perform(cancelTask, cliCaller(client), { task_id: id }));
+  });
+}
+
+export async function taskPriority(output: Output, [word, priority]: Args): Promise<number> {
+  const given = checked(setTaskPriority, { task_id: readTaskId(word ?? ''), priority }, 'The change');
+  return withClient(async (client) => {
+    const answer = await perform(setTaskPriority, cliCaller(client), given);
+    output.result(answer, () => `${answer.id} is ${answer.priority}; it was ${answer.previous}`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function taskApprove(output: Output, [word]: Args, options: Options): Promise<number> {
+  const data = text(options, 'data');
+  const given = {
+    ...approvalOf(word, options),
+    note: text(options, 'note'),
+    data: data === undefined ? undefined : readInputOnce(undefined, data, '--data'),
+  };
+  return withClient(async (client) => {
+    const answer = await perform(approveTask, cliCaller(client), checked(approveTask, given, 'The approval'));
+    if (!answer.approved) return reportUnanswered(output, client, answer);
+    output.result(answer, () => `${answer.id} approved`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function taskRefuse(output: Output, [word]: Args, options: Options): Promise<number> {
+  const given = { ...approvalOf(word, options), reason: text(options, 'reason') };
+  return withClient(async (client) => {
+    const answer = await perform(refuseTask, cliCaller(client), checked(refuseTask, given, 'The refusal'));
+    if (!answer.refused) return reportUnanswered(output, client, answer);
+    const next = isFinal(answer.status) ? `has ended (${stateName(answer.status)})` : 'continues without the approval';
+    output.result(answer, () => `${answer.id} refused; the task ${next}`);
+    return EXITS.ok.code;
+  });
+}
+
+const approvalOf = (word: string | undefined, options: Options) => ({
+  task_id: readTaskId(word ?? ''),
+  key: text(options, 'key'),
+  question: text(options, 'question'),
+});
+
+/** Names the approval that the caller may have meant, and leaves it open. */
+async function reportUnanswered(output: Output, client: Client, answer: Pick<Task, 'id' | 'status'>): Promise<number> {
+  const { id, status } = answer;
+  const { tasks, now } = storeReader(client.instance);
+  const [task, nowMs] = await Promise.all([tasks.find(id), now()]);
+  const [own] = task === undefined ? [] : await questionsOf(tasks, task, nowMs);
+  const open = own === undefined ? task && (await approvalBelow(tasks, task, nowMs)) : { ...own, task: id };
+  output.result(answer, () =>
+    own === undefined
+      ? `${id} is not awaiting approval; it is ${stateName(status)}`
+      : `${id} has no open approval that matches; nothing was changed`,
+  );
+  if (open !== undefined) output.note(openApprovalText(open, { id }));
+  return EXITS.conflict.code;
+}
+
+export async function taskWhy(output: Output, [word]: Args): Promise<number> {
+  const id = readTaskId(word ?? '');
+  return withStores(async (stores) => {
+    const answer: Why = await explain(stores, id);
+    const subject = [answer.path, answer.id === id ? undefined : answer.id].filter((part) => part !== undefined);
+    const { logs } = await logsOfFailure(stores, answer.id);
+    output.result({ ...answer, logs }, () => [
+      subject.length === 0 ? answer.sentence : `${subject.join(', ')}: ${answer.sentence}`,
+      ...lastLinesText(logs),
+    ]);
+    return answer.reason === 'unknown_id' ? EXITS.notFound.code : EXITS.ok.code;
+  });
+}

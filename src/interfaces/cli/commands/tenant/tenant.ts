@@ -1,0 +1,128 @@
+// `muster tenant create|set|list|show`. Without --json, a new key is the only output on stdout, so that scripts can
+// capture it.
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import type { Tenant } from '../../../../core/ports/tenants/contract.js';
+import type { Amounts } from '../../../../core/queue/budgets/contract.js';
+import { describeTenants } from '../../../../modules/tenancy/tenants/read.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { createTenant, setTenant, showTenant } from '../../../operations/tenants.js';
+import { readAmounts, warnOfUnits } from '../../input/budget-options.js';
+import { readDuration } from '../../input/option-values.js';
+import { type Output, paint, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function tenantCreate(output: Output, [name]: Args, options: Options): Promise<undefined> {
+  const expires = text(options, 'expires');
+  const seconds = expires === undefined || expires === 'never' ? expires : readDuration(expires, '--expires') / 1000;
+  const key = { role: text(options, 'role'), expires_in_seconds: seconds };
+  const given = checked(createTenant, { name, ...readSettings(options), ...key }, 'The tenant');
+  warnOfUnits(output, options);
+  const tenant = await withClient((client) => perform(createTenant, cliCaller(client), given));
+  if (output.json || tenant.key !== undefined) output.result(tenant, () => tenant.key!);
+  if (output.json) return undefined;
+  output.note(
+    tenant.key === undefined
+      ? `The tenant '${name}' exists with these settings. For another key, run 'muster access keys create --tenant ${name}'.`
+      : `Created '${name}': ${summaryOf(tenant)}. Save its ${given.role} key now: it is not shown again.`,
+  );
+  return undefined;
+}
+
+export async function tenantSet(output: Output, [name]: Args, options: Options): Promise<undefined> {
+  const settings = readSettings(options);
+  if (Object.values(settings).every((value) => value === undefined))
+    throw InvalidInput('The command', 'it changes nothing; give an option such as --budget usd=50');
+  const given = checked(setTenant, { tenant: name, ...settings }, 'The tenant');
+  warnOfUnits(output, options);
+  const tenant = await withClient((client) => perform(setTenant, cliCaller(client), given));
+  output.result(tenant, () => `${name}: ${summaryOf(tenant)}${tenant.status === 'spent' ? '; it is spent' : ''}`);
+  return undefined;
+}
+
+export async function tenantList(output: Output): Promise<undefined> {
+  const all = await withStores(async (stores) =>
+    describeTenants(stores, await stores.tenants.list(), await stores.now()),
+  );
+  const row = (tenant: Tenant): string[] => [
+    tenant.name,
+    statusOf(tenant),
+    ...[budgetOf(tenant), ...[tenant.spent, tenant.reserved, tenant.remaining].map(amountsOf)].map((one) => one ?? '-'),
+    tenant.resets_at.slice(0, 10),
+    limitsOf(tenant) ?? '-',
+    String(tenant.keys.filter(({ state }) => state === 'valid').length),
+  ];
+  output.result(all, () =>
+    all.length === 0
+      ? "No tenants; 'muster tenant create' creates one."
+      : table(
+          ['tenant', 'status', 'budget', 'spent', 'reserved', 'remaining', 'resets', 'limits', 'keys'],
+          all.map(row),
+        ),
+  );
+  return undefined;
+}
+
+export async function tenantShow(output: Output, [name]: Args): Promise<undefined> {
+  const given = checked(showTenant, { tenant: name }, 'The tenant');
+  const tenant = await withStores((stores) => showTenant.run(stores, given));
+  const { limit, keys } = tenant;
+  const budget = budgetOf(tenant);
+  output.result(tenant, () =>
+    pairs([
+      ['tenant', paint.bold(tenant.name)],
+      ['status', statusOf(tenant)],
+      ['budget', budget ?? 'none'],
+      ['when spent', budget && `tasks ${tenant.on_budget_spent}`],
+      ['spent', amountsOf(tenant.spent) ?? 'nothing'],
+      ['reserved', amountsOf(tenant.reserved)],
+      ['remaining', amountsOf(tenant.remaining)],
+      ['resets', tenant.resets_at],
+      ['limits', limit ? `${limitsOf(tenant)}; ${limit.in_use} in use, ${limit.waiting} waiting` : 'none'],
+      ...keys.map(({ id, role, state, expires_at }): [string, string] => [
+        'key',
+        `${id}: ${role}, ${state}${state === 'valid' && expires_at !== undefined ? ` until ${expires_at}` : ''}`,
+      ]),
+    ]),
+  );
+  return undefined;
+}
+
+function readSettings(options: Options) {
+  const budget = [options.budget ?? []].flat() as string[];
+  const [concurrency, burst] = [text(options, 'concurrency'), text(options, 'burst')].map((given) =>
+    given !== undefined && /^\d+$/.test(given) ? Number(given) : given,
+  );
+  return {
+    budget: budget.length === 0 ? undefined : budget.join() === 'none' ? {} : readAmounts(budget, '--budget'),
+    per: text(options, 'per'),
+    on_budget_spent: text(options, 'onBudgetSpent'),
+    concurrency,
+    rate: text(options, 'rate'),
+    burst,
+  };
+}
+
+const listOf = (parts: readonly (string | false)[]): string | undefined =>
+  parts.filter(Boolean).join(', ') || undefined;
+
+const amountsOf = (amounts: Amounts): string | undefined =>
+  listOf(Object.entries(amounts).map(([unit, amount]) => `${amount} ${unit}`));
+
+const budgetOf = ({ budget, per }: Tenant): string | undefined => amountsOf(budget)?.concat(` per ${per}`);
+
+function limitsOf({ limit }: Tenant): string | undefined {
+  const { concurrency, rate = false, burst } = limit ?? {};
+  return listOf([
+    concurrency !== undefined && `concurrency ${concurrency}`,
+    rate,
+    burst !== undefined && `burst ${burst}`,
+  ]);
+}
+
+const statusOf = ({ status }: Tenant): string => (status === 'available' ? status : paint.red(status));
+
+const summaryOf = (tenant: Tenant): string => `${budgetOf(tenant) ?? 'no budget'}; ${limitsOf(tenant) ?? 'no limits'}`;

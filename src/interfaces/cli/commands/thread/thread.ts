@@ -1,0 +1,133 @@
+// `muster thread open|send|list|show|unread|read|close`: messages between agents and people.
+
+import type { MessageRecord } from '../../../../modules/collaboration/threads/contract.js';
+import { checked, perform } from '../../../operations/operation.js';
+import {
+  closeThread,
+  listMessages,
+  listThreads,
+  openThread,
+  readMessage,
+  sendMessage,
+  unreadMessages,
+} from '../../../operations/threads.js';
+import { readInput } from '../../input/option-values.js';
+import { type Output, paint, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+import { withStartingClient } from '../../runtime/starting.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function threadOpen(output: Output, [subject]: Args, options: Options): Promise<number> {
+  const about = { task: text(options, 'task'), ticket: text(options, 'ticket') };
+  const given = checked(openThread, { subject, with: options.with, ...about }, 'The thread');
+  return withStartingClient(output, options, async (client) => {
+    const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
+    const thread = await perform(openThread, caller, given);
+    output.result(thread, () => thread.id);
+    return EXITS.ok.code;
+  });
+}
+
+export async function threadSend(output: Output, [thread, words]: Args, options: Options): Promise<number> {
+  const metadata = text(options, 'metadata');
+  const given = checked(
+    sendMessage,
+    {
+      thread,
+      text: words,
+      to: text(options, 'to'),
+      type: text(options, 'type'),
+      metadata: metadata === undefined ? undefined : readInput(metadata),
+    },
+    'The message',
+  );
+  return withClient(async (client) => {
+    const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
+    const message = await perform(sendMessage, caller, given);
+    output.result(message, () => message.id);
+    return EXITS.ok.code;
+  });
+}
+
+export async function threadList(output: Output, _: Args, options: Options): Promise<number> {
+  const named = ['agent', 'task', 'ticket', 'status', 'limit'].map((name) => [name, text(options, name)]);
+  const given = checked(listThreads, Object.fromEntries(named), 'The query');
+  return withStores(async (stores) => {
+    const { items } = await listThreads.run(stores, given);
+    output.redactedResult(items, (shown) =>
+      shown.length === 0
+        ? "No threads; 'muster thread open' opens one."
+        : table(
+            ['thread', 'status', 'messages', 'last message', 'subject'],
+            shown.map(({ id, status, sent, last_message_at: last, subject }) => [
+              id,
+              status === 'open' ? paint.cyan(status) : status,
+              String(sent),
+              last ?? '-',
+              subject.replace(/\s*\n\s*/g, ' '),
+            ]),
+          ),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+export async function threadShow(output: Output, [id]: Args, options: Options): Promise<number> {
+  const page = { limit: text(options, 'limit'), cursor: text(options, 'cursor') };
+  const given = checked(listMessages, { id, ...page }, 'The thread');
+  return withStores(async (stores) => {
+    show(output, await listMessages.run(stores, given), 'No messages yet.');
+    return EXITS.ok.code;
+  });
+}
+
+export async function threadUnread(output: Output, _: Args, options: Options): Promise<number> {
+  const given = checked(
+    unreadMessages,
+    { limit: text(options, 'limit'), cursor: text(options, 'cursor') },
+    'The query',
+  );
+  return withClient(async (client) => {
+    show(output, await unreadMessages.run(cliCaller(client), given), 'No unread messages.');
+    return EXITS.ok.code;
+  });
+}
+
+export async function threadRead(output: Output, [id]: Args): Promise<number> {
+  const given = checked(readMessage, { id }, 'The message');
+  return withClient(async (client) => {
+    await perform(readMessage, cliCaller(client), given);
+    output.result({ id, read: true }, () => `${id} read by ${client.identity}`);
+    return EXITS.ok.code;
+  });
+}
+
+export async function threadClose(output: Output, [id]: Args): Promise<number> {
+  const given = checked(closeThread, { id }, 'The thread');
+  return withClient(async (client) => {
+    const thread = await perform(closeThread, cliCaller(client), given);
+    output.result(thread, () => `${thread.id} ${thread.status}`);
+    return EXITS.ok.code;
+  });
+}
+
+interface MessagePage {
+  readonly items: readonly MessageRecord[];
+  readonly next?: string | undefined;
+}
+
+function show(output: Output, page: MessagePage, empty: string): void {
+  output.redactedResult(page, ({ items }) => (items.length === 0 ? empty : items.flatMap(linesOf)));
+  if (page.next !== undefined && !output.json) output.note(`There may be more: --cursor ${page.next}`);
+}
+
+function linesOf({ id, from, to, type, text: words, sent_at: at, read_by: readBy }: MessageRecord): string[] {
+  const kind = type === 'message' ? '' : ` (${type})`;
+  const readers = readBy.length === 0 ? '' : `, read by ${readBy.map(({ by }) => by).join(', ')}`;
+  const head = `${paint.bold(from)} to ${to ?? 'everybody'}${kind}`;
+  return [`${head}  ${paint.dim(`${at}  ${id}${readers}`)}`, ...words.split('\n').map((line) => `  ${line}`)];
+}

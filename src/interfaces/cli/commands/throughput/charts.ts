@@ -1,0 +1,45 @@
+// `muster charts`: the figures of the dashboard's charts, summed over their range.
+
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import type { ChartSeries, Charts, Percentiles } from '../../../../modules/views/throughput/charts/contract.js';
+import { checked } from '../../../operations/operation.js';
+import { showCharts } from '../../../operations/throughput.js';
+import { type Output, table } from '../../output/output.js';
+import type { Options } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { withStores } from '../../runtime/connections.js';
+
+export async function charts(output: Output, _words: unknown, { range, by, only }: Options): Promise<number> {
+  const query = checked(showCharts, { range, by, only }, 'The input');
+  const seen = await withStores((stores) => showCharts.run(stores, query));
+  output.result(seen, () => linesOf(seen, query.by ?? 'group'));
+  return EXITS.ok.code;
+}
+
+function linesOf({ total, groups, other }: Charts, by: string): string | string[] {
+  if (total.points.every((point) => point === null)) return 'Nothing was recorded in this range: no API was running.';
+  return table(
+    [by, 'completed', 'failed', 'retried', 'queue time p95', 'run time p95', 'queued', 'utilization', 'cost'],
+    [
+      ...groups.map((group) => rowOf(group.name, group)),
+      ...(other === undefined ? [] : [rowOf('(other)', other)]),
+      rowOf('(all)', total),
+    ],
+  );
+}
+
+function rowOf(name: string, { overall }: ChartSeries): string[] {
+  const { completed, dead, retried, queue_ms, run_ms, queued, utilization, cost } = overall;
+  const costs = Object.entries(cost).map(([unit, amount]) => `${amount} ${unit}`);
+  return [
+    name,
+    ...[completed, dead, retried].map(String),
+    p95(queue_ms),
+    p95(run_ms),
+    String(queued ?? '-'),
+    utilization === null ? '-' : `${Math.round(utilization * 100)}%`,
+    costs.join(', ') || '-',
+  ];
+}
+
+const p95 = (times: Percentiles | null): string => (times === null ? '-' : formatDuration(times.p95));

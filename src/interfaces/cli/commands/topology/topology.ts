@@ -1,0 +1,75 @@
+// `muster topology apply`: declares all exchanges and queues, for example before a deployment. Only this command then
+// needs RabbitMQ's configure permission.
+
+import type { Bus, Topology } from '../../../../base/bus/port.js';
+import {
+  capabilityReturns,
+  capabilityTopology,
+  feedTopology,
+  inboxReturns,
+  inboxTopology,
+  ingestTopology,
+  ladderTopology,
+} from '../../../../base/bus/topology.js';
+import { name } from '../../../../base/names.js';
+import { validate } from '../../../../base/validation/validate.js';
+import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { count } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { journaled } from '../../../operations/journaled.js';
+import { readRosterFile } from '../../input/roster-file.js';
+import type { Output } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { withClient } from '../../runtime/connections.js';
+
+/** Rejects if a queue or exchange exists with different settings, and leaves it unchanged. */
+export async function topologyApply(output: Output, _words: readonly unknown[], options: Options): Promise<undefined> {
+  const given = Array.isArray(options.capability) ? options.capability : [];
+  for (const capability of given) validate(name, capability, '--capability');
+  const file = text(options, 'agents');
+  const expected = file === undefined ? [] : readRosterFile(file).content.agents;
+  // Connecting the client declares the shared exchanges and queues.
+  await withClient(async ({ instance }) => {
+    const { bus } = instance.ports;
+    const { MUSTER_PREFIX: prefix } = instance.config;
+    const offered = (await instance.agents()).all().flatMap((agent) => agent.capabilities.map((one) => one.name));
+    const theirs = expected.flatMap((agent) => agent.capabilities);
+    const capabilities = [...new Set([...offered, ...theirs, ...given])].sort();
+    // The ids of pooled agents are unknown until they join, when a manager declares their inboxes.
+    const agents = expected.filter(({ pool }) => !pool).map(({ id }) => id);
+    const topologies = [
+      ladderTopology(prefix),
+      feedTopology(prefix),
+      ingestTopology(prefix, instance.config.MUSTER_RETENTION_MS),
+      ...capabilities.flatMap((one) => [capabilityTopology(prefix, one), capabilityReturns(prefix, one)]),
+      ...agents.flatMap((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id)]),
+    ];
+    const created = await missingQueues(bus, topologies);
+    const declare = async (): Promise<void> => {
+      for (const topology of topologies) await bus.declare(topology);
+    };
+    // Journal only if something was created, because every deployment may run this command.
+    if (created.length === 0) await declare();
+    else {
+      const act = { actor: currentActor(instance.config), action: 'topology.apply', object: prefix };
+      await journaled(instance, act, declare, () => ({ made: created }));
+    }
+    output.result({ prefix, capabilities, agents, made: created }, () => {
+      const queues = capabilities.length === 0 ? '' : `, and the queues of ${capabilities.join(', ')}`;
+      const inboxes = agents.length === 0 ? '' : `, and the inboxes of ${agents.join(', ')}`;
+      return [
+        `The exchanges, queues, delay ladder and feed of '${prefix}'${queues}${inboxes} are declared.`,
+        created.length === 0
+          ? 'All of them already existed.'
+          : `${count(created.length, 'queue')} ${created.length === 1 ? 'is' : 'are'} new.`,
+      ];
+    });
+  });
+  return undefined;
+}
+
+async function missingQueues(bus: Bus, topologies: readonly Topology[]): Promise<string[]> {
+  const missing: string[] = [];
+  for (const { name: queue } of topologies.flatMap(({ queues }) => queues))
+    if ((await bus.inspect(queue)) === undefined) missing.push(queue);
+  return missing;
+}

@@ -1,0 +1,213 @@
+// `muster trigger set|list|show|test`: manages triggers, which start work on failures, webhooks or events.
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { parseJson } from '../../../../base/json/parse.js';
+import { uniquenessOf } from '../../../../core/queue/tasks/client.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import type { Trigger } from '../../../../modules/automation/triggers/contract.js';
+import { TriggerNotFound } from '../../../../modules/automation/triggers/errors.js';
+import { allTriggers, findTrigger, tryTrigger } from '../../../../modules/automation/triggers/views.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { setTrigger, testTrigger } from '../../../operations/triggers.js';
+import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
+import { readRootOptions } from '../../input/root-options.js';
+import { readUnique } from '../../input/unique-options.js';
+import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
+import { warnIfNoAgent } from '../../output/no-agent-warning.js';
+import { type Output, painted, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+import { warnIfUncapped } from '../../runtime/starting.js';
+
+type Args = readonly (string | undefined)[];
+
+/** The options that select a kind of trigger, each with the options that only some kinds take. */
+const KINDS = {
+  url: ['fails', 'every'],
+  failing: ['percent', 'within', 'atLeast'],
+  webhook: ['secretEnv', 'type', 'match', 'sameBody'],
+  topic: ['match'],
+} as const;
+
+export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<number> {
+  const priority = text(options, 'priority');
+  const [capability, pattern, input, send] = ['capability', 'pattern', 'input', 'send'].map((one) =>
+    text(options, one),
+  );
+  if ((capability === undefined) === (pattern === undefined))
+    throw InvalidInput('The trigger', 'use exactly one of --capability and --pattern');
+  const hasEvents = options.webhook !== undefined || options.topic !== undefined;
+  const task = {
+    capability: capability === undefined ? undefined : readName(capability, '--capability'),
+    parameters: hasEvents && input === undefined ? undefined : readInput(input),
+    ...(priority !== undefined && { priority: readPriority(priority) }),
+    order_key: text(options, 'orderKey'),
+    tenant: text(options, 'tenant'),
+    locks: options.lock,
+    limits: options.limit,
+    unique: uniquenessOf(readUnique(options)),
+    ...readRootOptions(options),
+  };
+  const spec = defined({
+    name,
+    when: readWhen(options),
+    task: defined(task),
+    pattern,
+    send: send && parseJson(send, '--send'),
+    trusted: options.trusted,
+    most_per_hour: count(options, 'mostPerHour'),
+    most_per_minute: count(options, 'mostPerMinute'),
+  });
+  // Validate before connecting, so that invalid options fail immediately.
+  const given = checked(setTrigger, spec, 'The trigger');
+  return withClient(async (client) => {
+    await warnIfUncapped(output, options, client);
+    const trigger = await perform(setTrigger, cliCaller(client), given);
+    await warnIfNoAgent(output, client, [trigger.task.capability]);
+    if (trigger.problem !== undefined) output.note(`It receives no events until a manager runs: ${trigger.problem}.`);
+    output.redactedResult(withUrl(trigger), (shown) => `${shown.name} ${action(shown)} when ${when(shown)}`);
+    return EXITS.ok.code;
+  });
+}
+
+/** 'atLeast' is typed as --at-least. */
+const flagOf = (option: string): string => `--${option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+
+const defined = (fields: object) =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+
+function readWhen(options: Options): object {
+  const [kind, second] = (Object.keys(KINDS) as (keyof typeof KINDS)[]).filter((one) => options[one] !== undefined);
+  if (kind === undefined || second !== undefined)
+    throw InvalidInput('The trigger', 'use exactly one of --url, --failing, --webhook and --topic');
+  const own: readonly string[] = KINDS[kind];
+  const others = [...new Set(Object.values(KINDS).flat())].filter(
+    (one) => options[one] !== undefined && !own.includes(one),
+  );
+  if (others.length > 0)
+    throw InvalidInput('The trigger', `--${kind} cannot be combined with ${others.map(flagOf).join(', ')}`);
+  const [every, within, match] = [text(options, 'every'), text(options, 'within'), text(options, 'match')];
+  const secrets = options.secretEnv as readonly string[] | undefined;
+  return defined({
+    [kind === 'failing' ? 'capability' : kind]: options[kind],
+    fails: count(options, 'fails'),
+    every_ms: every && readDuration(every, '--every'),
+    failed_percent: count(options, 'percent'),
+    within_ms: within && readDuration(within, '--within'),
+    at_least: count(options, 'atLeast'),
+    secret_env: secrets?.length === 1 ? secrets[0] : secrets,
+    types: options.type,
+    same_body: options.sameBody,
+    match: match?.trimStart().startsWith('{') ? parseJson(match, '--match') : match,
+  });
+}
+
+/** A non-numeric string is passed through for the schema to reject. */
+function count(options: Options, option: string): number | string | undefined {
+  const typed = text(options, option);
+  return typed !== undefined && /^\d+(\.\d+)?$/.test(typed) ? Number(typed) : typed;
+}
+
+export async function triggerList(output: Output): Promise<number> {
+  const all = (await withStores(({ triggers }) => allTriggers(triggers))).map(withUrl);
+  output.redactedResult(all, (shown) =>
+    all.length === 0
+      ? "No triggers; 'muster trigger set' creates one."
+      : table(
+          ['trigger', 'when', 'submits', 'state', 'tasks', 'last task'],
+          shown.map((one) => [
+            one.name,
+            when(one),
+            one.send === undefined ? (patternOf(one) ?? one.task.capability) : `to ${one.task.capability}`,
+            one.problem === undefined ? painted(one.status) : `cannot watch: ${one.problem}`,
+            String(one.fired),
+            one.last_task ?? '-',
+          ]),
+        ),
+  );
+  return EXITS.ok.code;
+}
+
+export async function triggerShow(output: Output, [word = '']: Args): Promise<number> {
+  const name = readName(word, 'The trigger');
+  const trigger = await withStores(({ triggers }) => findTrigger(triggers, name));
+  if (trigger === undefined) throw TriggerNotFound(name);
+  output.redactedResult(withUrl(trigger), ({ deliveries = [], ...shown }) => [
+    ...pairs([
+      ['trigger', shown.name],
+      ['when', when(shown)],
+      ['match', jsonOf('match' in shown.when ? shown.when.match : undefined)],
+      ['secret', 'webhook' in shown.when ? [shown.when.secret_env].flat().join(', ') : undefined],
+      ['action', action(shown)],
+      ['input', jsonOf(shown.send ?? shown.task.parameters)],
+      ['tenant', shown.task.tenant],
+      ['unique', jsonOf(shown.task.unique)],
+      ['trusted', shown.trusted === true ? 'yes' : undefined],
+      ['limit', shown.most_per_minute ? `${shown.most_per_minute} per minute` : `${shown.most_per_hour} per hour`],
+      ['state', painted(shown.status)],
+      ['problem', shown.problem],
+      ['fired', String(shown.fired)],
+      ['last task', shown.last_task],
+      ['last reason', shown.last_reason],
+      ['set', `${shown.set_at} by ${shown.set_by}`],
+    ]),
+    ...(deliveries.length === 0
+      ? []
+      : [
+          '',
+          ...table(
+            ['time', 'delivery', 'type', 'outcome', 'task or reason'],
+            deliveries.map((one) => [
+              one.at,
+              one.id ?? '-',
+              one.type ?? '-',
+              one.outcome,
+              [one.task, one.reason].filter(Boolean).join(': '),
+            ]),
+          ),
+        ]),
+  ]);
+  return EXITS.ok.code;
+}
+
+export async function triggerTest(output: Output, [word = '', file]: Args, options: Options): Promise<number> {
+  const name = readName(word, 'The trigger');
+  const { event, type } = checked(
+    testTrigger,
+    defined({ name, event: readInput(file === '-' ? file : `@${file}`), type: options.type }),
+    'The sample',
+  );
+  const plan = await withStores((stores) => tryTrigger(stores, name, { event, type }));
+  output.redactedResult(plan, (shown) => {
+    if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
+    const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];
+    return [`${name} would ${verb}:`, JSON.stringify(what, null, 2)];
+  });
+  return EXITS.ok.code;
+}
+
+type Shown = Trigger & { readonly url?: string };
+
+const withUrl = (trigger: Trigger): Shown =>
+  trigger.path === undefined ? trigger : { ...trigger, url: new URL(trigger.path, dashboardUrl(knownApi())).href };
+
+const jsonOf = (value: unknown): string | undefined => (value === undefined ? undefined : JSON.stringify(value));
+
+const patternOf = ({ pattern }: Trigger): string | undefined =>
+  typeof pattern === 'object' ? pattern.pattern : pattern;
+
+function action(trigger: Trigger): string {
+  const { send, task, pattern } = trigger;
+  if (send !== undefined) return `sends ${send.event ?? send.inbox} to a workflow of ${task.capability}`;
+  return pattern === undefined ? `submits a task of ${task.capability}` : `runs the pattern ${patternOf(trigger)}`;
+}
+
+function when({ when: what, url }: Shown): string {
+  if ('webhook' in what)
+    return `${url} receives a ${what.webhook} webhook${what.types ? ` (${what.types.join(', ')})` : ''}`;
+  if ('topic' in what) return `${what.topic} is published`;
+  return 'url' in what
+    ? `${what.url} fails ${what.fails} times in a row`
+    : `over ${what.failed_percent} % of ${what.capability} fail in ${formatDuration(what.within_ms)}`;
+}

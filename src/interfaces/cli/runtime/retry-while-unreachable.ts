@@ -1,0 +1,52 @@
+// Makes managers, APIs and agents started from the command line wait for RabbitMQ and Redis instead of exiting. Without
+// a supervisor such as systemd or Kubernetes, nothing would restart them.
+import { setTimeout as delay } from 'node:timers/promises';
+import { MusterError } from '../../../base/errors/muster-error.js';
+import { errorMessage } from '../../../base/errors/record.js';
+import { loadConfig } from '../../../base/process/config.js';
+import { formatDuration } from '../../../core/queue/tasks/rules/waterfall.js';
+import { checkBroker, checkStore } from './connections.js';
+
+const UNREACHABLE: readonly string[] = ['BROKER_UNAVAILABLE', 'STORE_UNAVAILABLE'];
+const PAUSE_MS = 1000;
+const LOG_INTERVAL_MS = 60_000;
+
+/**
+ * Retries `start` while RabbitMQ or Redis is unreachable. Logs immediately, then every minute, and on recovery. Rejects
+ * with any other error, such as a failed login.
+ */
+export async function retryWhileUnreachable<T>(start: () => Promise<T>, log: (line: string) => void): Promise<T> {
+  const startedAt = performance.now();
+  let loggedAt: number | undefined;
+  const logError = (error: unknown): void => {
+    const now = performance.now();
+    if (loggedAt !== undefined && now - loggedAt < LOG_INTERVAL_MS) return;
+    const since = loggedAt === undefined ? '' : `, for ${formatDuration(now - startedAt)} so far`;
+    loggedAt = now;
+    log(`${errorMessage(error)} Waiting and retrying${since}.`);
+  };
+  // Report a closed port immediately; `start` retries for several seconds before failing. It reports any
+  // other error itself.
+  void checkServers().catch((error) => isUnreachable(error) && logError(error));
+  for (;;) {
+    try {
+      const started = await start();
+      if (loggedAt !== undefined)
+        log(`RabbitMQ and Redis are now reachable, after ${formatDuration(performance.now() - startedAt)}.`);
+      return started;
+    } catch (error) {
+      if (!isUnreachable(error)) throw error;
+      logError(error);
+    }
+    await delay(PAUSE_MS);
+  }
+}
+
+/** Rejects if nothing is listening at the configured address of RabbitMQ or Redis. */
+export async function checkServers(): Promise<void> {
+  const { AMQP_URL, REDIS_URL } = loadConfig();
+  if (AMQP_URL !== undefined && REDIS_URL !== undefined)
+    await Promise.all([checkBroker(AMQP_URL), checkStore(REDIS_URL)]);
+}
+
+const isUnreachable = (error: unknown): boolean => error instanceof MusterError && UNREACHABLE.includes(error.code);

@@ -1,0 +1,31 @@
+// The client of a command that starts work. It acts for --tenant, and says if a cap will not apply.
+
+import type { Client } from '../../../app/client/client.js';
+import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { unknownTenantText } from '../../../core/queue/budgets/events.js';
+import { unknownTenant } from '../../../core/queue/tasks/budget/unknown-tenants.js';
+import { warnOfUnits } from '../input/budget-options.js';
+import { readTenant } from '../input/option-values.js';
+import type { Output } from '../output/output.js';
+import { type Options, text } from '../program/command.js';
+import { withClient } from './connections.js';
+
+export function withStartingClient<T>(
+  output: Output,
+  options: Options,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const tenant = readTenant(text(options, 'tenant'));
+  return withClient(async (client) => {
+    await warnIfUncapped(output, options, client);
+    if (tenant === undefined) return work(client);
+    return work(client.onBehalfOf({ traceparent: newTraceparent(client.instance.ports.random, true), tenant }));
+  });
+}
+
+export async function warnIfUncapped(output: Output, options: Options, client: Client): Promise<void> {
+  warnOfUnits(output, options);
+  const tenant = text(options, 'tenant');
+  const unknown = tenant?.includes('${') === false ? await unknownTenant(client.instance.ports, tenant) : undefined;
+  if (unknown !== undefined) output.note(`Warning: ${unknownTenantText(unknown)}`);
+}

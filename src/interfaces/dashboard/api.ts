@@ -1,0 +1,118 @@
+// Calls the HTTP API with the signed-in user's key.
+import { signal } from '@preact/signals';
+import type { CallerInfo } from '../../core/queue/access/contract.js';
+import { saved } from './saved.js';
+
+/** An error response from the API, or a failure to reach it. The message is shown to the user. */
+export class Problem extends Error {
+  readonly status: number;
+  readonly code: string;
+
+  constructor(status: number, code: string, message: string) {
+    super(message);
+    this.status = status;
+    this.code = code;
+  }
+}
+
+/** The code for an unreachable API. */
+export const API_UNREACHABLE = 'API_AWAY';
+
+const STORED = 'muster.key';
+// An exported file has no server and, in some browsers, no storage.
+const storage = saved === undefined ? sessionStorage : undefined;
+
+/** Why the API requires authentication. While this is set, the dashboard shows the sign-in form. */
+export const signInReason = signal<string | undefined>(undefined);
+
+/** Stored only for the lifetime of this tab. */
+export const key = signal(storage?.getItem(STORED) ?? undefined);
+
+/** The user's identity according to the API; undefined until it is known. */
+export const caller = signal<CallerInfo | undefined>(undefined);
+
+/** How other programs reach this API. */
+export const thisApi = () => ({ origin: location.origin, needsKey: key.value !== undefined });
+
+/** Whether the user may change anything. An exported file has no user. */
+export const mayOperate = (): boolean => caller.value?.role === 'operator' || caller.value?.role === 'admin';
+
+export function signIn(given: string): void {
+  storage?.setItem(STORED, given);
+  key.value = given;
+  signInReason.value = undefined;
+}
+
+/** Shows the sign-in form. The API's reason helps only if there were credentials to reject. */
+export function requireSignIn(reason: string): void {
+  // The next credentials may have another scope.
+  caller.value = undefined;
+  signInReason.value ??= key.value === undefined ? 'This installation requires you to sign in.' : reason;
+}
+
+export function signOut(): void {
+  storage?.removeItem(STORED);
+  key.value = undefined;
+  caller.value = undefined;
+  signInReason.value = 'You signed out.';
+}
+
+export async function get<T>(path: string): Promise<T> {
+  if (saved === undefined) return call('GET', path);
+  if (path in saved.answers) return saved.answers[path] as T;
+  throw new Problem(404, 'NOT_SAVED', 'This is not included in the exported file.');
+}
+
+/** Rejects with a Problem if the API returns an error or is unreachable. */
+export async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
+  const response = await send(method, path, body);
+  const text = await response.text();
+  if (response.ok) return (text === '' ? undefined : JSON.parse(text)) as T;
+  const problem = readProblem(response.status, text);
+  if (problem.status === 401) requireSignIn(problem.message);
+  throw problem;
+}
+
+/** Downloads a file. A plain link would not send the key. */
+export async function save(path: string, name: string): Promise<void> {
+  const response = await send('GET', path, undefined);
+  if (!response.ok) throw readProblem(response.status, await response.text());
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(await response.blob());
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}
+
+let prepare: (() => Promise<void> | undefined) | undefined;
+
+/** Each request waits for `hook`, which may replace the key. */
+export function beforeRequests(hook: typeof prepare): void {
+  prepare = hook;
+}
+
+async function send(method: string, path: string, body: unknown): Promise<Response> {
+  await prepare?.();
+  const headers = {
+    ...(key.value === undefined ? {} : { authorization: `Bearer ${key.value}` }),
+    ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+  };
+  try {
+    return await fetch(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
+  } catch {
+    throw new Problem(
+      0,
+      API_UNREACHABLE,
+      'The Muster API is not responding. The dashboard will reconnect automatically.',
+    );
+  }
+}
+
+function readProblem(status: number, text: string): Problem {
+  try {
+    const { code, detail } = JSON.parse(text) as { code: string; detail: string };
+    return new Problem(status, code, detail);
+  } catch {
+    return new Problem(status, 'UNREADABLE', `The server sent an unexpected response with status ${status}.`);
+  }
+}

@@ -1,0 +1,73 @@
+// The history of decisions, newest first.
+import type { PastDecision } from '../../../modules/views/approvals/contract.js';
+import { Ago, Command, Mark, WithData } from '../components.js';
+import { useLoad } from '../load.js';
+import { address, at } from '../router.js';
+import { listUrl } from '../scope/scope.js';
+import type { Page } from '../types.js';
+
+export function History({ children: tabs }: { readonly children: preact.ComponentChild }) {
+  const cursor = address.value.query.get('cursor');
+  const page = useLoad<Page<PastDecision>>(
+    listUrl('/api/v1/approvals/decisions', { limit: 50, cursor: cursor || undefined }),
+  );
+  return (
+    <>
+      <h1>Past decisions</h1>
+      <p class="soft notice">
+        Made in the dashboard, over HTTP, with the CLI, or by a rule. Decisions that programs make through the SDK are
+        not listed.
+      </p>
+      {tabs}
+      <WithData of={page}>
+        {({ items, next }) => (
+          <>
+            {items.length === 0 && <p>{next === undefined ? 'No decisions.' : 'No recent decisions.'}</p>}
+            <ul class="decisions" aria-label="Decisions">
+              {items.map((decision) => (
+                <Decision key={decision.id} {...decision} />
+              ))}
+            </ul>
+            {next !== undefined && (
+              <p class="actions left">
+                <a href={at(['approvals'], { history: '', cursor: next })}>Earlier decisions</a>
+              </p>
+            )}
+          </>
+        )}
+      </WithData>
+      <Command>muster approvals --history</Command>
+    </>
+  );
+}
+
+function Decision(decision: PastDecision) {
+  const {
+    at: time,
+    outcome,
+    by,
+    by_label: label = by,
+    name,
+    task,
+    session = '',
+    key,
+    question = key,
+    comment,
+  } = decision;
+  return (
+    <li>
+      <Mark kind={outcome === 'approved' ? 'done' : 'dead'} />
+      <span>
+        <span title={by}>{label}</span> {outcome}{' '}
+        <a href={at(task === undefined ? ['sessions', session] : ['runs', task])} data-row>
+          <b>{name}</b>
+        </a>
+      </span>
+      <span class="soft">
+        <Ago at={time} />
+      </span>
+      {question !== undefined && <span class="soft gist">{question}</span>}
+      {comment !== undefined && <q>{comment}</q>}
+    </li>
+  );
+}

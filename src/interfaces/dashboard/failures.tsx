@@ -1,0 +1,240 @@
+// Permanently failed tasks, grouped by error: inspect one, fix its input, and replay the group.
+
+import { useRef, useState } from 'preact/hooks';
+import type { DeadLetter, DeadLetterGroup, LetterChange } from '../../core/queue/dead-letters/contract.js';
+import { withoutStepIds } from '../../core/queue/tasks/rules/error-line.js';
+import { DeadLetterPanel } from './dead-letter.js';
+import './failures.css';
+import type { listDeadLetters } from '../operations/dead-letters.js';
+import { Ago, WithData } from './components.js';
+import { count } from './format.js';
+import { useLoad } from './load.js';
+import { Replay, ReplayOutcome, ReplayProgress } from './replay.js';
+import { address, at, go, setQuery } from './router.js';
+import { isScoped, letterFilters, listUrl } from './scope/scope.js';
+import type { Page, ResponseOf } from './types.js';
+import { shortId } from './work/rows.js';
+
+export function Failures() {
+  const { path, query } = address.value;
+  const letter = query.get('letter') ?? undefined;
+  const { capability } = letterFilters();
+  const groups = useLoad<Page<DeadLetterGroup>>(listUrl('/api/v1/dead-letters/groups', { capability, limit: 1000 }));
+  const [outcome, setOutcome] = useState<string | undefined>(undefined);
+  // A link from a task identifies only its dead letter, not the group.
+  const linked = useLoad<DeadLetter>(
+    letter === undefined ? undefined : `/api/v1/dead-letters/${encodeURIComponent(letter)}?max_bytes=0`,
+  );
+  const isGone = linked.problem?.status === 404;
+  // Keep the selection when another group grows larger, because the user may be typing.
+  const first = useRef<string | undefined>(undefined);
+  return (
+    <WithData of={groups} title="Failures">
+      {({ items }) => {
+        const sorted = [...items].sort((a, b) => b.count - a.count);
+        const groupOf = (wanted?: string) => sorted.find(({ fingerprint }) => fingerprint === wanted);
+        const wanted = path[1] ?? linked.data?.fingerprint;
+        const chosen =
+          wanted === undefined && letter === undefined ? (groupOf(first.current) ?? sorted[0]) : groupOf(wanted);
+        first.current = chosen?.fingerprint;
+        const replay = query.get('replay');
+        const progress =
+          replay !== null && !isScoped() ? (
+            <ReplayProgress key={replay} id={replay} reload={groups.reload} />
+          ) : (
+            outcome !== undefined && (
+              <div role="status" class="answer">
+                <ReplayOutcome text={outcome} hide={() => setOutcome(undefined)} />
+              </div>
+            )
+          );
+        if (sorted.length === 0)
+          return (
+            <>
+              <Nothing />
+              {progress}
+            </>
+          );
+        const total = sorted.reduce((sum, each) => sum + each.count, 0);
+        return (
+          <>
+            <h1>
+              {count(total, 'task')} failed with {count(sorted.length, 'distinct error')}.
+            </h1>
+            {progress}
+            <div class="groups">
+              <ul class="rows" aria-label="Failure groups">
+                {sorted.slice(0, 100).map((group) => (
+                  <li key={group.fingerprint} class={group === chosen ? 'chosen' : ''}>
+                    <a
+                      href={at(['failures', group.fingerprint], { capability, replay: replay ?? undefined })}
+                      data-row
+                      aria-current={group === chosen ? 'true' : undefined}
+                    >
+                      <b>{group.count.toLocaleString('en')}</b>
+                      <span>
+                        <strong>{group.code}</strong>
+                        <span class="gist">{withoutStepIds(group.message)}</span>
+                        <span class="soft">
+                          {group.capabilities.join(', ')}, <Ago at={group.last_seen} />
+                          {group.superseded !== undefined && `, ${group.superseded.toLocaleString('en')} superseded`}
+                        </span>
+                      </span>
+                    </a>
+                  </li>
+                ))}
+                {sorted.length > 100 && <li class="soft">and {sorted.length - 100} smaller groups</li>}
+              </ul>
+              {chosen !== undefined ? (
+                <Group
+                  key={chosen.fingerprint}
+                  group={chosen}
+                  letter={isGone ? undefined : letter}
+                  reload={groups.reload}
+                  onReplayed={setOutcome}
+                />
+              ) : (
+                (wanted !== undefined || isGone) && (
+                  <p>These failures were not found. They may have been replayed or discarded.</p>
+                )
+              )}
+            </div>
+          </>
+        );
+      }}
+    </WithData>
+  );
+}
+
+const Nothing = () => (
+  <>
+    <h1>No tasks have failed permanently.</h1>
+    <p class="soft">Tasks with no attempts left appear here until they are replayed or discarded.</p>
+  </>
+);
+
+interface GroupProps {
+  readonly group: DeadLetterGroup;
+  readonly letter: string | undefined;
+  readonly reload: () => void;
+  readonly onReplayed: (outcome: string) => void;
+}
+
+const PAGE = 20;
+
+function Group({ group, letter, reload, onReplayed }: GroupProps) {
+  const { tenant, capability } = letterFilters();
+  const shown = Number(address.value.query.get('shown') ?? PAGE);
+  const letters = useLoad<ResponseOf<typeof listDeadLetters>>(
+    listUrl('/api/v1/dead-letters', { capability, fingerprint: group.fingerprint, limit: shown }),
+  );
+  // Keep showing the previous list until the longer one arrives.
+  const listed = useRef(letters);
+  if (letters.data !== undefined || letters.problem !== undefined) listed.current = letters;
+  // Keep the selection when newer tasks die, because the user may be editing the input.
+  const first = useRef<string | undefined>(undefined);
+  const changed = (): void => {
+    first.current = undefined;
+    letters.reload();
+    reload();
+  };
+  const choose = (id: string): void => {
+    const query = Object.fromEntries(address.value.query);
+    go(at(['failures', group.fingerprint], { ...query, letter: id }), { replace: true });
+  };
+  return (
+    <div class="group">
+      <h2>{group.code}</h2>
+      <p class="quoted">{withoutStepIds(group.message)}</p>
+      <dl class="facts">
+        <dt>Capability</dt>
+        <dd>
+          {group.capabilities.join(', ')}
+          {group.agents.length > 0 && `, on ${group.agents.join(', ')}`}
+        </dd>
+        <dt>Seen</dt>
+        <dd>
+          first <Ago at={group.first_seen} />, last <Ago at={group.last_seen} />
+        </dd>
+        {/* Successes are not recorded by tenant. */}
+        {(tenant === undefined || group.changes.length > 0) && (
+          <>
+            <dt>Changes</dt>
+            <dd>
+              {group.changes.length === 0
+                ? 'nothing has changed'
+                : group.changes.map((each) => <Change key={JSON.stringify(each)} change={each} />)}
+            </dd>
+          </>
+        )}
+      </dl>
+      <Replay group={group} reload={changed} onReplayed={onReplayed} />
+      <WithData of={listed.current}>
+        {({ items, next }) => {
+          const isListed = next !== undefined || items.some(({ id }) => id === first.current);
+          if (first.current === undefined || !isListed) first.current = items[0]?.id;
+          const chosen = letter ?? first.current;
+          return (
+            <div class="letters">
+              <ul class="rows" aria-label="Dead letters">
+                {items.map(({ id, task, path, capability, died_at: at, superseded }) => (
+                  <li key={id} class={id === chosen || task === chosen ? 'chosen' : ''}>
+                    <button type="button" class="link" title={id} data-row onClick={() => choose(id)}>
+                      <span>{path ?? capability}</span> <Ago at={at} />
+                      <span class="mono soft">{shortId(id)}</span>
+                      {superseded && <span class="soft">superseded</span>}
+                    </button>
+                  </li>
+                ))}
+                {next !== undefined && (
+                  <li>
+                    <button type="button" onClick={() => setQuery({ shown: `${Math.min(1000, shown * 5)}` })}>
+                      Show more
+                    </button>
+                  </li>
+                )}
+              </ul>
+              {chosen !== undefined && <DeadLetterPanel key={chosen} id={chosen} reload={changed} />}
+            </div>
+          );
+        }}
+      </WithData>
+    </div>
+  );
+}
+
+function Change({ change }: { readonly change: LetterChange }) {
+  const { capability } = change;
+  switch (change.what) {
+    case 'never_completed':
+      return <p>no task of {capability} is known to have completed</p>;
+    case 'version':
+      return (
+        <p>
+          {capability} last completed on version {change.version ?? 'unknown'}; these died on{' '}
+          {change.versions.join(', ')}
+        </p>
+      );
+    case 'schema':
+      return <p>the schema of {capability} has changed since its last success</p>;
+    case 'completed_since':
+      return (
+        <p>
+          {capability} has since succeeded, <Ago at={change.at} />
+          {change.version !== undefined && ` on version ${change.version}`}
+        </p>
+      );
+    case 'not_completed_since':
+      return (
+        <p>
+          {capability} has not succeeded since; its last success was <Ago at={change.at} />
+        </p>
+      );
+    case 'breaker':
+      return (
+        <p>
+          the circuit breaker of {capability} is {change.state}
+        </p>
+      );
+  }
+}

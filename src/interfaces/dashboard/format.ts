@@ -1,0 +1,121 @@
+// Formats numbers, times and states for the dashboard. Pure functions.
+
+import type { Task, TaskState } from '../../core/queue/tasks/contract.js';
+import { RUN_PATTERN } from '../../core/queue/tasks/rules/of-pattern.js';
+import { RESUMED, undoneBy } from '../../core/queue/tasks/rules/of-workflow.js';
+import { stateName } from '../../core/queue/tasks/rules/state-names.js';
+
+const SECOND = 1000;
+const MINUTE = 60 * SECOND;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+
+/** 480 -> '480 ms', 61_000 -> '1 min 1 s' */
+export function duration(ms: number): string {
+  if (ms < SECOND) return `${Math.max(0, Math.round(ms))} ms`;
+  if (ms < 10 * SECOND) return `${(Math.floor(ms / 100) / 10).toFixed(1)} s`;
+  if (ms < MINUTE) return `${Math.floor(ms / SECOND)} s`;
+  if (ms < HOUR) return joined(ms, MINUTE, 'min', SECOND, 's');
+  if (ms < DAY) return joined(ms, HOUR, 'h', MINUTE, 'min');
+  return joined(ms, DAY, 'd', HOUR, 'h');
+}
+
+function joined(ms: number, large: number, largeName: string, small: number, smallName: string): string {
+  const rest = Math.floor((ms % large) / small);
+  return `${Math.floor(ms / large)} ${largeName}${rest === 0 ? '' : ` ${rest} ${smallName}`}`;
+}
+
+/** A relative time, in a single unit. */
+export function ago(ms: number): string {
+  if (ms < 2 * SECOND) return 'just now';
+  const [value, unit] =
+    ms < MINUTE
+      ? [ms / SECOND, 's']
+      : ms < HOUR
+        ? [ms / MINUTE, 'min']
+        : ms < 2 * DAY
+          ? [ms / HOUR, 'h']
+          : [ms / DAY, 'days'];
+  return `${Math.floor(value)} ${unit} ago`;
+}
+
+/** count(1, 'task') -> '1 task', count(1200, 'task') -> '1,200 tasks' */
+export function count(number: number, one: string, many = `${one}s`): string {
+  return `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
+}
+
+/** { usd: 0.0123, tokens: 1200 } -> '$0.0123, 1,200 tokens'. '' without amounts. */
+export function costText({ usd, ...others }: Readonly<Record<string, number>>): string {
+  const digits = usd !== undefined && usd > 0 && usd < 0.1 ? { maximumSignificantDigits: 3 } : {};
+  return [
+    ...(usd === undefined ? [] : [usd.toLocaleString('en', { style: 'currency', currency: 'USD', ...digits })]),
+    ...Object.entries(others).map(([unit, amount]) => `${amount.toLocaleString('en')} ${unit}`),
+  ].join(', ');
+}
+
+/** A dead letter's body may not be JSON. */
+export function pretty(text: string): string {
+  try {
+    return JSON.stringify(JSON.parse(text), null, 2);
+  } catch {
+    return text;
+  }
+}
+
+/** A task's title: its key in the run, or else its capability or pattern. */
+export function titleOf({
+  key,
+  capability,
+  parameters,
+  path,
+}: Pick<Task, 'key' | 'capability' | 'parameters' | 'path'>): string {
+  if (undoneBy(parameters) !== undefined) return `Undo the steps of ${capability}`;
+  if (path !== undefined) return path;
+  if (key !== '') return key;
+  const name = patternOf({ capability, parameters })?.pattern.pattern;
+  return name === undefined ? capability : `Pattern ${name}`;
+}
+
+interface PatternTask {
+  readonly pattern: { readonly pattern: string };
+  readonly input?: unknown;
+}
+
+/** The parameters of a task that runs a pattern; otherwise undefined. */
+export function patternOf({
+  capability,
+  parameters,
+}: Pick<Task, 'capability' | 'parameters'>): PatternTask | undefined {
+  const given = parameters as Partial<PatternTask> | null | undefined;
+  return capability === RUN_PATTERN && typeof given?.pattern?.pattern === 'string' ? (given as PatternTask) : undefined;
+}
+
+export type Mark = 'done' | 'dead' | 'run' | 'wait' | 'hold' | 'ask' | 'off' | 'alert';
+
+/** The icon and label for a task's state. */
+export function markOf(status: string, waitingFor: readonly string[] = []): readonly [Mark, string] {
+  if (waitingFor.includes('#order')) return ['wait', 'waiting for its turn'];
+  if (waitingFor.some((each) => each.startsWith('#approval'))) return ['ask', 'awaiting approval'];
+  if (waitingFor.some((each) => each.startsWith(`#event:${RESUMED}`))) return ['hold', 'paused'];
+  if (waitingFor.some((each) => each.startsWith('#event:'))) return ['hold', 'waiting for an event'];
+  if (waitingFor.some((each) => each.startsWith('#inbox:'))) return ['hold', 'waiting for a message'];
+  if (status === 'blocked') return ['wait', 'waiting for dependencies'];
+  if (status === 'limited') return ['hold', 'waiting at a limit'];
+  return [MARKS[status as TaskState] ?? 'wait', stateName(status)];
+}
+
+const MARKS: Readonly<Record<TaskState, Mark>> = {
+  blocked: 'wait',
+  scheduled: 'wait',
+  limited: 'hold',
+  ready: 'wait',
+  dispatched: 'wait',
+  running: 'run',
+  suspended: 'hold',
+  retrying: 'hold',
+  completed: 'done',
+  dead: 'dead',
+  cancelled: 'off',
+};
+
+export const TASK_STATES = [...Object.keys(MARKS), 'queued'];

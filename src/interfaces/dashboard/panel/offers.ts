@@ -1,0 +1,205 @@
+// The actions that apply to a task or step in its present state, each with its API call and its command. Pure functions.
+import type { Scope } from '../../../core/queue/access/contract.js';
+import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { WhyAction } from '../../../core/queue/tasks/views/contract.js';
+import type { TaskDetails } from '../../../modules/views/details/contract.js';
+import { count } from '../format.js';
+import { budgetOf } from '../root-fields.js';
+import { quoted } from '../schema-form.js';
+import type { Context } from './context.js';
+
+export interface Offer {
+  readonly label: string;
+  readonly command: string;
+  readonly path: string;
+  /** `answer`: what the user has typed at the prompt. Throws an Error if it is invalid. */
+  readonly body?: (answer: string) => object;
+  readonly prompt?: { readonly text: string; readonly kind: 'line' | 'json' | 'sure'; readonly ok: string };
+  readonly isMain?: boolean;
+  /** It starts a workflow, whose page opens next. */
+  readonly startsWorkflow?: boolean;
+  /** The dead letter that it replays. */
+  readonly letter?: string;
+  /** The filters that the credentials need to select that dead letter. */
+  readonly filters?: { readonly tenant?: string | undefined; readonly capability?: string | undefined };
+}
+
+const ENDED: readonly string[] = ['completed', 'dead', 'cancelled', 'expired'];
+export const isEnded = ({ status }: Pick<Task, 'status'>): boolean => ENDED.includes(status);
+
+const pathOf = (list: string, id: string, verb: string): string => `/api/v1/${list}/${encodeURIComponent(id)}/${verb}`;
+
+export function taskOffers(details: TaskDetails, context: Context | undefined, scope?: Scope): Offer[] {
+  const { task, why, workflow } = details;
+  const verb = workflow?.paused ? 'resume' : 'pause';
+  const pause = {
+    label: workflow?.paused ? 'Resume' : 'Pause',
+    command: `muster workflow ${verb} ${task.id}`,
+    path: pathOf('workflows', task.id, verb),
+    isMain: workflow?.paused,
+  };
+  // A replay would fail again until the budget is raised.
+  const isStarved = task.status === 'dead' && (details.budget?.status ?? 'available') !== 'available';
+  return [
+    ...raise(details),
+    ...(why.action === undefined || isStarved ? [] : suggested(why.action, task, scope)),
+    ...awaitedEvents(task).map((event) => send(task.id, event)),
+    ...(workflow === undefined || isEnded(task) ? [] : [pause]),
+    ...restore(context),
+    ...fork(context),
+    ...cancel(details, context),
+  ];
+}
+
+export function stepOffers({ task }: TaskDetails, context: Context, name: string): Offer[] {
+  const isAwaited = context.node.state === 'suspended' && awaitedEvents(task).includes(name);
+  return [...(isAwaited ? [send(task.id, name)] : []), ...restore(context), ...fork(context)];
+}
+
+/** Excludes internal events, which start with '#'. */
+const awaitedEvents = ({ waiting_for: targets }: Task): readonly string[] =>
+  targets.flatMap((target) => /^#event:([^#].*)$/s.exec(target)?.[1] ?? []);
+
+const send = (id: string, event: string): Offer => ({
+  label: `Send '${event}'…`,
+  command: `muster workflow send ${id} ${quoted(event)}`,
+  path: pathOf('workflows', id, 'events'),
+  body: (text) => ({ event, ...(text !== '' && { data: JSON.parse(text) }) }),
+  prompt: { text: `Data for the event '${event}', as JSON (optional)`, kind: 'json', ok: 'Send' },
+  isMain: true,
+});
+
+function cancel({ task, workflow }: TaskDetails, context: Context | undefined): Offer[] {
+  const open =
+    context?.descendants.filter((node) => node.task === undefined && !ENDED.includes(node.state)).length ?? 0;
+  if (isEnded(task) && open === 0) return [];
+  const own = workflow === undefined ? 'task' : 'workflow';
+  const below = `${count(open, 'unfinished task')} below it`;
+  const what = isEnded(task) ? `the ${below}` : `this ${own}${open === 0 ? '' : ` and the ${below}`}`;
+  const label = `Cancel ${open > 0 && workflow === undefined ? 'tree' : own}`;
+  return [
+    {
+      label: `${label}…`,
+      command: `muster task cancel ${task.id} --tree`,
+      path: pathOf('tasks', task.id, 'tree/cancel'),
+      prompt: { text: `Cancel ${what}?${open === 0 ? '' : ' Detached tasks continue.'}`, kind: 'sure', ok: label },
+    },
+  ];
+}
+
+const MAX_NAMES = 10;
+
+function listed(names: readonly string[]): string {
+  const shown = names.slice(0, MAX_NAMES).map((name) => `'${name}'`);
+  return shown.join(', ') + (names.length > MAX_NAMES ? ` and ${count(names.length - MAX_NAMES, 'more step')}` : '');
+}
+
+function restore(context: Context | undefined): Offer[] {
+  if (context?.restore === undefined) return [];
+  const { workflow, step, again } = context.restore;
+  const isCheckpoint = context.node.kind === 'checkpoint';
+  const then = again.length === 0 ? '' : ` Then ${listed(again)} ${again.length === 1 ? 'runs' : 'run'} again.`;
+  const text = `Restore the workflow to its state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'?${then} Earlier effects are not undone.`;
+  return [
+    {
+      label: isCheckpoint ? 'Restore to this checkpoint…' : 'Restore to after this step…',
+      command: `muster workflow restore ${workflow} ${step}`,
+      path: pathOf('workflows', workflow, 'restore'),
+      body: () => ({ step }),
+      prompt: { text, kind: 'sure', ok: 'Restore' },
+    },
+  ];
+}
+
+function fork(context: Context | undefined): Offer[] {
+  if (context?.fork === undefined) return [];
+  const { workflow, step, again } = context.fork;
+  const isCheckpoint = context.node.kind === 'checkpoint';
+  const which = again.length === 0 ? '' : `: ${listed(again)}`;
+  const text = `Start a new workflow on the current code, from the state ${isCheckpoint ? 'at' : 'after'} '${context.node.name}'? All later steps run again for real, and repeat their effects${which}. This workflow is not changed.`;
+  return [
+    {
+      label: isCheckpoint ? 'Fork at this checkpoint…' : 'Fork after this step…',
+      command: `muster workflow fork ${workflow} ${step}`,
+      path: pathOf('workflows', workflow, 'forks'),
+      body: () => ({ step }),
+      prompt: { text, kind: 'sure', ok: 'Fork' },
+      startsWorkflow: true,
+    },
+  ];
+}
+
+/** A budget that asks through this task is raised by answering its question. */
+function raise({ task, budget, questions }: TaskDetails): Offer[] {
+  if (budget === undefined || questions.some(({ kind }) => kind === 'budget')) return [];
+  const isSpent = budget.status !== 'available';
+  if (isSpent ? task.status === 'completed' : isEnded(task) || task.id !== budget.root) return [];
+  const doubled = Object.entries(budget.limits).map(
+    ([unit, limit]) => `${unit}=${Number((Math.max(limit, budget.spent[unit] ?? 0) * 2).toPrecision(3))}`,
+  );
+  const replay = isSpent && task.status === 'dead';
+  return [
+    {
+      label: replay ? 'Raise the budget and replay…' : 'Raise the budget…',
+      command: `muster budget raise ${budget.root} ${doubled.join(' ')}${replay ? ' --replay' : ''}`,
+      path: pathOf('budgets', budget.root, 'raise'),
+      body: (text) => ({ limits: budgetOf(text), replay }),
+      prompt: { text: `New total limits, such as ${doubled.join(', ')}`, kind: 'line', ok: 'Raise' },
+      isMain: isSpent,
+    },
+  ];
+}
+
+/** Queues, breakers and agents serve the whole fleet, and a dead letter is selected by its own capability. */
+function isInScope(action: WhyAction, { id, capability }: Task, { capabilities }: Scope): boolean {
+  if (action.do !== 'replay') return false;
+  return capabilities === undefined || (action.letter === id && capabilities.includes(capability));
+}
+
+function suggested(action: WhyAction, task: Task, scope: Scope | undefined): Offer[] {
+  if (scope !== undefined && !isInScope(action, task, scope)) return [];
+  const { id, tenant, capability } = task;
+  const filters = { ...(scope?.tenants && { tenant }), ...(scope?.capabilities && { capability }) };
+  switch (action.do) {
+    case 'replay':
+      return [
+        {
+          label: action.letter === id ? 'Replay' : 'Replay the cause',
+          command: `muster dlq replay ${action.letter}`,
+          path: '/api/v1/dead-letters/replay',
+          body: () => ({ select: { ...filters, ids: [action.letter] } }),
+          letter: action.letter,
+          filters,
+        },
+      ];
+    case 'resume':
+      return [
+        {
+          label: `Resume ${action.capability}`,
+          command: `muster queue resume ${action.capability}`,
+          path: pathOf('queues', action.capability, 'resume'),
+          isMain: true,
+        },
+      ];
+    case 'close_breaker':
+      return [
+        {
+          label: 'Close the breaker…',
+          command: `muster breaker close ${quoted(action.breaker)} --reason REASON`,
+          path: pathOf('breakers', action.breaker, 'close'),
+          body: (reason) => ({ reason }),
+          prompt: { text: `Reason for closing ${action.breaker}`, kind: 'line', ok: 'OK' },
+        },
+      ];
+    case 'undrain':
+      return [
+        {
+          label: `Undrain ${action.agent}`,
+          command: `muster agent drain ${action.agent} --undo`,
+          path: pathOf('agents', action.agent, 'undrain'),
+        },
+      ];
+    default:
+      return [];
+  }
+}

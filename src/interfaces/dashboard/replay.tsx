@@ -1,0 +1,217 @@
+// Replays a group's dead letters: canaries first, and the rest only if the canaries do not fail the same way.
+import { useEffect, useState } from 'preact/hooks';
+import type { DeadLetterGroup } from '../../core/queue/dead-letters/contract.js';
+import type { BackgroundReplay } from '../../core/queue/dead-letters/replays/contract.js';
+import type { planReplay, replayDeadLetters } from '../operations/dead-letter-changes.js';
+import { call } from './api.js';
+import { Action, ask, post, WithData } from './components.js';
+import { count } from './format.js';
+import { useLoad } from './load.js';
+import { setQuery } from './router.js';
+import { isScoped, letterFilters } from './scope/scope.js';
+import type { ResponseOf } from './types.js';
+
+type Plan = ResponseOf<typeof planReplay>;
+type Report = ResponseOf<typeof replayDeadLetters>;
+
+interface ReplayProps {
+  readonly group: DeadLetterGroup;
+  readonly reload: () => void;
+  /** Receives the outcome of a replay that did not run in the background. */
+  readonly onReplayed: (outcome: string) => void;
+}
+
+export function Replay({
+  group: { fingerprint, count: total, superseded = 0, capabilities, last_seen: until },
+  reload,
+  onReplayed,
+}: ReplayProps) {
+  const all = total - superseded;
+  const [first, setFirst] = useState(1);
+  const [rate, setRate] = useState(50);
+  const [to, setTo] = useState('');
+  const [plan, setPlan] = useState<Plan | undefined>(undefined);
+  // Select only the dead letters counted here. More may arrive in the meantime.
+  const select = { ...letterFilters(), fingerprint, until };
+  const options = {
+    select,
+    rate,
+    ...(all > first && { canary: first }),
+    ...(to.trim() !== '' && { to: { capability: to.trim() } }),
+  };
+  const replay = async (): Promise<void> => {
+    // Scoped credentials cannot replay in the background.
+    if (isScoped()) {
+      const report = await call<Report>('POST', '/api/v1/dead-letters/replay', options);
+      onReplayed(endOf({ ...report, refused: report.refused.length, refusals: report.refused }));
+      return reload();
+    }
+    // A manager runs the replay, so it continues if this tab is closed. Its id is kept in the URL.
+    const { id } = await call<{ id: string }>('POST', '/api/v1/dead-letters/replay', { ...options, background: true });
+    setQuery({ replay: id });
+  };
+  const discard = async (): Promise<void> => {
+    const reason = await ask(`Reason for permanently discarding ${count(total, 'task')}`);
+    if (reason !== undefined) await post('/api/v1/dead-letters/discard', { select, reason }).then(reload);
+  };
+  if (all === 0)
+    return (
+      <div class="replay">
+        <p class="sentence">Nothing to replay: {total === 1 ? 'this task is' : 'these tasks are'} superseded.</p>
+        <p class="actions left">
+          <Action label="Discard…" run={discard} />
+        </p>
+      </div>
+    );
+  return (
+    <div class="replay">
+      <p class="sentence">
+        {all === 1 ? (
+          'Replay the task'
+        ) : (
+          <>
+            Replay <Amount label="How many to replay first" value={first} max={all} set={setFirst} shortcut="r" />{' '}
+            first; the other {Math.max(0, all - first).toLocaleString('en')} only if{' '}
+            {first === 1 ? 'it does' : 'they do'} not fail the same way,{' '}
+            <Amount label="Tasks per second" value={rate} max={10_000} set={setRate} /> per second
+          </>
+        )}
+        , as{' '}
+        <input
+          aria-label="Replay as another capability"
+          class="inline"
+          placeholder={capabilities[0]}
+          value={to}
+          onInput={(event) => setTo(event.currentTarget.value)}
+        />
+        .{superseded > 0 && ` Skip ${count(superseded, 'superseded task')}.`}
+      </p>
+      <p class="actions left">
+        <Action
+          label={all === 1 ? 'Replay' : `Replay ${count(all, 'task')}`}
+          main
+          {...(all === 1 && { shortcut: 'r' })}
+          run={replay}
+        />
+        <Action
+          label="Dry run"
+          forAll
+          run={async () => setPlan(await call<Plan>('POST', '/api/v1/dead-letters/plan', options))}
+        />
+        <Action label="Discard…" run={discard} />
+      </p>
+      <div role="status">{plan !== undefined && <PlanTable plan={plan} />}</div>
+    </div>
+  );
+}
+
+const POLL_MS = 1000;
+
+/** The progress and outcome of a replay. `reload` refreshes the list, from which replayed dead letters disappear. */
+export function ReplayProgress({ id, reload }: { readonly id: string; readonly reload: () => void }) {
+  const path = `/api/v1/replays/${encodeURIComponent(id)}`;
+  const replay = useLoad<BackgroundReplay>(path);
+  const isRunning = replay.data !== undefined && replay.data.state !== 'ended';
+  useEffect(() => {
+    if (!isRunning) return;
+    const timer = setInterval(replay.reload, POLL_MS);
+    return () => clearInterval(timer);
+  }, [isRunning]);
+  // Also covers a replay that finished before the first response.
+  const hasEnded = replay.data?.state === 'ended';
+  useEffect(() => {
+    if (hasEnded) reload();
+  }, [hasEnded]);
+  return (
+    <div role="status" class="answer">
+      <WithData of={replay}>
+        {(found) =>
+          isRunning ? (
+            <>
+              <progress max={Math.max(1, found.selected)} value={found.redriven} aria-label="Replayed" />{' '}
+              {found.selected === 0 ? 'Starting the replay.' : `${found.redriven} of ${found.selected} replayed.`}{' '}
+              <Action label="Stop" run={() => post(`${path}/stop`).then(replay.reload)} />
+            </>
+          ) : (
+            <ReplayOutcome text={endOf(found)} hide={() => setQuery({ replay: undefined })} />
+          )
+        }
+      </WithData>
+    </div>
+  );
+}
+
+export const ReplayOutcome = ({ text, hide }: { readonly text: string; readonly hide: () => void }) => (
+  <>
+    {text}{' '}
+    <button type="button" class="small" onClick={hide}>
+      Hide
+    </button>
+  </>
+);
+
+interface Outcome extends Pick<BackgroundReplay, 'selected' | 'redriven' | 'refused' | 'canary' | 'why'> {
+  readonly refusals: Report['refused'];
+  readonly stopped?: string | undefined;
+}
+
+function endOf({ selected, redriven, refused, refusals, canary, stopped, why }: Outcome): string {
+  const bad = refused === 0 ? '' : ` ${refused} refused: ${refusals[0]?.why ?? 'see the command muster replay show'}`;
+  if (stopped === undefined) return `${count(redriven, 'task')} replayed.${bad}`;
+  const failed = canary?.failed ?? 0;
+  const cause = stopped === 'canary' && failed > 0 ? `${count(failed, 'task')} failed again` : why;
+  const left = selected - redriven - refused;
+  return `Stopped after ${redriven}${cause === undefined ? '' : `: ${cause}`}. ${left} left unchanged.${bad}`;
+}
+
+interface AmountProps {
+  readonly label: string;
+  readonly value: number;
+  readonly max: number;
+  readonly set: (value: number) => void;
+  readonly shortcut?: string;
+}
+
+function Amount({ label, value, max, set, shortcut }: AmountProps) {
+  // Keep the raw input until blur: the field may be empty while the user changes 50 to 20.
+  const [typed, setTyped] = useState<string | undefined>(undefined);
+  return (
+    <input
+      type="number"
+      class="inline"
+      aria-label={label}
+      min="1"
+      max={max}
+      value={typed ?? value}
+      data-key={shortcut}
+      onInput={({ currentTarget: field }) => {
+        setTyped(field.value);
+        set(Math.max(1, Math.min(max, Math.floor(field.valueAsNumber) || 1)));
+      }}
+      onBlur={() => setTyped(undefined)}
+    />
+  );
+}
+
+/** Groups identical lines, because a plan for thousands of dead letters has only a few distinct ones. */
+function PlanTable({ plan: { letters } }: { readonly plan: Plan }) {
+  const kinds = new Map<string, { readonly says: string; readonly notes: readonly string[]; number: number }>();
+  for (const { letter, says, notes } of letters) {
+    const text = says.replaceAll(letter, 'the task');
+    const key = JSON.stringify([text, notes]);
+    const known = kinds.get(key);
+    if (known === undefined) kinds.set(key, { says: text, notes, number: 1 });
+    else known.number += 1;
+  }
+  return (
+    <ul class="answer">
+      {[...kinds].slice(0, 10).map(([key, { says, notes, number }]) => (
+        <li key={key}>
+          {number > 1 && <b>{number.toLocaleString('en')} × </b>}
+          {[says, ...notes].join('; ')}
+        </li>
+      ))}
+      {kinds.size > 10 && <li>and {kinds.size - 10} other kinds</li>}
+    </ul>
+  );
+}

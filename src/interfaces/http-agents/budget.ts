@@ -1,0 +1,173 @@
+// The budgets of the tasks of HTTP agents. This process keeps no state: the agent names its reservations, and those
+// that it leaves open end once their attempt has ended.
+
+import type { Instance } from '../../app/instance.js';
+import { BASE_LEVEL, defaultsAt } from '../../base/defaults.js';
+import { digestOf } from '../../base/json/digest.js';
+import type { Amounts } from '../../core/queue/budgets/contract.js';
+import { releaseInAll } from '../../core/queue/budgets/reservations.js';
+import { leftOf, ownerOf, readBudgetTarget, tightest } from '../../core/queue/budgets/rules.js';
+import { spend } from '../../core/queue/budgets/spend.js';
+import type { StoredBudget } from '../../core/queue/budgets/store.js';
+import { type Spender, spenderOf } from '../../core/queue/costs/rules.js';
+import { BudgetPolicy, type BudgetStop, type ReservationRequest } from '../../core/queue/tasks/budget/policy.js';
+import type { RequestAccount } from '../../core/queue/tasks/budget/requests.js';
+import type { Task } from '../../core/queue/tasks/contract.js';
+import { LeaseLost, Suspended } from '../../core/queue/tasks/errors.js';
+import type { AttemptEnd } from '../../core/queue/tasks/rules/verdict.js';
+import type { AttemptTask } from './attempt-tasks.js';
+import type { LockingAttempt } from './locks.js';
+
+export interface HttpAttempt extends LockingAttempt, AttemptTask {
+  settle(this: void, end: AttemptEnd): Promise<void>;
+}
+
+export interface HttpReservation {
+  /** Names the reservation within its attempt. */
+  readonly key: string;
+  readonly amounts: Amounts;
+  /** For a model call: it reserves `most`, or else the rest of the budget. `estimate` is charged if it never reports. */
+  readonly call?: { readonly most: Amounts; readonly estimate: HttpUsage };
+  readonly waitMs: number;
+  /** Called before the task is suspended for a larger budget. It may reject instead. */
+  readonly drain?: () => Promise<void>;
+}
+
+export interface HttpUsage {
+  readonly used: Amounts;
+  readonly model?: string | undefined;
+  /** The workflow step whose code reports. */
+  readonly step?: string | undefined;
+  readonly isEstimated?: boolean | undefined;
+}
+
+/** A recorded report of usage, and the budgets after it. */
+interface Report {
+  readonly id: string;
+  readonly step: string | undefined;
+  readonly budgets: readonly StoredBudget[];
+}
+
+const rootOf = (task: Task): string => task.root ?? task.run;
+
+/** The attempt or request to which reservations belong. */
+export interface HttpPayer {
+  readonly spender: Spender;
+  readonly token: number;
+}
+
+const reservationId = ({ spender, token }: HttpPayer, key: string): string => `${spender.task}:${token}:${key}`;
+const chargeId = ({ token }: HttpPayer, key: string): string => `${token}:reserved:${key}`;
+const spenderFor = ({ spender }: HttpPayer, { model, step }: HttpUsage): Spender => ({
+  ...spender,
+  innerStep: spender.innerStep ?? step,
+  model,
+});
+
+export function budgetPolicyFor(
+  instance: Instance,
+  { task, message, token, holder }: HttpAttempt,
+  drain?: () => Promise<void>,
+): BudgetPolicy {
+  const { tasks } = instance.ports;
+  return new BudgetPolicy({
+    instance,
+    isResumed: task.attempt > 1,
+    capsCompensation: defaultsAt(task.defaults ?? BASE_LEVEL).capsCompensationModels,
+    drain,
+    attempt: { id: task.id, token, root: rootOf(task), tenant: task.tenant },
+    lineage: () => message,
+    checkRunning: async () => {
+      if ((await tasks.token(task.id, holder)) !== token) throw LeaseLost(task.id);
+    },
+  });
+}
+
+export class HttpBudgets {
+  readonly #instance: Instance;
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+  }
+
+  async record(task: Task, token: number, { used, model, step }: HttpUsage, key?: string): Promise<Report> {
+    const id = `${token}:${key ?? this.#instance.ports.names.name(12)}`;
+    return { id, step, budgets: await spend(this.#instance, { ...spenderOf(task), model }, used, { id }) };
+  }
+
+  /** Resolves to the budget that remains after a report. Rejects with BUDGET_SPENT or SUSPENDED. */
+  async enforce(attempt: HttpAttempt, { id, step, budgets }: Report): Promise<Amounts> {
+    const { task, token } = attempt;
+    // Stores the first report that finds the budget spent. A repeated request has the same id.
+    const sawBudgetSpent = async ({ round, tenant }: StoredBudget): Promise<boolean> => {
+      const key = `#budget:${token}:${tenant === undefined ? '' : 'tenant:'}${round}${step === undefined ? '' : `:${digestOf(step)}`}`;
+      const first = await this.#instance.ports.tasks.once(task.id, token, key, JSON.stringify(id));
+      return first.outcome === 'kept' && first.result !== JSON.stringify(id);
+    };
+    const stop = await budgetPolicyFor(this.#instance, attempt).afterReport(budgets, sawBudgetSpent);
+    if (stop !== undefined) throw await this.#stopWith(attempt, stop);
+    return leftOf(tightest(budgets));
+  }
+
+  /** Resolves to false if other reservations are still in the way. Rejects with BUDGET_SPENT or SUSPENDED. */
+  async reserve(attempt: HttpAttempt, request: HttpReservation, signal?: AbortSignal): Promise<boolean> {
+    const { task, token, holder } = attempt;
+    const { estimate, ...wanted } = this.#wanted({ spender: spenderOf(task), token }, request);
+    const isCharged = defaultsAt(task.defaults ?? BASE_LEVEL).chargesLostReservations;
+    const ifLost = request.call !== undefined ? { estimate } : isCharged && { estimate, ifInterrupted: task.attempt };
+    const policy = budgetPolicyFor(this.#instance, attempt, request.drain);
+    const answer = await policy.reserve({ ...wanted, ...ifLost, holder, signal });
+    if ('stop' in answer) throw await this.#stopWith(attempt, answer.stop);
+    return 'granted' in answer;
+  }
+
+  /** The same for a request that the instance `holder` serves. Rejects with BUDGET_SPENT. */
+  async reserveForRequest(
+    { spender, attempt, until }: RequestAccount,
+    holder: string,
+    request: HttpReservation,
+    signal?: AbortSignal,
+  ): Promise<boolean> {
+    const checkRunning = (): void => signal?.throwIfAborted();
+    const policy = new BudgetPolicy({ instance: this.#instance, attempt, until, lineage: () => ({}), checkRunning });
+    const answer = await policy.reserve({
+      ...this.#wanted({ spender, token: attempt.token }, request),
+      holder,
+      signal,
+    });
+    if ('stop' in answer) throw answer.stop;
+    return 'granted' in answer;
+  }
+
+  #wanted(payer: HttpPayer, { key, amounts, call, waitMs }: HttpReservation): Omit<ReservationRequest, 'holder'> {
+    const { clock } = this.#instance.ports;
+    const until = clock.monotonic() + waitMs;
+    const usage = call?.estimate ?? { used: amounts };
+    return {
+      id: reservationId(payer, key),
+      needed: amounts,
+      most: call?.most,
+      estimate: { ...spenderFor(payer, usage), id: chargeId(payer, key), at: clock.now(), used: usage.used },
+      givesUp: () => clock.monotonic() >= until,
+    };
+  }
+
+  /** Resolves to the remaining budget. */
+  async settle(payer: HttpPayer, key: string, usage: HttpUsage): Promise<Amounts> {
+    const options = { id: chargeId(payer, key), settles: reservationId(payer, key), isEstimated: usage.isEstimated };
+    return leftOf(tightest(await spend(this.#instance, spenderFor(payer, usage), usage.used, options)));
+  }
+
+  release(payer: HttpPayer, key: string): Promise<void> {
+    return releaseInAll(this.#instance.ports.budgets, payer.spender, [reservationId(payer, key)]);
+  }
+
+  /** Resolves to the error for the agent. */
+  async #stopWith({ task, settle }: HttpAttempt, stop: BudgetStop): Promise<Error> {
+    if (stop instanceof Error) return stop;
+    const history = await this.#instance.ports.workflows.find(task.id);
+    await settle({ ...stop, keepsLocks: history !== undefined && history.isHidden !== true });
+    const { root } = stop.for.map(readBudgetTarget).find(Boolean)!;
+    return Suspended(task.id, `a larger budget for ${ownerOf(root)}`);
+  }
+}

@@ -1,0 +1,107 @@
+// Claims delivered tasks for an HTTP agent. A message is acknowledged once its task is claimed.
+
+import type { Instance } from '../../app/instance.js';
+import { deliverable, type HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
+import type { InputCheck } from '../../app/manager/on-behalf/input-check.js';
+import { passesBreakers } from '../../app/manager/on-behalf/probe.js';
+import { reportFailure } from '../../base/async/service.js';
+import type { Delivery } from '../../base/bus/port.js';
+import type { DefaultsLevel } from '../../base/defaults.js';
+import {
+  announceStart,
+  type ClaimedTask,
+  type Claimer,
+  claimTask,
+  readTask,
+  type TaskToClaim,
+} from '../../core/queue/tasks/attempts/claim.js';
+
+export interface DeliveryClaimerDeps {
+  readonly agentId: string;
+  /** The agent's instance, for which tasks are claimed. */
+  readonly holder: string;
+  /** The ids of the tasks that the agent reports as running. */
+  readonly holding: readonly string[];
+  readonly defaults: DefaultsLevel | undefined;
+  readonly checkInput: InputCheck | undefined;
+  /** Whether the poll has ended, in which case a claimed task would not reach the agent. */
+  readonly isOver: () => boolean;
+  readonly onDraining: () => void;
+}
+
+export class DeliveryClaimer implements Claimer {
+  readonly claimed: HttpTask[] = [];
+  readonly #instance: Instance;
+  readonly #deps: DeliveryClaimerDeps;
+
+  constructor(instance: Instance, deps: DeliveryClaimerDeps) {
+    this.#instance = instance;
+    this.#deps = deps;
+  }
+
+  get holder(): string {
+    return this.#deps.holder;
+  }
+
+  get defaults(): DefaultsLevel | undefined {
+    return this.#deps.defaults;
+  }
+
+  get isOver(): boolean {
+    return this.#deps.isOver();
+  }
+
+  ready(): undefined {}
+
+  onDraining(): void {
+    this.#deps.onDraining();
+  }
+
+  knows(id: string): boolean {
+    return this.#deps.holding.includes(id) || this.claimed.some((task) => task.id === id);
+  }
+
+  /** An agent has already claimed the task. Its lease protects the task, so this duplicate can be dropped. */
+  onHeld({ id, message: { capability } }: TaskToClaim, _by: string, delivery: Delivery): void {
+    this.#instance.emitter.emit('task.duplicate', { task: id, capability, state: 'running' });
+    delivery.ack();
+  }
+
+  /** Claims the task of the delivery, or requeues the message. */
+  async claim(delivery: Delivery): Promise<void> {
+    this.#keep(await this.#claim(delivery));
+  }
+
+  /** Claims concurrently, and keeps the order of the deliveries. */
+  async claimAll(deliveries: readonly Delivery[]): Promise<void> {
+    for (const task of await Promise.all(deliveries.map((delivery) => this.#claim(delivery)))) this.#keep(task);
+  }
+
+  #keep(task: HttpTask | undefined): void {
+    if (task === undefined) return;
+    // After a lost response from the store, two messages of one task may both find its grant.
+    const isKnown = this.claimed.some(({ id, token }) => id === task.id && token === task.token);
+    if (!isKnown) this.claimed.push(task);
+  }
+
+  async #claim(delivery: Delivery): Promise<HttpTask | undefined> {
+    const task = await readTask(this.#instance, delivery, this);
+    const claimed = task === undefined ? undefined : await claimTask(this.#instance, task, delivery, this);
+    if (claimed === undefined) return undefined;
+    delivery.ack();
+    announceStart(this.#instance.emitter, claimed.grant, claimed.message, this.#deps.agentId, claimed.root);
+    return this.#admit(claimed);
+  }
+
+  /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
+  async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
+    const { holder, checkInput } = this.#deps;
+    try {
+      if (!(await passesBreakers(this.#instance, holder, task))) return undefined;
+      return await deliverable(this.#instance, holder, task, checkInput);
+    } catch (error) {
+      reportFailure(this.#instance.emitter, 'admit a claimed task', error);
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,105 @@
+// Reserves and charges the model calls that an HTTP agent makes itself, by the same meter as muster/ai. The agent describes
+// the call in both requests, so they may reach different API processes.
+
+import type { Instance } from '../../app/instance.js';
+import { propertyOf } from '../../base/errors/record.js';
+import { findBudgets } from '../../core/queue/budgets/reservations.js';
+import { tightest } from '../../core/queue/budgets/rules.js';
+import { spenderOf } from '../../core/queue/costs/rules.js';
+import { pauseLimit } from '../../core/queue/tasks/attempts/pause-limit.js';
+import { accountOfRequest, type ServedRequest } from '../../core/queue/tasks/budget/requests.js';
+import { limitKeyOf } from '../../integrations/ai/candidates.js';
+import { measureUsage, meterOf, modelOf } from '../../integrations/ai/described.js';
+import { nameOf } from '../../integrations/ai/endpoint.js';
+import type { CallOutcome } from '../../integrations/ai/models/contract.js';
+import { loweredCap } from '../../integrations/ai/quote.js';
+import type { Begin, Begun, End, Ended } from '../../integrations/ai/remote-contract.js';
+import { type AttemptRef, httpAgentsOf } from './agents.js';
+import { HttpBudgets, type HttpPayer, type HttpReservation } from './budget.js';
+
+class WouldSuspend extends Error {}
+
+/** The attempt or request that makes a call. */
+interface Caller extends HttpPayer {
+  /** Unset for a request. */
+  readonly task?: string;
+  reserve(request: HttpReservation, signal: AbortSignal | undefined): Promise<boolean>;
+}
+
+/** Only a running attempt may begin a call. Rejects with LEASE_LOST. */
+export async function callingAttempt(instance: Instance, attempt: AttemptRef, begins: boolean): Promise<Caller> {
+  const agents = httpAgentsOf(instance);
+  const task = begins ? (await agents.running(attempt)).task : await agents.ran(attempt);
+  return {
+    task: task.id,
+    spender: spenderOf(task),
+    token: attempt.token,
+    reserve: (...given) => agents.reserve(attempt, ...given),
+  };
+}
+
+export async function callingRequest(instance: Instance, holder: string, request: ServedRequest): Promise<Caller> {
+  const account = await accountOfRequest(instance, request);
+  return {
+    spender: account.spender,
+    token: account.attempt.token,
+    reserve: (...given) => new HttpBudgets(instance).reserveForRequest(account, holder, ...given),
+  };
+}
+
+/** Rejects with BUDGET_SPENT, PRICE_UNKNOWN, SUSPENDED or LEASE_LOST. */
+export async function beginCall(
+  instance: Instance,
+  caller: Caller,
+  call: Begin,
+  signal: AbortSignal | undefined,
+): Promise<Begun> {
+  const { spender } = caller;
+  const { budgets, limits } = instance.ports;
+  const pausedMs = await limits.pausedMs(limitKeyOf(modelOf(call), spender.tenant));
+  if (pausedMs !== undefined) return { granted: false, paused_seconds: pausedMs / 1000 };
+
+  const meter = meterOf(instance, spender.root, call, call.default_output_tokens);
+  const quote = meter.quote(tightest(await findBudgets(budgets, spender)));
+  const { fit, amounts, most, cap, uncapped } = quote;
+  const estimate = { used: meter.costIfLost(quote), model: nameOf(modelOf(call)) };
+  const drain = call.may_suspend ? undefined : () => Promise.reject(new WouldSuspend());
+  let isGranted = false;
+  try {
+    const waitMs = call.wait_seconds * 1000;
+    isGranted = await caller.reserve({ key: call.key, amounts, call: { most, estimate }, waitMs, drain }, signal);
+  } catch (error) {
+    if (error instanceof WouldSuspend) return { granted: false, would_suspend: true };
+    // Other calls have used the budget since the quote. The next quote may fit, with a shorter answer.
+    if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
+  }
+  if (isGranted && !meter.isOutdated) return { granted: true, max_output_tokens: cap, uncapped };
+  if (isGranted) await new HttpBudgets(instance).release(caller, call.key);
+  return { granted: false };
+}
+
+/** A call with `usage` is charged even if its attempt has ended. Safe to repeat. */
+export async function endCall(instance: Instance, caller: Caller, call: End): Promise<Ended> {
+  const { task, spender } = caller;
+  const budgets = new HttpBudgets(instance);
+  const { emitter, ports } = instance;
+  const { key, usage, failure, step } = call;
+  const model = nameOf(modelOf(call));
+  const advice = {
+    retryable: true,
+    rateLimited: failure?.rate_limited,
+    retryAfterMs: failure?.retry_after_seconds && failure.retry_after_seconds * 1000,
+    pauseLimit: limitKeyOf(modelOf(call), spender.tenant),
+  };
+  await pauseLimit({ limitStore: ports.limits, emitter }, advice, undefined);
+  const outcome: CallOutcome = failure === undefined ? 'answered' : failure.retryable ? 'unavailable' : 'failed';
+  emitter.emit('model.called', { ...(task && { task }), model, reason: call.reason, outcome });
+  if (usage === undefined) {
+    await budgets.release(caller, key);
+    return { cost: {}, default_output_tokens: loweredCap(failure?.limit, failure?.message ?? '', failure?.status) };
+  }
+  const cut = failure && { cap: failure.limit, isSilent: false };
+  const { tokens, cost } = measureUsage(meterOf(instance, spender.root, call), usage, cut);
+  const left = await budgets.settle(caller, key, { used: cost, model, step, isEstimated: tokens.estimated });
+  return { tokens: { ...tokens }, cost, lacks_price: Object.hasOwn(left, 'usd') && cost.usd === undefined };
+}

@@ -1,0 +1,58 @@
+// context.once() and context.handOff() for HTTP agents. Both are recorded among the effects of the task.
+import type { Json } from '../../../base/json/value.js';
+import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
+import { type HandOffOptions, requestHandOff } from '../../../core/runtime/agent/durable/hand-off.js';
+import { TaskView } from '../../../core/runtime/agent/durable/task-view.js';
+import type { HandOffResponse, OnceRequest, OnceResponse } from './contract.js';
+import { type HostRequest, RemoteHost } from './host.js';
+
+/** Ends a lookup at the point where an SDK agent would run the effect. */
+class NotRecorded extends Error {}
+
+/**
+ * Rejects with LEASE_LOST, with BUDGET_SPENT, or with NOT_SUPPORTED if the task has too many effects or the result is
+ * too large.
+ */
+export async function once(from: HostRequest, { key, output, is_alone: isAlone }: OnceRequest): Promise<OnceResponse> {
+  const host = await RemoteHost.open(from);
+  const act = (idempotencyKey: string): Json => {
+    if (output === undefined) throw new NotRecorded(idempotencyKey);
+    return output;
+  };
+  try {
+    return { output: (await host.effects.once<unknown>(key, act)) as Json };
+  } catch (error) {
+    if (!(error instanceof NotRecorded)) throw error;
+    // Effects that are running would be repeated after a suspension.
+    const stop = await (isAlone ? host.budget?.beforeWork() : host.budget?.obstacleToWork());
+    if (stop instanceof Error) throw stop;
+    return host.serve(async () => {
+      if (stop !== undefined && stop !== 'ask') throw host.suspend(stop);
+      return { idempotency_key: error.message };
+    });
+  }
+}
+
+/**
+ * Resolves to the refusal, or ends the attempt. `call`: counts the calls for this receiver in the attempt, from 1.
+ * Rejects with LEASE_LOST.
+ */
+export async function handOff(
+  from: HostRequest,
+  to: string,
+  options: HandOffOptions,
+  call: number,
+): Promise<HandOffResponse> {
+  const host = await RemoteHost.open(from);
+  return host.serve(async () => {
+    const last = (await host.client.handoffs.list(host.id)).at(-1);
+    // The process that recorded this handoff was lost before it could end the attempt.
+    if (last?.status === 'accepted' && last.from === host.agent && last.requested_at > host.task.started_at!)
+      throw host.suspend({ kind: 'suspended', for: [`#handoff:${readHandoffId(last.id)!.number}`] });
+    const { now } = await new TaskView(host).observe();
+    const answer = await requestHandOff(host, to, options, now, () => call);
+    if (!('target' in answer)) return { by: answer.by, reason: answer.reason };
+    const { target, until } = answer;
+    throw host.suspend({ kind: 'suspended', for: [target], ...(until !== undefined && { afterMs: until - now }) });
+  });
+}

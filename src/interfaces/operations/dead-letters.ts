@@ -1,0 +1,135 @@
+// Read-only operations that list, group, count and show dead letters. They remove no messages from the queues. The
+// mutating operations are in dead-letter-changes.ts.
+import { z } from 'zod';
+import { fromCursor, pageByKey, pageQuery, toCursor } from '../../base/paging.js';
+import { gives, page } from '../../base/validation/named-schemas.js';
+import { deadLetter, letterEdit, letterGroup, superseded } from '../../core/queue/dead-letters/contract.js';
+import { DeadLetters } from '../../core/queue/dead-letters/dead-letters.js';
+import { filterQuery, letterParams, toFilter } from '../../core/queue/dead-letters/selection.js';
+import { lastLogLines } from '../../core/queue/output/logs/contract.js';
+import { logsOfFailure } from '../../core/queue/output/logs/read.js';
+import { taskPath } from '../../core/queue/tasks/contract.js';
+import { withPaths } from '../../core/queue/tasks/tree-view/paths.js';
+import { type Caller, operation } from './operation.js';
+
+const letter = gives('DeadLetter', deadLetter.extend({ path: taskPath, superseded: superseded.optional() }));
+const openLetter = gives(
+  'OpenDeadLetter',
+  deadLetter.extend({
+    path: taskPath,
+    superseded: superseded.optional(),
+    edits: z.array(letterEdit),
+    logs: lastLogLines,
+    body: z.string().optional().meta({ description: 'The body after the last edit, if it is text.' }),
+    body_base64: z.string().optional().meta({ description: 'The body after the last edit, if it is not text.' }),
+  }),
+);
+const counts = z.record(z.string(), z.int());
+const stats = gives(
+  'DeadLetterStats',
+  z.strictObject({
+    letters: z.int(),
+    bytes: z.int(),
+    by_capability: counts,
+    by_reason: counts,
+    by_age: counts,
+    oldest: z.string().optional(),
+    newest: z.string().optional(),
+  }),
+);
+
+export const deadLettersOf = ({ client, actor }: Caller): Promise<DeadLetters> =>
+  DeadLetters.of(client.instance, actor);
+
+export const listDeadLetters = operation({
+  id: 'listDeadLetters',
+  path: 'GET /api/v1/dead-letters',
+  command: 'dlq list',
+  role: 'viewer',
+  scope: { filters: {} },
+  summary: 'List the dead letters that match all filters, newest first',
+  input: z.strictObject({ ...filterQuery, ...pageQuery }),
+  output: page('DeadLetterPage', letter),
+  answer: 'A page of dead letters.',
+  errors: [],
+  async run(caller, { limit, cursor, ...given }) {
+    const after = fromCursor('letters', z.tuple([z.string(), z.string()]), cursor);
+    const deadLetters = await deadLettersOf(caller);
+    const found = (await deadLetters.select(toFilter(given))).reverse();
+    // Dead letters can share a timestamp, so resume after the cursor's id. If that dead letter is gone, use its time.
+    const at = after === undefined ? -1 : found.findIndex(({ id }) => id === after[1]);
+    const rest =
+      after === undefined ? found : at >= 0 ? found.slice(at + 1) : found.filter(({ died_at }) => died_at < after[0]);
+    const items = await withPaths(
+      caller.client.instance.ports.tasks,
+      await deadLetters.judge(rest.slice(0, limit)),
+      ({ task }) => task,
+      given.tenant,
+    );
+    const last = items.at(-1);
+    const isMore = rest.length > limit && last !== undefined;
+    return { items, ...(isMore && { next: toCursor('letters', [last.died_at, last.id]) }) };
+  },
+});
+
+const groupDeadLetters = operation({
+  id: 'groupDeadLetters',
+  path: 'GET /api/v1/dead-letters/groups',
+  command: 'dlq groups',
+  role: 'viewer',
+  scope: { filters: {} },
+  summary: 'Group dead letters by failure, and show what changed since the last success',
+  input: z.strictObject({ ...filterQuery, ...pageQuery }),
+  output: page('DeadLetterGroupPage', letterGroup),
+  answer: 'A page of groups, ordered by fingerprint.',
+  errors: [],
+  async run(caller, { limit, cursor, ...given }) {
+    const groups = await (await deadLettersOf(caller)).groups(toFilter(given));
+    return pageByKey('groups', groups, ({ fingerprint }) => fingerprint, { limit, cursor });
+  },
+});
+
+const countDeadLetters = operation({
+  id: 'countDeadLetters',
+  path: 'GET /api/v1/dead-letters/stats',
+  command: 'dlq stats',
+  role: 'viewer',
+  scope: { filters: {} },
+  summary: 'Count dead letters by capability, reason and age',
+  input: z.strictObject(filterQuery),
+  output: stats,
+  answer: 'The counts.',
+  errors: [],
+  run: async (caller, given) => (await deadLettersOf(caller)).stats(toFilter(given)),
+});
+
+export const showDeadLetter = operation({
+  id: 'showDeadLetter',
+  path: 'GET /api/v1/dead-letters/{letter_id}',
+  command: 'dlq show',
+  role: 'viewer',
+  scope: { work: ({ letter_id: id }) => [{ id, kind: 'letter' }] },
+  summary: 'Show a dead letter and its body',
+  params: letterParams,
+  // Not strict: existing clients may send other parameters, such as a timestamp that bypasses caches.
+  input: z.object({
+    max_bytes: z.coerce.number().int().min(0).optional().meta({
+      description: 'Do not load a larger input from the blob store. `parameters_blob` in the body has its size.',
+    }),
+  }),
+  output: openLetter,
+  answer: 'The dead letter.',
+  errors: ['LETTER_NOT_FOUND', 'LETTER_BUSY', 'BROKER_UNAVAILABLE'],
+  async run(caller, { letter_id: id, max_bytes }) {
+    const deadLetters = await deadLettersOf(caller);
+    const { letter: found, body, edits } = await deadLetters.show(id, max_bytes);
+    const text = body.toString();
+    const isText = Buffer.from(text).equals(body);
+    const judged = await deadLetters.judge([found]);
+    const [named] = await withPaths(caller.client.instance.ports.tasks, judged, ({ task }) => task);
+    const logs = await logsOfFailure(caller.client.instance.ports, found.task);
+    return { ...named!, edits, ...logs, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
+  },
+});
+
+export const operations = [listDeadLetters, groupDeadLetters, countDeadLetters, showDeadLetter];

@@ -1,0 +1,248 @@
+// The operations with which HTTP agents receive events, thread messages and votes, publish events and respond to
+// requests; see docs/integrations/http-messaging.md. Requests are claimed in api/routes/claim-requests.ts.
+
+import { z } from 'zod';
+import { eventRecord } from '../../app/contracts.js';
+import { clip } from '../../base/clip.js';
+import { InvalidInput } from '../../base/errors/errors.js';
+import { json } from '../../base/json/value.js';
+import { agentName, messageId, name, runId, taskId } from '../../base/names.js';
+import { gives, takes } from '../../base/validation/named-schemas.js';
+import { errorInText } from '../../base/wire/agent-events.js';
+import { vote } from '../../core/ports/votes/contract.js';
+import { publishTopic } from '../../core/queue/events/topics.js';
+import { responseEvent } from '../../core/queue/requests/contract.js';
+import { ACK_OUTCOMES } from '../../core/queue/requests/mailbox.js';
+import { originOfParent, ownersOfParent } from '../../core/queue/tasks/parent.js';
+import { message } from '../../modules/collaboration/threads/contract.js';
+import { httpAgentsOf } from '../http-agents/agents.js';
+import { awaitMessages, awaitVotes } from '../http-agents/pending.js';
+import { respond, returnAddressOf } from '../http-agents/request-relay.js';
+import { operation } from './operation.js';
+import { OF_AGENT } from './scoping.js';
+
+const BUS_ERRORS = ['BROKER_UNAVAILABLE', 'THROTTLED'];
+const ofAgent = ({ agent_id: id }: { readonly agent_id: string }): string => id;
+const params = z.strictObject({ agent_id: agentName });
+
+export const pollFields = {
+  max: z.int().min(1).max(100).default(1),
+  wait_seconds: z.number().min(1).max(60).default(30).meta({ description: 'How long to wait if there are none.' }),
+};
+
+const respondToRequest = operation({
+  id: 'respondToRequest',
+  path: 'POST /agents/{agent_id}/requests/respond',
+  role: 'agent',
+  scope: OF_AGENT,
+  summary: 'Respond to a claimed request',
+  description:
+    'Safe to repeat. An error with the code AGENT_BUSY declines the request: the caller then tries another agent.',
+  params,
+  input: takes(
+    'RequestOutcome',
+    z.strictObject({
+      reply_to: z
+        .string()
+        .max(8000)
+        .optional()
+        .meta({ description: 'From the claim, unchanged. Required without `request_id`.' }),
+      request_id: z.string().max(128).optional().meta({ description: 'The `event_id` of the claimed request.' }),
+      status: z
+        .enum([...responseEvent.shape.status.options, 'failure'])
+        .default('success')
+        .meta({ description: '`failure` is an `error` whose message defaults to the `result`.' }),
+      result: json.optional(),
+      untrusted: responseEvent.shape.untrusted,
+      error: z.looseObject({ code: z.string().min(1).max(64), message: z.string().max(2000) }).optional(),
+    }),
+  ),
+  answer: 'The response was sent. The caller may have stopped waiting.',
+  errors: BUS_ERRORS,
+  ofAgent,
+  async run({ client: { instance } }, { agent_id, reply_to, request_id, status, ...outcome }) {
+    const address = reply_to ?? (request_id && (await returnAddressOf(instance, agent_id, request_id)));
+    if (address === undefined) throw InvalidInput('The response', 'reply_to: it is required without request_id');
+    if (status !== 'failure') return respond(instance, agent_id, address, { ...outcome, status });
+    const { result = 'no message' } = outcome;
+    const error =
+      outcome.error ?? errorInText.parse(clip(typeof result === 'string' ? result : JSON.stringify(result), 2000));
+    return respond(instance, agent_id, address, { ...outcome, status: 'error', error });
+  },
+});
+
+const publishEvent = operation({
+  id: 'publishEvent',
+  path: 'POST /api/v1/topics/{topic}/events',
+  role: 'agent',
+  summary: 'Publish an event to a topic',
+  description: "The event's `by` names the caller. A repeated call publishes it again.",
+  params: z.strictObject({ topic: z.string().meta({ description: 'Lower-case words joined by dots.' }) }),
+  input: takes(
+    'PublishedEvent',
+    z.strictObject({
+      data: json.default(null),
+      parent: taskId.optional().meta({ description: 'The task that publishes it. The event names its root.' }),
+    }),
+  ),
+  answer: 'The event was sent, whether or not it has subscribers.',
+  errors: [...BUS_ERRORS, 'TASK_NOT_FOUND'],
+  owners: ownersOfParent,
+  async run({ client, origin }, { topic, data, parent }) {
+    const { instance, identity: by } = client;
+    const from = parent === undefined ? origin : await originOfParent(instance.ports.tasks, parent, origin);
+    await publishTopic(instance, topic, data, {
+      root: from?.root,
+      tenant: from?.tenant,
+      by,
+      untrusted: from?.untrusted,
+    });
+  },
+});
+
+const shared = z.boolean().default(false).meta({
+  description:
+    "If true, the name belongs to the whole fleet, and all subscribers with that name share the events. An agent's credentials must then allow the name as a capability.",
+});
+const ofSubscription = {
+  role: 'agent',
+  params: params.extend({ name }),
+  ofAgent,
+  offers: (given: { readonly name: string; readonly shared: boolean }) => (given.shared ? [given.name] : []),
+} as const;
+
+const subscribe = operation({
+  ...ofSubscription,
+  id: 'subscribe',
+  path: 'PUT /agents/{agent_id}/subscriptions/{name}',
+  summary: 'Create a durable subscription, or add a pattern to it',
+  input: takes(
+    'SubscriptionSpec',
+    z.strictObject({
+      pattern: z.string().meta({ description: "A topic in which '*' matches one word and '#' any number." }),
+      shared,
+    }),
+  ),
+  answer: 'Matching events are kept from now on.',
+  errors: ['BROKER_UNAVAILABLE', 'TOPOLOGY_MISSING'],
+  run: ({ client }, { agent_id: agent, pattern, ...rest }) =>
+    httpAgentsOf(client.instance).subscriptions.subscribe({ agent, ...rest }, pattern),
+});
+
+const claimEvents = operation({
+  ...ofSubscription,
+  id: 'claimEvents',
+  path: 'POST /agents/{agent_id}/subscriptions/{name}/claim',
+  summary: 'Claim events of a subscription, or wait for one',
+  input: takes(
+    'EventClaim',
+    z.strictObject({
+      shared,
+      ...pollFields,
+      ack_seconds: z.number().min(1).max(600).default(60).meta({
+        description: 'An event that is not acknowledged within this time counts as failed, and is delivered again.',
+      }),
+    }),
+  ),
+  output: gives(
+    'ClaimedEvents',
+    z.strictObject({ events: z.array(z.strictObject({ receipt: z.string(), event: eventRecord })) }),
+  ),
+  answer: 'The events, or none if the wait timed out.',
+  errors: ['SUBSCRIPTION_NOT_FOUND', 'BROKER_UNAVAILABLE', 'OVERLOADED'],
+  async run({ client, signal }, { agent_id: agent, max, wait_seconds, ack_seconds, ...rest }) {
+    const { subscriptions } = httpAgentsOf(client.instance);
+    const options = { max, waitMs: wait_seconds * 1000, signal };
+    return { events: await subscriptions.claim({ agent, ...rest }, options, ack_seconds * 1000) };
+  },
+});
+
+const acknowledgeEvents = operation({
+  id: 'acknowledgeEvents',
+  path: 'POST /agents/{agent_id}/events/ack',
+  role: 'agent',
+  summary: 'Acknowledge claimed events',
+  description: 'Safe to repeat. Receipts that have expired are ignored.',
+  params,
+  input: takes(
+    'EventAcknowledgement',
+    z.strictObject({
+      receipts: z
+        .array(z.string().regex(/^[\w/-]{1,80}\.[a-z0-9]{20}$/, { error: 'send the `receipt` of an event unchanged' }))
+        .max(100),
+      outcome: z.enum(ACK_OUTCOMES).default('done').meta({
+        description:
+          'done: remove the events. failed: deliver them again, up to 20 times. released: return them unhandled. working: restart `ack_seconds`.',
+      }),
+    }),
+  ),
+  answer: 'The acknowledgement was sent.',
+  errors: BUS_ERRORS,
+  ofAgent,
+  run: ({ client }, { agent_id, receipts, outcome }) =>
+    httpAgentsOf(client.instance).subscriptions.acknowledge(agent_id, receipts, outcome),
+});
+
+const unsubscribe = operation({
+  ...ofSubscription,
+  id: 'unsubscribe',
+  path: 'DELETE /agents/{agent_id}/subscriptions/{name}',
+  summary: 'Delete a subscription with its events',
+  input: takes('SubscriptionRemoval', z.strictObject({ shared })),
+  answer: 'The subscription no longer exists.',
+  errors: ['BROKER_UNAVAILABLE'],
+  run: ({ client }, { agent_id: agent, ...rest }) =>
+    httpAgentsOf(client.instance).subscriptions.unsubscribe({ agent, ...rest }),
+});
+
+const waitInput = (id: z.ZodString) =>
+  z.strictObject({
+    except: z.array(id).max(10_000).default([]).meta({ description: 'Ids to omit, such as those being handled.' }),
+    wait_seconds: z.number().min(0).max(60).meta({ description: 'How long to wait if there are none.' }),
+  });
+
+const waitForMessages = operation({
+  id: 'waitForMessages',
+  path: 'POST /agents/{agent_id}/messages/wait',
+  role: 'agent',
+  summary: "Get an agent's unread messages, or wait for one",
+  description: 'A message is returned until it is marked as read.',
+  params,
+  input: takes('MessageWait', waitInput(messageId)),
+  output: gives('UnreadMessages', z.strictObject({ messages: z.array(message) })),
+  answer: 'Up to 100 messages, oldest first within each thread.',
+  errors: [],
+  ofAgent,
+  async run({ client, signal }, { agent_id, except, wait_seconds }) {
+    const wait = { except: new Set(except), waitMs: wait_seconds * 1000, signal };
+    return { messages: await awaitMessages(client.instance, agent_id, wait) };
+  },
+});
+
+const waitForVotes = operation({
+  id: 'waitForVotes',
+  path: 'POST /agents/{agent_id}/votes/wait',
+  role: 'agent',
+  summary: "Get the open votes that await an agent's ballot, or wait for one",
+  params,
+  input: takes('VoteWait', waitInput(runId)),
+  output: gives('PendingVotes', z.strictObject({ votes: z.array(vote) })),
+  answer: 'Up to 100 votes, newest first.',
+  errors: [],
+  ofAgent,
+  async run({ client, signal }, { agent_id, except, wait_seconds }) {
+    const wait = { except: new Set(except), waitMs: wait_seconds * 1000, signal };
+    return { votes: await awaitVotes(client.instance, agent_id, wait) };
+  },
+});
+
+export const operations = [
+  respondToRequest,
+  publishEvent,
+  subscribe,
+  claimEvents,
+  acknowledgeEvents,
+  unsubscribe,
+  waitForMessages,
+  waitForVotes,
+];

@@ -1,0 +1,179 @@
+// Operations on schedules: add, list, show, remove, pause, resume and run them.
+import { z } from 'zod';
+import { digestOf } from '../../base/json/digest.js';
+import { taskId } from '../../base/names.js';
+import { pageByKey, pageQuery, tenantFilter } from '../../base/paging.js';
+import { gives, page, takes } from '../../base/validation/named-schemas.js';
+import { nextMoments } from '../../core/queue/schedules/client.js';
+import { schedule, scheduleName, scheduleSpec } from '../../core/queue/schedules/contract.js';
+import { ScheduleNotFound } from '../../core/queue/schedules/errors.js';
+import { schedulesOf, toSchedule } from '../../core/queue/schedules/prepare.js';
+import type { Change } from './journaled.js';
+import { operation, storeQuery } from './operation.js';
+
+const spec = takes('ScheduleSpec', scheduleSpec);
+const stored = gives('Schedule', schedule);
+const shown = gives(
+  'ScheduleWithMoments',
+  schedule.extend({
+    next: z.array(z.string()).meta({ description: 'The next times it is due. While it is paused, it skips them.' }),
+  }),
+);
+const params = z.strictObject({ name: scheduleName });
+
+const changed = (action: string, name: string): Change => ({
+  action,
+  object: name,
+  async state({ schedules }) {
+    const found = await schedules.find(name);
+    if (found === undefined) return undefined;
+    const { name: _, task, ...timing } = found.spec;
+    const { parameters, ...taskOptions } = task;
+    return { ...timing, ...taskOptions, input: digestOf(parameters ?? {}), paused: found.paused };
+  },
+});
+
+export const addSchedule = operation({
+  id: 'addSchedule',
+  path: 'POST /api/v1/schedules',
+  command: 'schedule add',
+  role: 'operator',
+  summary: 'Add a schedule; managers submit its tasks',
+  input: spec,
+  output: stored,
+  answer: 'The stored schedule.',
+  creates: { location: '/api/v1/schedules/{name}', locationMeans: 'The path of the schedule.' },
+  errors: ['SCHEDULE_EXISTS', 'PAYLOAD_TOO_LARGE'],
+  changes: ({ name }) => changed('schedule.add', name),
+  run: ({ client }, given) => client.schedules.add(given),
+});
+
+export const listSchedules = storeQuery({
+  id: 'listSchedules',
+  path: 'GET /api/v1/schedules',
+  command: 'schedule list',
+  role: 'viewer',
+  summary: 'Schedules, in the order of their names',
+  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
+  output: page('SchedulePage', stored),
+  answer: 'A page of schedules.',
+  errors: [],
+  run: async ({ schedules }, { tenant, ...at }) =>
+    pageByKey('schedules', await schedulesOf(schedules, tenant), ({ name }) => name, at),
+});
+
+export const putSchedule = operation({
+  id: 'putSchedule',
+  path: 'PUT /api/v1/schedules/{name}',
+  command: 'schedule add',
+  role: 'operator',
+  summary: 'Add a schedule, or replace the one with this name and keep its counters',
+  params,
+  input: spec,
+  output: stored,
+  answer: 'The stored schedule.',
+  errors: ['PAYLOAD_TOO_LARGE'],
+  changes: ({ name }) => changed('schedule.put', name),
+  run: ({ client }, given) => client.schedules.add(given, { replace: true }),
+});
+
+export const showSchedule = storeQuery({
+  id: 'showSchedule',
+  path: 'GET /api/v1/schedules/{name}',
+  command: 'schedule show',
+  role: 'viewer',
+  summary: 'A schedule with all its fields, and the next times it is due',
+  params,
+  input: z.strictObject({
+    next: z.coerce
+      .number()
+      .int()
+      .min(1)
+      .max(100)
+      .default(5)
+      .meta({ description: 'How many of the next times to list.' }),
+  }),
+  output: shown,
+  answer: 'The schedule.',
+  errors: ['SCHEDULE_NOT_FOUND'],
+  async run({ schedules, now }, { name, next }) {
+    const found = await schedules.find(name);
+    if (found === undefined) throw ScheduleNotFound(name);
+    return { ...toSchedule(found), next: nextMoments(found, await now(), next) };
+  },
+});
+
+export const removeSchedule = operation({
+  id: 'removeSchedule',
+  path: 'DELETE /api/v1/schedules/{name}',
+  command: 'schedule remove',
+  role: 'operator',
+  summary: 'Remove a schedule; the tasks it submitted stay',
+  params,
+  answer: 'The schedule was removed.',
+  errors: ['SCHEDULE_NOT_FOUND'],
+  changes: ({ name }) => changed('schedule.remove', name),
+  run: ({ client }, { name }) => client.schedules.remove(name),
+});
+
+export const pauseSchedule = operation({
+  id: 'pauseSchedule',
+  path: 'POST /api/v1/schedules/{name}/pause',
+  command: 'schedule pause',
+  role: 'operator',
+  summary: 'Pause a schedule: it submits no tasks until it is resumed',
+  params,
+  output: stored,
+  answer: 'The schedule.',
+  errors: ['SCHEDULE_NOT_FOUND'],
+  changes: ({ name }) => changed('schedule.pause', name),
+  run: ({ client }, { name }) => client.schedules.pause(name),
+});
+
+export const resumeSchedule = operation({
+  id: 'resumeSchedule',
+  path: 'POST /api/v1/schedules/{name}/resume',
+  command: 'schedule resume',
+  role: 'operator',
+  summary: 'Resume a paused schedule, from the next time it is due',
+  params,
+  output: stored,
+  answer: 'The schedule.',
+  errors: ['SCHEDULE_NOT_FOUND'],
+  changes: ({ name }) => changed('schedule.resume', name),
+  run: ({ client }, { name }) => client.schedules.resume(name),
+});
+
+export const runSchedule = operation({
+  id: 'runSchedule',
+  path: 'POST /api/v1/schedules/{name}/run',
+  command: 'schedule run',
+  role: 'operator',
+  summary: 'Submit the task of a schedule now, whether it is due or not',
+  params,
+  output: gives('ScheduledTask', z.strictObject({ id: taskId })),
+  answer: 'The submitted task.',
+  creates: { location: '/api/v1/tasks/{id}', locationMeans: 'The path of the task.' },
+  idempotency: 'Repeating a request with the same key returns the same task. Keys are scoped to the caller.',
+  errors: ['SCHEDULE_NOT_FOUND', 'ORDER_KEY_FULL'],
+  changes: ({ name }) => ({
+    action: 'schedule.run',
+    object: name,
+    state: async ({ schedules }) => ({ last_task: (await schedules.find(name))?.lastTask }),
+  }),
+  async run({ client, idempotencyKey }, { name }) {
+    const { id } = await client.schedules.run(name, { idempotencyKey });
+    return { id };
+  },
+});
+
+export const operations = [
+  addSchedule,
+  listSchedules,
+  putSchedule,
+  showSchedule,
+  removeSchedule,
+  pauseSchedule,
+  resumeSchedule,
+  runSchedule,
+];

@@ -1,0 +1,87 @@
+// Operations on tenants.
+import { z } from 'zod';
+import { pageByKey, pageQuery } from '../../base/paging.js';
+import { gives, page, takes } from '../../base/validation/named-schemas.js';
+import { createdTenant, newTenant, tenant, tenantChanges, tenantName } from '../../core/ports/tenants/contract.js';
+import { describeTenants, limitOfTenant, readTenant } from '../../modules/tenancy/tenants/read.js';
+import type { Change } from './journaled.js';
+import { operation, storeQuery } from './operation.js';
+import { OF_TENANT } from './scoping.js';
+
+const stored = gives('Tenant', tenant);
+const params = z.strictObject({ tenant: tenantName });
+
+const changed = (action: string, name: string): Change => ({
+  action,
+  object: name,
+  async state(ports) {
+    const record = await ports.tenants.find(name);
+    if (record === undefined) return undefined;
+    const { concurrency, rate, burst } = (await limitOfTenant(ports, name)) ?? {};
+    const { budget, per, on_budget_spent } = record;
+    return { budget, per, on_budget_spent, concurrency, rate, burst };
+  },
+});
+
+export const createTenant = operation({
+  id: 'createTenant',
+  path: 'POST /api/v1/tenants',
+  command: 'tenant create',
+  role: 'admin',
+  summary: 'Create a tenant with a budget, limits and a key that is restricted to it',
+  description: 'A repeated call with the same settings changes nothing, and its response has no `key`.',
+  input: takes('NewTenant', newTenant),
+  output: gives('CreatedTenant', createdTenant),
+  answer: 'The tenant and its key.',
+  creates: { location: '/api/v1/tenants/{name}', locationMeans: 'The path of the tenant.' },
+  errors: ['TENANT_EXISTS'],
+  changes: ({ name }) => changed('tenant.create', name),
+  run: ({ client, actor }, given) => client.tenants.create(given, actor),
+});
+
+export const setTenant = operation({
+  id: 'setTenant',
+  path: 'PATCH /api/v1/tenants/{tenant}',
+  command: 'tenant set',
+  role: 'operator',
+  summary: "Change a tenant's budget or limits; omitted settings stay",
+  params,
+  input: takes('TenantChanges', tenantChanges),
+  output: stored,
+  answer: 'The tenant.',
+  errors: ['TENANT_NOT_FOUND'],
+  changes: ({ tenant: name }) => changed('tenant.set', name),
+  run: ({ client }, { tenant: name, ...changes }) => client.tenants.set(name, changes),
+});
+
+export const listTenants = storeQuery({
+  id: 'listTenants',
+  path: 'GET /api/v1/tenants',
+  command: 'tenant list',
+  role: 'viewer',
+  summary: 'Tenants, and what they have spent in the current period',
+  input: z.strictObject(pageQuery),
+  output: page('TenantPage', stored),
+  answer: 'A page of tenants, in the order of their names.',
+  errors: [],
+  async run(stores, at) {
+    const records = pageByKey('tenants', await stores.tenants.list(), ({ name }) => name, at);
+    return { ...records, items: await describeTenants(stores, records.items, await stores.now()) };
+  },
+});
+
+export const showTenant = storeQuery({
+  id: 'showTenant',
+  path: 'GET /api/v1/tenants/{tenant}',
+  command: 'tenant show',
+  role: 'viewer',
+  scope: OF_TENANT,
+  summary: "A tenant's budget, usage, limits and keys",
+  params,
+  output: stored,
+  answer: 'The tenant.',
+  errors: ['TENANT_NOT_FOUND'],
+  run: async (stores, { tenant: name }) => readTenant(stores, name, await stores.now()),
+});
+
+export const operations = [createTenant, setTenant, listTenants, showTenant];

@@ -1,0 +1,119 @@
+// The world of one test: a manager and the HTTP API in memory, on a loopback port of their own.
+
+import { Client } from '../../../app/client/client.js';
+import { Instance } from '../../../app/instance.js';
+import { startManager } from '../../../app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { loadConfig } from '../../../base/process/config.js';
+import { openAccess } from '../../../core/queue/access/open.js';
+import { MemoryAgentStore } from '../../../core/queue/registry/memory-store.js';
+import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
+import { notify } from '../../../core/queue/tasks/memory/moves.js';
+import { rescueAll } from '../../../core/queue/tasks/recovery/rescuer.js';
+import { startApi } from '../../api/api.js';
+import { SkippingClock } from './skipping-clock.js';
+import { TimeSkipper } from './time-skipper.js';
+
+/** The maximum, so that a test can still read what ended before it skipped time. */
+const RETENTION_MS = 31_536_000_000;
+
+/** The environment is ignored, since it may name real servers and collectors. */
+const SETTINGS = {
+  MUSTER_LOG_LEVEL: 'silent',
+  MUSTER_API_RATE: '0',
+  MUSTER_HEALTH_POLL_MS: '0',
+  MUSTER_RETENTION_MS: String(RETENTION_MS),
+  MUSTER_STREAM_RETENTION_MS: String(RETENTION_MS),
+};
+
+/** Registers a faked capability only for the agent that fakes it. */
+class FakingAgentStore extends MemoryAgentStore {
+  /** By capability: the agent that fakes it. */
+  readonly fakes = new Map<string, string>();
+
+  override join(...[card, ...rest]: Parameters<MemoryAgentStore['join']>): ReturnType<MemoryAgentStore['join']> {
+    const capabilities = card.capabilities.filter(
+      ({ name }) => (this.fakes.get(name) ?? card.agent_id) === card.agent_id,
+    );
+    return super.join({ ...card, capabilities }, ...rest);
+  }
+}
+
+export interface ServedWorld {
+  readonly url: string;
+  readonly time: TimeSkipper;
+  /** Lets only this agent offer the capability. Throws INVALID_INPUT if another agent already does. */
+  fake(capability: string, agent: string): void;
+  /** Takes all tasks from the agent that runs this one, as if it had been killed. Throws INVALID_INPUT if none does. */
+  crash(task: string): Promise<void>;
+  /** Crashes the next workflow that records a step of this name. */
+  crashAfter(step: string): void;
+  /** Resolves to the steps of crashAfter() that no workflow has recorded. */
+  close(): Promise<string[]>;
+}
+
+/** `onFailure` receives the errors that the API and the manager would log. */
+export async function serveWorld(onFailure: (message: string) => void): Promise<ServedWorld> {
+  const config = loadConfig(SETTINGS, '/');
+  const clock = new SkippingClock();
+  const world = new MemoryWorld({ clock, retentionMs: RETENTION_MS });
+  const time = new TimeSkipper(clock, world);
+  const agents = new FakingAgentStore(world.agents, world.random);
+  const managerPorts = portsOf(world);
+  const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
+  const ports = { ...portsOf(world), agents };
+  const instance = await Instance.open(ports, config, 'api');
+  const client = new Client(instance, () => instance.close());
+  const authenticator = openAccess(config, ports.apiKeys, clock, true);
+  const api = await startApi(client, { host: '127.0.0.1', port: 0, authenticator });
+
+  const crash = async (task: string): Promise<void> => {
+    const { model } = world.tasks;
+    const record = model.tasks.get(task);
+    if (record === undefined) throw TaskNotFound(task);
+    if (record.state !== 'running')
+      throw InvalidInput('The crash', `task '${task}' is ${record.state}; wait until it runs, or crash after a step`);
+    // Ends the agent's heartbeat, so that the next one lists its attempts. The task's id could abort the next attempt.
+    notify(model, record.holder!, { kind: 'cancel', id: '', reason: 'crash' });
+    const { taskCommands, emitter } = instance;
+    await rescueAll({ tasks: ports.tasks, taskCommands, emitter }, record.holder!, 'agent_gone', { own: true });
+  };
+
+  const crashPoints: string[] = [];
+  for (const { emitter } of [instance, manager.instance])
+    emitter.on((event) => {
+      if (event.event === 'http.failed' || event.event === 'loop.failed') onFailure(event.error);
+      if (event.event !== 'workflow.step.completed') return;
+      time.onProgress(event.workflow);
+      if (!crashPoints.includes(event.step)) return;
+      crashPoints.splice(crashPoints.indexOf(event.step), 1);
+      crash(event.workflow).catch((error) => onFailure(String(error)));
+    });
+
+  return {
+    url: api.url,
+    time,
+    crash,
+    crashAfter: (step) => void crashPoints.push(step),
+    fake(capability, agent) {
+      if (world.agents.offering(capability) > 0)
+        throw InvalidInput(
+          `The fake of '${capability}'`,
+          'a running agent offers it; fake it before that agent starts',
+        );
+      agents.fakes.set(capability, agent);
+    },
+    async close() {
+      const stopped = api.stop();
+      api.app.server.closeAllConnections();
+      await stopped;
+      await client.close();
+      await ports.close();
+      await manager.stop();
+      world.broker.close();
+      clock.clear();
+      return crashPoints;
+    },
+  };
+}

@@ -1,0 +1,121 @@
+// Muster in memory, with a clock that the test controls: a month of waiting takes milliseconds.
+
+import { Client, type TaskHandle } from '../../../app/client/client.js';
+import { Instance } from '../../../app/instance.js';
+import { startManager } from '../../../app/manager/manager.js';
+import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
+import { TimedOut } from '../../../base/errors/errors.js';
+import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
+import { ManualClock } from '../../../base/time/manual-clock.js';
+import { FastForward } from './fast-forward.js';
+import { type PendingApproval, pendingApproval } from './pending-approval.js';
+
+const HOUR_MS = 3_600_000;
+/** The default limit of until(). */
+const MAX_WAIT_MS = 10 * 365 * 24 * HOUR_MS;
+/** A world with a frequent schedule never becomes idle, so the default limit alone would take hours of real time. */
+const MAX_STEPS = 100_000;
+
+/** Muster in memory, on a clock that the test advances. See docs/guides/testing.md. */
+export class ManualWorld {
+  /** The clock of the world, which does not follow real time. */
+  readonly clock: ManualClock;
+  /** Submits tasks, and starts agents: `agent('ann', offers).start(world.client)`. */
+  readonly client: Client;
+  readonly #time: FastForward;
+  readonly #close: () => Promise<void>;
+
+  private constructor(clock: ManualClock, world: MemoryWorld, client: Client, close: () => Promise<void>) {
+    this.clock = clock;
+    this.client = client;
+    this.#time = new FastForward(clock, world);
+    this.#close = close;
+  }
+
+  /** Opens a world with a manager and no agents. */
+  static async open(clock = new ManualClock()): Promise<ManualWorld> {
+    const world = new MemoryWorld({ clock });
+    const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: fromEnvironment('MUSTER_DEFAULTS') }, '/');
+    const managerPorts = portsOf(world);
+    const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
+    const ports = portsOf(world);
+    const instance = await Instance.open(ports, config, 'client');
+    const client = new Client(instance, async () => {
+      await instance.close();
+      await ports.close();
+    });
+    return new ManualWorld(clock, world, client, async () => {
+      await client.close();
+      await manager.stop();
+      world.broker.close();
+    });
+  }
+
+  /**
+   * Advances the clock until the promise settles, and returns its result. Rejects with TIMED_OUT after `limitMs` of
+   * virtual time. The default is ten years, or less (but at least an hour) in a world that is continuously busy.
+   */
+  async until<T>(promise: Promise<T>, limitMs?: number): Promise<T> {
+    let isSettled = false;
+    const settled = (): void => {
+      isSettled = true;
+    };
+    promise.then(settled, settled);
+    await this.#advanceUntil('The promise passed to ManualWorld.until()', () => isSettled || undefined, limitMs);
+    return promise;
+  }
+
+  /**
+   * Advances the clock until `task` or one of its descendants waits for an approval, and returns that approval. Without
+   * `task`, any task counts. Rejects if the task ends first, and with TIMED_OUT like until().
+   */
+  approval(task?: TaskHandle | string, limitMs?: number): Promise<PendingApproval> {
+    const id = task === undefined ? undefined : String(task);
+    return this.#advanceUntil('ManualWorld.approval()', () => pendingApproval(this.client, id), limitMs);
+  }
+
+  async #advanceUntil<T>(subject: string, find: () => T | undefined | Promise<T | undefined>, limitMs?: number) {
+    const start = this.clock.now();
+    const end = start + (limitMs ?? MAX_WAIT_MS);
+    this.#time.wake();
+    for (let steps = 0; ; steps++) {
+      await flushPromises();
+      const found = await find();
+      if (found !== undefined) return found;
+      const elapsedMs = this.clock.now() - start;
+      const isEndless = limitMs === undefined && steps >= MAX_STEPS && elapsedMs >= HOUR_MS;
+      if (isEndless || this.clock.now() >= end) throw neverSettled(subject, elapsedMs, this.#time.hasDeadline());
+      this.#time.step(end, { awaitsPromise: true });
+    }
+  }
+
+  /** Advances the clock by `ms`, and runs everything that becomes due. */
+  async advance(ms: number): Promise<void> {
+    const end = this.clock.now() + ms;
+    this.#time.wake();
+    await flushPromises();
+    while (this.clock.now() < end) {
+      this.#time.step(end, { awaitsPromise: false });
+      await flushPromises();
+    }
+  }
+
+  /** Closes everything. Stop agents first. */
+  close(): Promise<void> {
+    return this.until(this.#close());
+  }
+}
+
+function neverSettled(subject: string, elapsedMs: number, hasDeadline: boolean): Error {
+  const error = TimedOut(subject, elapsedMs);
+  error.message += hasDeadline
+    ? ' Timers are still pending. To wait longer, pass a limit in ms as the second argument.'
+    : ' No timer is pending. Check that an agent offers the capability, and that the test sends the event or approval' +
+      ' that the task waits for.';
+  return error;
+}
+
+/** Resolves when all promises that can continue have done so. */
+function flushPromises(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}

@@ -1,0 +1,78 @@
+// The AutonomyStore on Redis: a hash per day, and a string per task or run that a person acted on.
+
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { type Command, writeAll } from '../../../base/redis/commands.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { replies } from '../../../core/queue/tasks/redis/reading.js';
+import { addCounts } from './rules.js';
+import {
+  type AutonomyStore,
+  type CountedDay,
+  type Counts,
+  DAY_MS,
+  KEPT_DAYS,
+  type Marks,
+  type Series,
+} from './store.js';
+
+const KEPT_MS = KEPT_DAYS * DAY_MS;
+
+export class RedisAutonomyStore implements AutonomyStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.#redis = redis;
+    this.#keys = keys;
+  }
+
+  async put({ day, counter, counts }: CountedDay): Promise<void> {
+    if (counts.size === 0) return;
+    const key = this.#keys.autonomy(String(day));
+    const fields = [...counts].map(
+      ([series, of]): Command => ['HSET', key, `${counter} ${series}`, JSON.stringify(of)],
+    );
+    await writeAll(this.#redis, this.#keys.prefix, [...fields, ['PEXPIRE', key, KEPT_MS]]);
+  }
+
+  async read(first: number, last: number): Promise<readonly ReadonlyMap<Series, Counts>[]> {
+    const answers = await this.#call((redis) => {
+      const pipeline = redis.pipeline();
+      for (let day = first; day <= last; day++) pipeline.hgetall(this.#keys.autonomy(String(day)));
+      return pipeline;
+    });
+    return answers.map((stored) => {
+      const sums = new Map<Series, Counts>();
+      for (const [field, text] of Object.entries(stored as Record<string, string>))
+        addCounts(sums, field.slice(field.indexOf(' ') + 1) as Series, JSON.parse(text) as Counts);
+      return sums;
+    });
+  }
+
+  async marks(ids: readonly string[]): Promise<ReadonlyMap<string, Marks>> {
+    if (ids.length === 0) return new Map();
+    const keys = ids.map((id) => this.#keys.helped(id));
+    const stored = await withStoreErrors(() => this.#redis.mget(keys), 'autonomy');
+    return new Map(
+      ids.flatMap((id, i) => {
+        const text = stored[i];
+        return typeof text === 'string' ? [[id, text.split(',') as Marks] as const] : [];
+      }),
+    );
+  }
+
+  async mark(marks: ReadonlyMap<string, Marks>): Promise<void> {
+    if (marks.size === 0) return;
+    const { prefix, helped } = this.#keys;
+    const commands = [...marks].map(
+      ([id, of]): Command =>
+        of.length === 0 ? ['UNLINK', helped(id)] : ['SET', helped(id), of.join(','), 'PX', KEPT_MS],
+    );
+    await writeAll(this.#redis, prefix, commands);
+  }
+
+  #call(commands: (redis: Redis) => ReturnType<Redis['pipeline']>): Promise<unknown[]> {
+    return withStoreErrors(async () => replies(commands(this.#redis)), 'autonomy');
+  }
+}

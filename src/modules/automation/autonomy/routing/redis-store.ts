@@ -1,0 +1,86 @@
+// The RoutingStore on Redis.
+
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../../app/catalog.js';
+import { writeAll } from '../../../../base/redis/commands.js';
+import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import { replies } from '../../../../core/queue/tasks/redis/reading.js';
+import type { RoutingStats } from './rules.js';
+import type { Choice, Learned, RoutingStore, SetMode } from './store.js';
+
+/** Unless a manager refreshes the learned costs within this time, routing falls back to the least loaded agent. */
+const LEARNED_MS = 60_000;
+
+export class RedisRoutingStore implements RoutingStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.#redis = redis;
+    this.#keys = keys;
+  }
+
+  async capabilities(): Promise<readonly string[]> {
+    return (await this.#call(() => this.#redis.smembers(this.#keys.choosing))).sort();
+  }
+
+  async chosen(capability: string): Promise<readonly Choice[]> {
+    const stored = await this.#call(() => this.#redis.hgetall(this.#keys.chosen(capability)));
+    return Object.entries(stored).map(([field, text]) => {
+      const [task, attempt] = field.split(' ') as [string, string];
+      const [agent, cheapest] = text.split(' ') as [string, string];
+      return { task, attempt: Number(attempt), agent, ...(cheapest !== '' && { cheapest }) };
+    });
+  }
+
+  async forget(capability: string, choices: readonly Choice[]): Promise<void> {
+    if (choices.length === 0) return;
+    const fields = choices.map(({ task, attempt }) => `${task} ${attempt}`);
+    await this.#call(() => this.#redis.hdel(this.#keys.chosen(capability), ...fields));
+  }
+
+  async stats(): Promise<ReadonlyMap<string, RoutingStats>> {
+    return this.#read<RoutingStats>(this.#keys.routing);
+  }
+
+  async saveStats(capability: string, stats: RoutingStats, { share, costs }: Learned): Promise<void> {
+    const text = share === 'off' ? share : [share, ...[...costs].flat()].join(' ');
+    await writeAll(this.#redis, this.#keys.prefix, [
+      ['HSET', this.#keys.routing, capability, JSON.stringify(stats)],
+      ['SET', this.#keys.learned(capability), text, 'PX', LEARNED_MS],
+    ]);
+  }
+
+  async remove(capability: string): Promise<void> {
+    const { routing, learned, chosen, choosing } = this.#keys;
+    await this.#call(async () =>
+      replies(
+        this.#redis
+          .pipeline()
+          .hdel(routing, capability)
+          .unlink(learned(capability), chosen(capability))
+          .srem(choosing, capability),
+      ),
+    );
+  }
+
+  async modes(): Promise<ReadonlyMap<string, SetMode>> {
+    return this.#read<SetMode>(this.#keys.routingModes);
+  }
+
+  async setMode(capability: string, mode: SetMode | undefined): Promise<void> {
+    const { routingModes: key } = this.#keys;
+    await writeAll(this.#redis, this.#keys.prefix, [
+      mode === undefined ? ['HDEL', key, capability] : ['HSET', key, capability, JSON.stringify(mode)],
+    ]);
+  }
+
+  async #read<T>(key: string): Promise<ReadonlyMap<string, T>> {
+    const stored = await this.#call(() => this.#redis.hgetall(key));
+    return new Map(Object.entries(stored).map(([capability, text]) => [capability, JSON.parse(text) as T]));
+  }
+
+  #call<T>(command: () => Promise<T>): Promise<T> {
+    return withStoreErrors(command, 'routing');
+  }
+}

@@ -1,0 +1,72 @@
+// Learns which agents to prefer from the outcomes of tasks with the route 'least-connections'. Runs in one manager at a
+// time.
+
+import type { Instance } from '../../../../app/instance.js';
+import { repeat, type Service } from '../../../../base/async/service.js';
+import { agentOf } from '../../../../base/instances.js';
+import { undoneBy } from '../../../../core/queue/tasks/rules/of-workflow.js';
+import { costsOf, decide, EMPTY_STATS, fasterOf, learnOutcome, type RoutingStats, SHARE } from './rules.js';
+import type { Choice } from './store.js';
+
+const INTERVAL_MS = 2000;
+const RETENTION_MS = 30 * 86_400_000;
+
+export function routingTuner(instance: Instance): Service {
+  const { ports, emitter } = instance;
+  const turn = async (signal: AbortSignal): Promise<void> => {
+    if (!instance.isLeader) return;
+    const capabilities = await ports.routing.capabilities();
+    if (capabilities.length === 0) return;
+    const [all, modes, now] = await Promise.all([ports.routing.stats(), ports.routing.modes(), ports.schedules.now()]);
+    for (const capability of capabilities) {
+      if (signal.aborted) return;
+      const before = all.get(capability) ?? { ...EMPTY_STATS, at: now };
+      const after = await learnAll(instance, capability, before, now);
+      if (now - after.at > RETENTION_MS) {
+        await ports.routing.remove(capability);
+        continue;
+      }
+      const mode = modes.get(capability)?.mode ?? 'auto';
+      const next = mode === 'auto' ? decide(after) : { ...after, used: false };
+      const share = mode === 'off' ? 'off' : next.used ? SHARE : 0;
+      await ports.routing.saveStats(capability, next, { share, costs: costsOf(next) });
+      if (mode === 'auto' && next.used !== before.used)
+        emitter.emit('routing.changed', { capability, used: next.used, faster: fasterOf(after) ?? 1 });
+    }
+  };
+  return repeat('routing', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+}
+
+async function learnAll(
+  { ports }: Instance,
+  capability: string,
+  before: RoutingStats,
+  now: number,
+): Promise<RoutingStats> {
+  const choices = await ports.routing.chosen(capability);
+  const ends = await Promise.all(choices.map((choice) => endOf(ports, choice)));
+  const seen = choices.filter((_, i) => ends[i] !== 'open');
+  // Delete the choices first: an outcome may be lost, but is never counted twice.
+  await ports.routing.forget(capability, seen);
+  return choices.reduce((stats, { agent, cheapest }, i) => {
+    const end = ends[i]!;
+    if (typeof end === 'string') return stats;
+    return learnOutcome(stats, { agent, ...(cheapest !== undefined && { cheapest }), ...end, at: now });
+  }, before);
+}
+
+/** 'void' means that the outcome is no evidence about the agent. A result without `ms` is a failure. */
+async function endOf(
+  { tasks }: Instance['ports'],
+  { task: id, attempt, agent }: Choice,
+): Promise<'open' | 'void' | { readonly ms?: number }> {
+  const [task, history] = await Promise.all([tasks.find(id), tasks.history(id)]);
+  if (task === undefined || undoneBy(task.parameters) !== undefined) return 'void';
+  const failed = history.find((one) => one.attempt === attempt);
+  if (failed !== undefined) return agentOf(failed.agent) === agent ? {} : 'void';
+  if (task.attempt > attempt || task.status === 'cancelled' || task.status === 'suspended') return 'void';
+  if (task.status !== 'completed') return task.status === 'dead' ? 'void' : 'open';
+  const { started_at: from, finished_at: to, agent: holder = '' } = task;
+  if (agentOf(holder) !== agent || from === undefined || to === undefined) return 'void';
+  return { ms: Math.max(1, Date.parse(to) - Date.parse(from)) };
+}

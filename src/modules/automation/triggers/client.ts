@@ -1,0 +1,150 @@
+// client.triggers: work that starts when something fails, a webhook arrives or an event is published.
+
+import type { Instance } from '../../../app/instance.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { isLoopback } from '../../../base/net/loopback.js';
+import { sleep } from '../../../base/time/clock.js';
+import { validate } from '../../../base/validation/validate.js';
+import { isForeign, type Namer, OPERATOR, ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { checkTrigger } from './check.js';
+import {
+  type CheckedTrigger,
+  type Plan,
+  type SampleEvent,
+  sampleEvent,
+  type Trigger,
+  type TriggerSpec,
+  triggerName,
+} from './contract.js';
+import { TriggerNotFound } from './errors.js';
+import { ownerOf, storedTriggerName } from './owner.js';
+import { isEventTrigger, isWatched, toTrigger } from './rules.js';
+import { REMOVAL, type StoredTrigger } from './store.js';
+import { allTriggers, findTrigger, tryTrigger } from './views.js';
+
+const MAX_TRIGGERS = 500;
+/** How long set() waits for a manager to subscribe to a topic, and how often it checks. */
+const SUBSCRIBE_MS = 5000;
+const POLL_MS = 100;
+
+const topicOf = (spec: CheckedTrigger | undefined): string | undefined =>
+  spec !== undefined && 'topic' in spec.when ? spec.when.topic : undefined;
+
+/** Rules that start work, as `client.triggers`. See docs/guides/webhooks.md. */
+export class Triggers {
+  readonly #instance: Instance;
+  readonly #identity: string;
+  readonly #caller: Namer;
+
+  /** Use client.triggers. */
+  constructor(instance: Instance, identity: string, caller: Namer = OPERATOR) {
+    this.#caller = caller;
+    this.#instance = instance;
+    this.#identity = identity;
+  }
+
+  /**
+   * Stores or replaces a trigger. A replaced trigger keeps its task count, and resumes if it had stopped. Rejects with
+   * INVALID_INPUT, including for a URL that MUSTER_CALLBACK_HOSTS does not allow. A topic trigger receives
+   * the events that are published after this resolves, unless its `problem` says that no manager has subscribed.
+   */
+  async set(spec: TriggerSpec, by = this.#identity): Promise<Trigger> {
+    const { config, ports, emitter } = this.#instance;
+    // As with callbacks, remote users of the API must not be able to reach private networks through a manager.
+    const isLocal = isLoopback(config.MUSTER_API_HOST);
+    const given = checkTrigger(spec, config, isLocal);
+    const name = await this.#storedName(given.name);
+    const task = { ...given.task, ...ownedBy(given.task.tenant ?? this.#caller.tenant) };
+    const checked = { ...given, name, task } as CheckedTrigger;
+    for (;;) {
+      const all = await ports.triggers.list();
+      const before = all.find((one) => one.spec.name === name);
+      requireOwn('trigger', name, before && ownerOf(before.spec), ownerOf(checked));
+      if (before === undefined && all.length >= MAX_TRIGGERS)
+        throw InvalidInput('The trigger', `the limit of ${MAX_TRIGGERS} triggers is reached; remove one first`);
+      const continued = before !== undefined && isWatched(before) && !isEventTrigger(checked) ? before : undefined;
+      const { fired = 0, firings = [], lastTask, endedAt } = continued ?? {};
+      // The same topic keeps its queue, with the events that wait in it.
+      const { queue = ports.names.name(8), isSubscribed } =
+        topicOf(before?.spec) === topicOf(checked) ? (before ?? {}) : {};
+      const wasRemoved = before === undefined && (await ports.triggers.receipt(name, [REMOVAL.key])) !== undefined;
+      const generation = wasRemoved ? ports.names.name(8) : before?.generation;
+      const next: StoredTrigger = {
+        spec: checked,
+        setBy: by,
+        setAt: await ports.schedules.now(),
+        isLocal,
+        failures: 0,
+        fired,
+        firings: before?.stoppedAt === undefined ? firings : [],
+        ...(lastTask !== undefined && { lastTask }),
+        ...(endedAt !== undefined && { endedAt }),
+        ...(generation !== undefined && { generation }),
+        ...(topicOf(checked) !== undefined && { queue, isSubscribed }),
+      };
+      if (!(await ports.triggers.swap(name, before, next))) continue;
+      emitter.emit('trigger.set', { trigger: name, capability: task.capability, by });
+      if (!isEventTrigger(checked)) return toTrigger(next);
+      return toTrigger(await this.#subscribed(next), (await ports.triggers.activity()).get(name));
+    }
+  }
+
+  /** Managers declare the queue of a topic, since other users of the broker may lack the permission. */
+  async #subscribed(stored: StoredTrigger): Promise<StoredTrigger> {
+    const { triggers, agents, clock } = this.#instance.ports;
+    if (stored.queue === undefined || stored.isSubscribed === true) return stored;
+    for (let waited = 0; waited < SUBSCRIBE_MS; waited += POLL_MS) {
+      await sleep(clock, POLL_MS);
+      if ((await triggers.find(stored.spec.name))?.isSubscribed === true) return { ...stored, isSubscribed: true };
+      if ([...(await agents.managers())].length === 0) break;
+    }
+    return stored;
+  }
+
+  /** Returns a trigger with its status and latest deliveries, or undefined if it does not exist. */
+  async get(name: string): Promise<Trigger | undefined> {
+    return findTrigger(this.#instance.ports.triggers, await this.#storedName(name));
+  }
+
+  /** All triggers, sorted by name. */
+  async list(): Promise<readonly Trigger[]> {
+    const all = await allTriggers(this.#instance.ports.triggers);
+    return all.filter((trigger) => !isForeign(ownerOf(trigger), this.#caller));
+  }
+
+  /** Shows what a trigger would do with an event, and starts nothing. Rejects with TRIGGER_NOT_FOUND, INVALID_INPUT or PAYLOAD_TOO_LARGE. */
+  async test(name: string, sample: SampleEvent): Promise<Plan> {
+    name = await this.#storedName(name);
+    const { ports, config, values } = this.#instance;
+    return tryTrigger({ triggers: ports.triggers, config, values }, name, validate(sampleEvent, sample, 'The sample'));
+  }
+
+  /** Resumes a stopped trigger. Rejects with TRIGGER_NOT_FOUND. */
+  async resume(name: string, by = this.#identity): Promise<Trigger> {
+    name = await this.#storedName(name);
+    const next = await this.#change(name, ({ stoppedAt: _, ...rest }) => ({ ...rest, firings: [], failures: 0 }));
+    this.#instance.emitter.emit('trigger.resumed', { trigger: name, by });
+    return toTrigger(next!, (await this.#instance.ports.triggers.activity()).get(name));
+  }
+
+  /** Deletes a trigger, but not the tasks that it submitted. Rejects with TRIGGER_NOT_FOUND. */
+  async remove(name: string, by = this.#identity): Promise<void> {
+    name = await this.#storedName(name);
+    await this.#change(name, () => undefined);
+    this.#instance.emitter.emit('trigger.removed', { trigger: name, by });
+  }
+
+  #storedName(name: string): Promise<string> {
+    return storedTriggerName(this.#instance.ports.triggers, name, this.#caller);
+  }
+
+  async #change<To extends StoredTrigger | undefined>(name: string, to: (from: StoredTrigger) => To): Promise<To> {
+    const { triggers } = this.#instance.ports;
+    for (;;) {
+      const from = await triggers.find(validate(triggerName, name, 'The trigger'));
+      if (from === undefined) throw TriggerNotFound(name);
+      const next = to(from);
+      if (await triggers.swap(name, from, next)) return next;
+    }
+  }
+}

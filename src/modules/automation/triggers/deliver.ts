@@ -1,0 +1,213 @@
+// Starts the work that a webhook or event asks for, and records the outcome.
+//
+// Invariant: a delivery that matches is acknowledged only after its work is stored, it is recorded as a duplicate, or
+// the delivery itself is stored as a task (stored-delivery.ts).
+//
+// The work is stored first, under a key derived from the delivery, and the receipt afterwards. After a crash between
+// the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
+
+import type { Instance } from '../../../app/instance.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
+import { errorMessage } from '../../../base/errors/record.js';
+import { digestOf } from '../../../base/json/digest.js';
+import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { TASK_STATES } from '../../../core/queue/tasks/contract.js';
+import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
+import { isForeign, type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
+import { type Untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
+import { findRoot, findTasks } from '../../../core/queue/tasks/views/list.js';
+import { sendMessage } from '../../../core/runtime/workflows/outside.js';
+import { isErased } from '../../tenancy/tenants/erased.js';
+import type { EventTrigger, Recipient, TriggerDelivery } from './contract.js';
+import { type Arrival, reasonToIgnore, tenantOf, type Work, workOf } from './plan.js';
+import { labelsOf, loopProblem } from './rules.js';
+import type { Receipts, StoredTrigger } from './store.js';
+import { submitOnce } from './submit.js';
+
+export interface Incoming extends Arrival {
+  readonly receipts: Receipts;
+  readonly untrusted: Untrusted | undefined;
+  readonly traceparent?: string | undefined;
+  /** The work that caused the event: the root of its tree, and the triggers that led to it. */
+  readonly cause?: { readonly root: string; readonly triggers: readonly string[] } | undefined;
+  /** The delivery is stored, so a full Redis does not refuse its work. */
+  readonly isAccepted?: boolean;
+}
+
+export type Delivered = Pick<TriggerDelivery, 'outcome' | 'reason' | 'task'>;
+
+/** Why a delivery that matches is not work yet. Nothing about it has been recorded. */
+export type Blocked = { readonly reason: string } & (
+  | { readonly obstacle: 'rate'; readonly retryInMs: number }
+  | { readonly obstacle: 'outage'; readonly error: unknown }
+  | { readonly obstacle: 'recipient' | 'invalid' }
+);
+
+/** `receipts`: set if the delivery has started work. */
+type Acted = Blocked | (Delivered & { readonly receipts?: Receipts });
+
+const MAX_ID_CHARS = 200;
+const MAX_REASON_CHARS = 500;
+/** How many workflows with the same labels are searched for one without a tenant. */
+const MAX_RECIPIENTS = 1000;
+const UNFINISHED = TASK_STATES.filter((state) => !isFinalState(state));
+
+export const markOfWebhook = ({ name, trusted }: EventTrigger): Untrusted | undefined =>
+  trusted === true ? undefined : untrustedFrom(`webhook:${name}`);
+
+/** An error of a server, such as a refused login, says nothing about the delivery. */
+export const isOutage = (error: unknown): boolean =>
+  error instanceof MusterError && (error.retryable || error.status === 401);
+
+/** Rejects only if a server is unavailable. It is then safe to retry. */
+export async function tryDelivery(
+  instance: Instance,
+  trigger: StoredTrigger<EventTrigger>,
+  incoming: Incoming,
+): Promise<Delivered | Blocked> {
+  const { ports, emitter } = instance;
+  const { name, when, task: given } = trigger.spec;
+  const acted = await act(instance, trigger, incoming).catch((error): Acted => {
+    const reason = errorMessage(error);
+    return isOutage(error) ? { obstacle: 'outage', reason, error } : { obstacle: 'invalid', reason };
+  });
+  if ('obstacle' in acted) return acted;
+  const { receipts, ...done } = acted;
+  const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(trigger.spec, incoming) }, done);
+  if (!(await ports.triggers.record(name, entry, receipts))) {
+    await ports.triggers.record(name, { ...entry, outcome: 'duplicate' });
+    return { outcome: 'duplicate', task: done.task };
+  }
+  if (done.outcome === 'started') {
+    const reason = 'topic' in when ? `an event on ${entry.type}` : 'a webhook';
+    emitter.emit('trigger.fired', { trigger: name, task: done.task!, capability: given.capability, reason });
+  }
+  return done;
+}
+
+/** A delivery as its trigger's log shows it. The sender chooses the id and type, so their length is limited. */
+export function entryOf(
+  { ports }: Instance,
+  { id, type, tenant }: Omit<Arrival, 'event'>,
+  { outcome, reason, task }: Delivered,
+): TriggerDelivery {
+  return {
+    at: new Date(ports.clock.now()).toISOString(),
+    id: id?.slice(0, MAX_ID_CHARS),
+    type: type?.slice(0, MAX_ID_CHARS),
+    outcome,
+    reason: reason?.slice(0, MAX_REASON_CHARS),
+    task,
+    ...ownedBy(tenant),
+  };
+}
+
+async function act(instance: Instance, trigger: StoredTrigger<EventTrigger>, incoming: Incoming): Promise<Acted> {
+  const { spec } = trigger;
+  const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
+  if (ignored !== undefined) return { outcome: 'ignored', reason: ignored };
+  const tenant = tenantOf(spec, incoming);
+  if (tenant !== undefined && (await isErased(instance.ports, tenant)))
+    return { outcome: 'ignored', reason: `the tenant ${tenant} was erased; 'muster tenant create' admits it again` };
+  const receipts = await unusedReceipts(instance, trigger, incoming.receipts);
+  if ('outcome' in receipts) return receipts;
+  const work = workOf(spec, incoming);
+  return work.action === 'send'
+    ? send(instance, spec, work.send, { ...incoming, receipts })
+    : start(instance, spec, work.task, { ...incoming, receipts });
+}
+
+/**
+ * The receipts that this delivery would get, unless it is a duplicate. A receipt does not count if it predates the
+ * removal of the trigger, or if its task has failed and the trigger has been set again since.
+ */
+async function unusedReceipts(
+  { ports }: Instance,
+  { spec, generation, setAt }: StoredTrigger<EventTrigger>,
+  given: Receipts,
+): Promise<Receipts | Delivered> {
+  for (let receipts = generation === undefined ? given : within(given, generation); ; ) {
+    const task = await ports.triggers.receipt(spec.name, [...receipts.keys, ...(receipts.unless ?? [])]);
+    if (task === undefined) return receipts;
+    const found = spec.send === undefined ? await ports.tasks.find(task) : undefined;
+    const hasFailed = found?.status === 'dead' || found?.status === 'cancelled';
+    if (!hasFailed || Date.parse(found.submitted_at) >= setAt) return { outcome: 'duplicate', task };
+    receipts = within(receipts, task);
+  }
+}
+
+function within({ keys: [first, ...rest], unless, keepMs }: Receipts, scope: string): Receipts {
+  const scoped = (key: string): string => digestOf([scope, key]);
+  return { keys: [scoped(first), ...rest.map(scoped)], unless: unless?.map(scoped), keepMs };
+}
+
+/** Counts the delivery towards the rate limit. undefined: it is admitted. */
+async function admit({ ports }: Instance, trigger: EventTrigger, { keys }: Receipts): Promise<Acted | undefined> {
+  const { name, most_per_minute: max } = trigger;
+  const admission = await ports.triggers.admit(name, keys, max);
+  if (admission.outcome !== 'limited') return admission.outcome === 'duplicate' ? admission : undefined;
+  return { obstacle: 'rate', retryInMs: admission.retryInMs, reason: `the limit of ${max} per minute is reached` };
+}
+
+async function start(
+  instance: Instance,
+  trigger: EventTrigger,
+  task: Extract<Work, { action: 'start' }>['task'],
+  { receipts, untrusted, cause, isAccepted, traceparent = newTraceparent(instance.ports.random, true) }: Incoming,
+): Promise<Acted> {
+  const refusal = await admit(instance, trigger, receipts);
+  if (refusal !== undefined) return refusal;
+  const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };
+  const origin = { traceparent, untrusted, isAccepted };
+  const { id, deduplicated } = await submitOnce(instance, trigger.name, receipts.keys[0], spec, origin);
+  if (deduplicated && task.unique?.debounce_ms === undefined)
+    return { outcome: 'duplicate', reason: `task ${id} holds its unique key`, task: id };
+  return { outcome: 'started', task: id, receipts };
+}
+
+async function send(instance: Instance, trigger: EventTrigger, to: Recipient, incoming: Incoming): Promise<Acted> {
+  const { capability } = trigger.task;
+  const { receipts, cause } = incoming;
+  const task = await findRecipient(instance, capability, to, incoming);
+  if (task === undefined) return { obstacle: 'recipient', reason: `no unfinished workflow of ${capability} matches` };
+  if (cause !== undefined && cause.root === (await findRoot(instance.ports.tasks, task)))
+    return { outcome: 'ignored', reason: 'the recipient caused it, so it could loop', task };
+  const refusal = await admit(instance, trigger, receipts);
+  if (refusal !== undefined) return refusal;
+  const isNew = await sendMessage(instance, task, {
+    to: to.inbox === undefined ? 'event' : 'inbox',
+    topic: to.inbox ?? to.event!,
+    data: to.data,
+    agent: `trigger:${trigger.name}`,
+    untrusted: incoming.untrusted,
+    key: `${trigger.name} ${receipts.keys[0]}`,
+  });
+  if (isNew) return { outcome: 'sent', task, receipts };
+  return { outcome: 'duplicate', reason: 'the workflow already has it', task };
+}
+
+/**
+ * The event chooses the recipient, but only among the workflows of the trigger's capability and tenant. A tenant's event
+ * reaches that tenant's workflow, or else one without a tenant.
+ */
+async function findRecipient(
+  { ports, backup }: Instance,
+  capability: string,
+  { workflow, labels, tenant }: Recipient,
+  event: Owned,
+): Promise<string | undefined> {
+  const owner = tenant ?? event.tenant;
+  if (workflow === undefined) {
+    const filter = { capability, labels, states: UNFINISHED };
+    const [own] = await findTasks(ports.tasks, { ...filter, tenant: owner, limit: 1 });
+    if (own !== undefined || owner === tenant) return own?.id;
+    const all = await findTasks(ports.tasks, { ...filter, limit: MAX_RECIPIENTS });
+    return all.find((task) => !isForeign(task, event))?.id;
+  }
+  let task = await ports.tasks.find(workflow);
+  // After a loss of Redis, only the history may know the workflow.
+  if (task === undefined && (await backup?.recover(workflow))) task = await ports.tasks.find(workflow);
+  const type = task?.capability ?? (await ports.workflows.find(workflow))?.type;
+  const isOwn = tenant === undefined ? !isForeign(task, event) : task?.tenant === tenant;
+  return type === capability && isOwn ? workflow : undefined;
+}

@@ -1,0 +1,22 @@
+// Redis keys of triggers.
+import { key } from '../../../base/redis/keys.js';
+
+export const triggerKeys = {
+  triggers: key('triggers', 'hash; name -> JSON of a trigger and its status; until it is removed'),
+  triggerActivity: key(
+    'trigger-activity',
+    'hash; `<name> fired` -> how many webhooks or events started work, `<name> last` -> JSON of the latest; until the trigger is removed',
+  ),
+  triggerLog: key(
+    (name: string, kind: string) => `trigger-log:${name}:${kind}`,
+    'list; JSON of the latest `deliveries` or `refusals` of a trigger; until it is removed',
+  ),
+  triggerReceipt: key(
+    (name: string, digest: string) => `trigger-receipt:${name}:${digest}`,
+    'string; the task that a webhook or event started; 30 days for GitHub, 7 for other webhooks, 1 for events. `removed` marks a removed trigger for 31 days',
+  ),
+  triggerRate: key(
+    (name: string, minute: string) => `trigger-rate:${name}:${minute}`,
+    'string; the number of deliveries that a trigger admitted in one minute; a minute',
+  ),
+};

@@ -1,0 +1,84 @@
+// The TriggerStore on Redis.
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { loadScript, runScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { TriggerDelivery } from './contract.js';
+import {
+  type Activity,
+  type Admission,
+  LOG_LENGTHS,
+  logOf,
+  newestFirst,
+  REMOVAL,
+  type Receipts,
+  type StoredTrigger,
+  type TriggerStore,
+} from './store.js';
+
+const swap = loadScript('modules/automation/triggers', 'swap');
+const admit = loadScript('modules/automation/triggers', 'admit');
+const record = loadScript('modules/automation/triggers', 'record');
+
+export class RedisTriggerStore implements TriggerStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.#redis = redis;
+    this.#keys = keys;
+  }
+
+  async list(): Promise<readonly StoredTrigger[]> {
+    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.triggers), 'triggers');
+    const names = Object.keys(stored).sort();
+    return names.map((name) => JSON.parse(stored[name]!) as StoredTrigger);
+  }
+
+  async find(name: string): Promise<StoredTrigger | undefined> {
+    const text = await withStoreErrors(() => this.#redis.hget(this.#keys.triggers, name), 'triggers');
+    return text === null ? undefined : (JSON.parse(text) as StoredTrigger);
+  }
+
+  async swap(...[name, from, to]: Parameters<TriggerStore['swap']>): Promise<boolean> {
+    const [before, after] = [from, to].map((one) => (one === undefined ? '' : JSON.stringify(one))) as [string, string];
+    const args = [this.#keys.prefix, name, before, after, REMOVAL.key, REMOVAL.keepMs];
+    return (await runScript(this.#redis, swap, args)) === 1;
+  }
+
+  async receipt(name: string, keys: readonly string[]): Promise<string | undefined> {
+    const read = (key: string) => this.#redis.get(this.#keys.triggerReceipt(name, key));
+    const tasks = await withStoreErrors(() => Promise.all(keys.map(read)), 'triggers');
+    return tasks.find((task) => task !== null) ?? undefined;
+  }
+
+  async admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission> {
+    const reply = await runScript(this.#redis, admit, [this.#keys.prefix, name, perMinute, ...keys]);
+    const [outcome, value] = reply as [Admission['outcome'], string | number];
+    if (outcome === 'admitted') return { outcome };
+    return outcome === 'duplicate' ? { outcome, task: String(value) } : { outcome, retryInMs: Number(value) };
+  }
+
+  async record(name: string, delivery: TriggerDelivery, receipts?: Receipts): Promise<boolean> {
+    const log = logOf(delivery);
+    const entry = [JSON.stringify(delivery), log, LOG_LENGTHS[log]];
+    const kept = [delivery.task ?? '', receipts?.keepMs ?? 0, ...(receipts?.keys ?? [])];
+    return (await runScript(this.#redis, record, [this.#keys.prefix, name, ...entry, ...kept])) === 1;
+  }
+
+  async deliveries(name: string): Promise<TriggerDelivery[]> {
+    const read = (log: string) => this.#redis.lrange(this.#keys.triggerLog(name, log), 0, -1);
+    return newestFirst(await withStoreErrors(() => Promise.all(Object.keys(LOG_LENGTHS).map(read)), 'triggers'));
+  }
+
+  async activity(): Promise<ReadonlyMap<string, Activity>> {
+    const fields = await withStoreErrors(() => this.#redis.hgetall(this.#keys.triggerActivity), 'triggers');
+    const names = new Set(Object.keys(fields).map((field) => field.split(' ', 1)[0]!));
+    return new Map(
+      [...names].map((name) => [
+        name,
+        { fired: Number(fields[`${name} fired`]), last: JSON.parse(fields[`${name} last`]!) },
+      ]),
+    );
+  }
+}

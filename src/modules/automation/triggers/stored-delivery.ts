@@ -1,0 +1,167 @@
+// A delivery that cannot become work when it arrives is stored as a task of DELIVERY_CAPABILITY. Managers run that task
+// with the trigger's current definition, so it has the retries, dead letters and replays of any task.
+
+import type { Instance } from '../../../app/instance.js';
+import type { RetryPolicy } from '../../../base/async/retry.js';
+import type { Service } from '../../../base/async/service.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { jsonLoss } from '../../../base/json/loss.js';
+import { readJson } from '../../../base/json/parse.js';
+import type { Json } from '../../../base/json/value.js';
+import { newTraceparent } from '../../../base/telemetry/tracing.js';
+import { validate } from '../../../base/validation/validate.js';
+import { DELIVERY_CAPABILITY } from '../../../core/ports/reserved-names.js';
+import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
+import { ManagerWorker } from '../../../core/queue/tasks/attempts/manager-worker.js';
+import { failedWith, type SettleDeps } from '../../../core/queue/tasks/attempts/settle.js';
+import { isFinal, type TaskMessage } from '../../../core/queue/tasks/contract.js';
+import { needQueues } from '../../../core/queue/tasks/dispatch/agent-queues.js';
+import { withInputLoaded } from '../../../core/queue/tasks/large-input.js';
+import type { AttemptEnd } from '../../../core/queue/tasks/rules/verdict.js';
+import { ownedBy } from '../../../core/queue/tasks/tenant-names.js';
+import { type EventTrigger, type StoredDelivery, storedDelivery } from './contract.js';
+import { type Blocked, type Delivered, entryOf, type Incoming, markOfWebhook, tryDelivery } from './deliver.js';
+import { DeliveryFailed, DeliveryLimited, TriggerNotFound } from './errors.js';
+import { pathsRead, tenantOf } from './plan.js';
+import { hasEvents, labelsOfDelivery } from './rules.js';
+import type { StoredTrigger } from './store.js';
+import { idOfKey, submitOnce } from './submit.js';
+import { isKept, trim } from './trim.js';
+
+/** A delivery waits about ten minutes for its recipient or a server, and weeks for the rate limit. */
+const RETRY = { max_attempts: 25, max_rate_limited: 10_000 } as const satisfies RetryPolicy;
+const MAX_RETRY_MS = 30_000;
+/** The fields of a message besides its input. */
+const ENVELOPE_BYTES = 768;
+const OUTCOMES = { rate: 'limited', recipient: 'waiting', outage: 'waiting', invalid: 'failed' } as const;
+
+/** No agent has such a name, and no caller of the API can choose `submitted_by`. */
+const submitterOf = (trigger: string): string => `trigger:${trigger}`;
+
+/** `text`: the body, if it is not JSON. Rejects if the delivery could not be stored. */
+export async function storeDelivery(
+  instance: Instance,
+  { spec, setAt }: StoredTrigger<EventTrigger>,
+  incoming: Incoming & { readonly text?: string },
+  blocked: Blocked,
+): Promise<Delivered> {
+  const { ports, config, emitter } = instance;
+  const { name } = spec;
+  const { receipts, cause, untrusted, traceparent = newTraceparent(ports.random, true) } = incoming;
+  const log = async (delivered: Delivered): Promise<Delivered> => {
+    const entry = entryOf(instance, { ...incoming, tenant: incoming.tenant ?? tenantOf(spec, incoming) }, delivered);
+    await ports.triggers.record(name, entry);
+    return { ...delivered, reason: entry.reason };
+  };
+  const outcome = OUTCOMES[blocked.obstacle];
+  let key = `delivery ${receipts.keys[0]} ${setAt}`;
+  const earlier = await ports.tasks.find(idOfKey(name, key));
+  if (earlier !== undefined) {
+    if (!isFinal(earlier.status) || (earlier.status === 'dead' && outcome === 'failed'))
+      return log({ outcome: 'duplicate', reason: `it is already stored: ${blocked.reason}`, task: earlier.id });
+    // Receipts keep two stored copies from both starting work.
+    key = `${key} ${ports.names.name(16)}`;
+  }
+  const { id, type, reason } = entryOf(instance, incoming, { outcome, reason: blocked.reason });
+  const about = { trigger: name, id, type, outcome, receipts, cause, ...ownedBy(incoming.tenant) };
+  const task = {
+    capability: DELIVERY_CAPABILITY,
+    parameters: { ...about, ...(await contentOf(instance, incoming, about)) } as unknown as Json,
+    tenant: tenantOf(spec, incoming),
+    labels: labelsOfDelivery(name, cause?.triggers ?? []),
+    retry: RETRY,
+  };
+  await needQueues({ ...ports, prefix: config.MUSTER_PREFIX }, [DELIVERY_CAPABILITY]);
+  const origin = { traceparent, untrusted, isAgent: true, author: submitterOf(name) };
+  const stored = await submitOnce(instance, name, key, task, origin);
+  if (outcome === 'failed') emitter.emit('trigger.failed', { trigger: name, task: stored.id, reason: reason! });
+  return log({ outcome, reason, task: stored.id });
+}
+
+type Content = Pick<StoredDelivery, 'event' | 'text' | 'partial'>;
+
+/** The event in a form that a task can hold. */
+async function contentOf({ values }: Instance, given: Incoming & { text?: string }, about: object): Promise<Content> {
+  const { event } = given;
+  // A task's input has a lower limit of nesting than a body.
+  const text = given.text ?? (jsonLoss({ event }, false) === undefined ? undefined : JSON.stringify(event));
+  const bytes = (await values.maxBytes()) - Buffer.byteLength(JSON.stringify(about)) - ENVELOPE_BYTES;
+  const { event: kept, partial } = trim(text ?? event, bytes);
+  if (partial.length > 0) return { event: kept, partial: partial.map((path) => [...path]) };
+  return text === undefined ? { event } : { text };
+}
+
+/** Runs stored deliveries one at a time, since each may be large. */
+export function deliveryWorker(instance: Instance, settling: SettleDeps): Service {
+  return new ManagerWorker(instance, settling, {
+    loop: 'stored deliveries',
+    capability: DELIVERY_CAPABILITY,
+    prefetch: 1,
+    isNeeded: () => instance.ports.agents.hasQueues(DELIVERY_CAPABILITY),
+    run: (claimed) => run(instance, claimed),
+  });
+}
+
+async function run(instance: Instance, { grant, message, traceparent }: ClaimedTask): Promise<AttemptEnd> {
+  const { ports, emitter, values } = instance;
+  const { parameters } = await withInputLoaded(values, grant.id, message);
+  const given = validate(storedDelivery, parameters, 'The delivery');
+  // A replay can edit the input, but not the tenant of the task.
+  const stored = { ...given, tenant: message.tenant ?? given.tenant };
+  const { trigger: name } = stored;
+  if (message.submitted_by !== submitterOf(name)) throw InvalidInput('The delivery', 'only its trigger can submit it');
+  const trigger = await ports.triggers.find(name);
+  if (trigger === undefined || !hasEvents(trigger)) throw TriggerNotFound(name);
+  const read = eventOf(trigger.spec, stored, message);
+  const tried: Delivered | Blocked =
+    'problem' in read
+      ? { obstacle: 'invalid', reason: read.problem }
+      : await tryDelivery(instance, trigger, {
+          ...stored,
+          event: read.value,
+          untrusted: markOf(trigger.spec, message),
+          traceparent,
+          isAccepted: true,
+        });
+  if (!('obstacle' in tried)) return { kind: 'returned', output: JSON.stringify(tried) };
+  if (tried.obstacle === 'rate') {
+    const advice = { retryable: true, rateLimited: true, retryAfterMs: tried.retryInMs };
+    return failedWith(DeliveryLimited(name, tried.reason), advice);
+  }
+  const retryable = tried.obstacle !== 'invalid' && grant.failedAttempts + 1 < grant.maxAttempts;
+  const isLogged = stored.outcome === 'failed' && grant.attempt === 1;
+  if (!retryable && !isLogged) {
+    const entry = entryOf(instance, stored, { outcome: 'failed', reason: tried.reason, task: grant.id });
+    await ports.triggers.record(name, entry);
+    emitter.emit('trigger.failed', { trigger: name, task: grant.id, reason: entry.reason! });
+  }
+  return failedWith(DeliveryFailed(name, tried.reason.replace(/\.$/, '')), {
+    retryable: tried.obstacle !== 'invalid',
+    retryAfterMs: Math.min(1000 * 2 ** grant.failedAttempts, MAX_RETRY_MS),
+  });
+}
+
+function eventOf(
+  spec: EventTrigger,
+  { id, type, event, text, partial = [] }: StoredDelivery,
+  { tenant }: TaskMessage,
+): ReturnType<typeof readJson> {
+  const read = text === undefined ? { value: event } : readJson(text);
+  if ('problem' in read) return { problem: `its body cannot be read as JSON: ${read.problem}` };
+  const lost = pathsRead(spec).find((path) => !isKept({ event, partial }, path));
+  if (lost !== undefined)
+    return {
+      problem: `${['event', ...lost].join('.')} was too large to store; read smaller fields, or add a blob store and deliver it again`,
+    };
+  // Otherwise, the right to edit one tenant's dead letters would start work for any tenant.
+  const planned = tenantOf(spec, { id, type, event: read.value }) ?? tenant;
+  return tenant === undefined || planned === tenant
+    ? read
+    : { problem: `it belongs to the tenant ${tenant}, so it cannot start work for another; deliver it again` };
+}
+
+/** The mark of a webhook follows the current definition. An event keeps the mark of its publisher. */
+function markOf(spec: EventTrigger, { untrusted }: TaskMessage): Incoming['untrusted'] {
+  const isOwn = untrusted === undefined || untrusted.source === `webhook:${spec.name}`;
+  return 'webhook' in spec.when && isOwn ? markOfWebhook(spec) : untrusted;
+}

@@ -1,0 +1,55 @@
+// Submits a task for a delivery, at most once. A delivery can be 25 times as large as a message, so a large input goes
+// straight to the blob store: an ordinary submission would copy it several times.
+import { hash } from 'node:crypto';
+import type { Instance } from '../../../app/instance.js';
+import type { StoreReader } from '../../../app/stores.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
+import { exceeds, stringify } from '../../../base/json/encode.js';
+import { submitTask } from '../../../core/queue/tasks/client.js';
+import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
+import type { Origin } from '../../../core/queue/tasks/origin.js';
+import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
+import type { Submitted } from '../../../core/queue/tasks/submissions.js';
+import { WorkTooLarge } from './errors.js';
+
+const callerOf = (trigger: string): string => `trigger ${trigger}`;
+
+/** The id of the task that submitOnce() stores under this key. */
+export const idOfKey = (trigger: string, key: string): string => runIdOfKey(key, callerOf(trigger));
+
+export async function submitOnce(
+  instance: Instance,
+  trigger: string,
+  key: string,
+  task: SingleTaskSpec,
+  origin: Origin,
+): Promise<Submitted> {
+  const spec = await withLargeInputMoved(instance, idOfKey(trigger, key), task);
+  try {
+    return await submitTask(instance, spec, { ...origin, caller: callerOf(trigger) }, { idempotencyKey: key });
+  } catch (error) {
+    // An earlier try stored the task but no receipt, and the trigger has changed since.
+    if (!(error instanceof MusterError) || error.code !== 'IDEMPOTENCY_CONFLICT') throw error;
+    return { id: idOfKey(trigger, key), deduplicated: false };
+  }
+}
+
+async function withLargeInputMoved(instance: Instance, id: string, task: SingleTaskSpec) {
+  const json = await largeJsonOf(instance, task.parameters, task.unique?.debounce_ms !== undefined);
+  if (json === undefined) return task;
+  const parameters_blob = { ...(await instance.values.put(id, json)), digest: hash('sha256', json, 'base64url') };
+  return { ...task, parameters: null, parameters_blob };
+}
+
+/** The JSON of an input that needs the blob store. Rejects with PAYLOAD_TOO_LARGE if it cannot be stored there. */
+export async function largeJsonOf(
+  { config, values }: Pick<StoreReader, 'config' | 'values'>,
+  input: unknown,
+  isDebounced: boolean,
+): Promise<string | undefined> {
+  const json = stringify(input ?? {}, 'The input');
+  if (!exceeds(json, config.MUSTER_MAX_PAYLOAD)) return undefined;
+  const limit = isDebounced ? config.MUSTER_MAX_PAYLOAD : await values.maxBytes();
+  if (exceeds(json, limit)) throw WorkTooLarge(Buffer.byteLength(json), limit);
+  return json;
+}

@@ -1,0 +1,404 @@
+// The SessionStore on Redis. Each write is a script. Reads need none, since findings and actions are numbered
+// consecutively.
+
+import type { ChainableCommander, Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { readHash } from '../../../base/redis/fields.js';
+import { scanMembers } from '../../../base/redis/scan-members.js';
+import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { isoTime } from '../../../base/time/clock.js';
+import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
+import { EPOCH } from '../../../core/queue/tasks/keys.js';
+import { type Owned, ownedBy } from '../../../core/queue/tasks/tenant-names.js';
+import { marked } from '../../../core/queue/tasks/untrusted/caller.js';
+import type { Untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+import {
+  type Action,
+  type ActionStatus,
+  type ActionType,
+  CATEGORIES,
+  type Category,
+  type Finding,
+} from './contract.js';
+import { SESSION } from './keys.js';
+import { isBefore, weightedOf, weightOf } from './rules.js';
+import type {
+  Claim,
+  Expertise,
+  Participant,
+  Refusal,
+  SessionRead,
+  SessionStore,
+  StoredSession,
+  StoredSummary,
+  Weight,
+} from './store.js';
+
+const script = (name: string) => loadScript('modules/collaboration/sessions', name, ['common']);
+const scripts = {
+  start: script('start'),
+  mark: script('mark'),
+  join: script('join'),
+  update: script('update'),
+  ask: script('ask'),
+  release: script('release'),
+  post: script('post'),
+  propose: script('propose'),
+  use: script('use'),
+  move: loadScript('modules/collaboration/sessions', 'move', ['common', 'core/queue/ledger/outbox']),
+  complete: script('complete'),
+  review: script('review'),
+};
+
+const DAY_MS = 86_400_000;
+/** The maximum number of claimed questions that find() returns. */
+const MAX_ASKING = 100;
+
+type Hash = Readonly<Record<string, string>>;
+
+export class RedisSessionStore implements SessionStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+  readonly #options: { readonly retentionMs?: number };
+  readonly #now: (() => number) | undefined;
+
+  /** `now`, for tests only: the time for the scripts, in ms. */
+  constructor(
+    redis: Redis,
+    keys: Keys,
+    options: { readonly retentionMs?: number; readonly now?: (() => number) | undefined } = {},
+  ) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#options = options;
+    this.#now = options.now;
+  }
+
+  get #retentionMs(): number {
+    return this.#options.retentionMs ?? DAY_MS;
+  }
+
+  #run(name: keyof typeof scripts, id: string, by: string, args: readonly Argument[]): Promise<Reply> {
+    const now = this.#now?.() ?? '';
+    return runScript(this.#redis, scripts[name], [this.#keys.prefix, now, this.#retentionMs, id, by, ...args]);
+  }
+
+  /** Runs a script, and returns its refusal or the reply as parsed by `read`. */
+  async #ask<T>(
+    name: keyof typeof scripts,
+    id: string,
+    by: string,
+    args: readonly Argument[],
+    read: (reply: readonly Reply[]) => T,
+  ): Promise<T | Refusal> {
+    const reply = (await this.#run(name, id, by, args)) as Reply[];
+    const [outcome, of] = reply;
+    if (outcome === 'unknown' || outcome === 'completed') return { outcome };
+    if (outcome === 'full') return { outcome, of } as Refusal;
+    return read(reply);
+  }
+
+  async start(
+    ...[id, by, { topic, context, digest, focus, policy, tenant, untrusted }]: Parameters<SessionStore['start']>
+  ) {
+    const reply = await this.#run('start', id, by, [
+      topic,
+      JSON.stringify(context),
+      digest,
+      textOf(focus),
+      textOf(policy),
+      tenant ?? '',
+      textOf(untrusted),
+    ]);
+    return reply as 'started' | 'repeated' | 'exists';
+  }
+
+  async mark(id: string, mark: Untrusted): Promise<boolean> {
+    return (await this.#run('mark', id, '', [textOf(mark)])) === 1;
+  }
+
+  async ownerOf(id: string): Promise<Owned | undefined> {
+    const fields = [SESSION.started_at.stored, SESSION.tenant.stored];
+    const [startedAt, tenant] = await this.#read(() => this.#redis.hmget(this.#keys.session(id), ...fields));
+    return startedAt === null ? undefined : ownedBy(tenant ?? undefined);
+  }
+
+  async markOf(id: string): Promise<Untrusted | undefined> {
+    const json = await this.#read(() => this.#redis.hget(this.#keys.session(id), SESSION.untrusted.stored));
+    return json === null ? undefined : JSON.parse(json);
+  }
+
+  join(id: string, by: string, focus?: string) {
+    return this.#ask('join', id, by, [textOf(focus)], done);
+  }
+
+  update(...[id, by, version, context, call, isDurable]: Parameters<SessionStore['update']>) {
+    return this.#ask('update', id, by, [version, JSON.stringify(context), call, isDurable ? 1 : 0], (reply) => {
+      const now = { version: Number(reply[2]) };
+      return reply[0] === 'changed' ? { outcome: 'changed' as const, ...now } : { ...done(reply), ...now };
+    });
+  }
+
+  ask(...[id, by, { digest, text }, forMs, call]: Parameters<SessionStore['ask']>) {
+    const claim = jsonForLua({ question: text, by });
+    return this.#ask('ask', id, by, [digest, claim, Math.round(forMs), call], (reply) => ({
+      ...done(reply),
+      granted: reply[2] === 1,
+      claim: readClaim(String(reply[3])),
+    }));
+  }
+
+  release(id: string, by: string, digest: string) {
+    return this.#ask('release', id, by, [digest], (reply) => ({ ...done(reply), released: reply[2] === 1 }));
+  }
+
+  post(...[id, by, { finding, digest, question }]: Parameters<SessionStore['post']>) {
+    const { category, evidence, confidence, answers, tests, holds } = finding;
+    const args = [
+      category,
+      digest,
+      jsonForLua(finding),
+      weightOf(evidence),
+      weightedOf(evidence, confidence),
+      question ?? '',
+      question === undefined ? '' : jsonForLua({ question: answers, by }),
+      tests ?? '',
+      tests === undefined ? '' : holds ? 'validated' : 'refuted',
+    ];
+    return this.#ask('post', id, by, args, (reply) =>
+      reply[0] === 'missing' ? { outcome: 'missing' as const } : added(reply),
+    );
+  }
+
+  propose(...[id, by, proposed, digest, { alias, user = '', shouldRetry } = {}]: Parameters<SessionStore['propose']>) {
+    const { requires_approval: asks, ...action } = proposed;
+    const terms = [action.type, action.target, asks ? 1 : 0, shouldRetry ? 1 : 0, user];
+    const digests = alias === undefined ? [digest] : [alias, digest];
+    return this.#ask('propose', id, by, [jsonForLua(action), ...terms, ...digests], added);
+  }
+
+  async use(id: string, action: string, user: string): Promise<boolean> {
+    return (await this.#run('use', id, '', [action, user])) === 1;
+  }
+
+  async move(...[id, action, { from, to, details, guards = '', decision }]: Parameters<SessionStore['move']>) {
+    const part = to === 'approved' || to === 'rejected' ? 'p' : 'e';
+    const reply = (await this.#run('move', id, '', [
+      action,
+      from,
+      to,
+      part,
+      JSON.stringify(details),
+      guards,
+      JSON.stringify(decision) ?? '',
+    ])) as Reply[];
+    const [outcome, value] = reply;
+    if (outcome === 'done') return { outcome, moved: value === 1 } as const;
+    if (outcome === 'conflict') return { outcome, status: value as ActionStatus } as const;
+    return outcome === 'missing' ? ({ outcome } as const) : ({ outcome: 'unknown' } as const);
+  }
+
+  complete(...[id, by, { outcome, right, digest }]: Parameters<SessionStore['complete']>) {
+    const args = [outcome, digest, right === undefined ? 0 : 1, (right ?? []).join(' ')];
+    return this.#ask('complete', id, by, args, (reply) => {
+      if (reply[0] === 'missing') return { outcome: 'missing' as const, finding: String(reply[1]) };
+      const [, isNew, findings, startedAt, participants] = reply;
+      return {
+        outcome: 'done' as const,
+        isNew: isNew === 1,
+        findings: Number(findings),
+        startedAt: Number(startedAt),
+        participants: participants as string[],
+      };
+    });
+  }
+
+  async find(id: string): Promise<StoredSession | undefined> {
+    const now = await this.#time();
+    const [hash, members, asked] = (await this.#all((all) =>
+      all
+        .hgetall(this.#keys.session(id))
+        .hgetall(this.#keys.sessionMembers(id))
+        .zrangebyscore(this.#keys.sessionAsking(id), now, '+inf', 'LIMIT', 0, MAX_ASKING),
+    )) as [Hash, Hash, string[]];
+    const summary = toSummary(id, hash);
+    if (summary === undefined) return undefined;
+    const { context, version, policy, outcome, completed_by } = readHash(SESSION, hash);
+    const { participants, weights } = readMembers(members);
+    const names = [...new Set(weights.map(({ name }) => name))];
+    const [claims, ...known] = (await this.#all((all) => {
+      if (asked.length > 0) all.hmget(this.#keys.sessionQuestions(id), ...asked);
+      else all.hmget(this.#keys.sessionQuestions(id), '-');
+      for (const name of names) all.hgetall(this.#keys.expertise(name));
+    })) as [(string | null)[], ...Hash[]];
+    return {
+      ...summary,
+      context: context as StoredSession['context'],
+      version: version!,
+      ...(policy !== undefined && { policy: policy as ActionType[] }),
+      participants,
+      weights,
+      expertise: new Map(names.map((name, i) => [name, readExpertise(known[i]!)])),
+      asking: claims.flatMap((claim) => (claim === null ? [] : [readClaim(claim)])),
+      ...(outcome === undefined ? {} : { outcome, completedBy: completed_by }),
+    };
+  }
+
+  async list(...[limit, before]: Parameters<SessionStore['list']>): Promise<readonly StoredSummary[]> {
+    const key = this.#keys.sessions;
+    const found: StoredSummary[] = [];
+    const published = await this.#read(() => this.#redis.hget(this.#keys.epoch, EPOCH.retention_ms.stored));
+    const oldest = (await this.#time()) - Number(published ?? this.#retentionMs);
+    const upTo = before?.at ?? '+inf';
+    for (let offset = 0; found.length < limit; ) {
+      const page = await this.#read(() => this.#redis.zrevrangebyscore(key, upTo, oldest, 'LIMIT', offset, limit));
+      if (page.length === 0) break;
+      offset += page.length;
+      const hashes = (await this.#all((all) => {
+        for (const id of page) all.hgetall(this.#keys.session(id));
+      })) as Hash[];
+      const sessions = page.map((id, i) => toSummary(id, hashes[i]!)).filter((session) => session !== undefined);
+      found.push(...sessions.filter((session) => before === undefined || isBefore(session, before)));
+    }
+    return found.slice(0, limit);
+  }
+
+  async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    const terms = [purge?.before ?? '', purge?.dryRun ? 1 : 0];
+    for await (const ids of scanMembers(this.#redis, this.#keys.sessions)) {
+      const outcomes = await Promise.all(ids.map((id) => this.#run('review', id, '', terms)));
+      const count = (outcome: string): number => outcomes.filter((each) => each === outcome).length;
+      yield { deleted: { sessions: count('deleted') }, kept: { unfinished: count('open') } };
+    }
+  }
+
+  async findings(...[id, { after, limit, category }]: Parameters<SessionStore['findings']>) {
+    const key = this.#keys.sessionFindings(id);
+    const numbers =
+      category === undefined ? following(after, limit) : await this.#ofCategory(id, category, after, limit);
+    const found = await this.#entries(id, key, numbers, ['s']);
+    return found?.map(([json, status]): Finding => {
+      const finding = readEntry<Finding>(json!);
+      if (finding.category !== 'hypothesis') return finding;
+      return { ...finding, status: (status as Finding['status']) ?? 'proposed' };
+    });
+  }
+
+  async actions(id: string, { after, limit }: SessionRead): Promise<readonly Action[] | undefined> {
+    const found = await this.#entries(id, this.#keys.sessionActions(id), following(after, limit), ['s', 'p', 'e']);
+    return found?.map(([json, status, decided, ended]) => ({
+      ...readEntry<Action>(json!),
+      status: status as ActionStatus,
+      ...JSON.parse(decided ?? '{}'),
+      ...JSON.parse(ended ?? '{}'),
+    }));
+  }
+
+  #ofCategory(id: string, category: Category, after: number, limit: number): Promise<readonly string[]> {
+    const key = this.#keys.sessionCategory(id, category);
+    return this.#read(() => this.#redis.zrangebyscore(key, `(${after}`, '+inf', 'LIMIT', 0, limit));
+  }
+
+  /** Reads numbered entries, each with its fields prefixed by `letters`. undefined if the session does not exist. */
+  async #entries(id: string, key: string, numbers: readonly string[], letters: readonly string[]) {
+    const fields = numbers.flatMap((number) => [number, ...letters.map((letter) => `${letter}${number}`)]);
+    const [exists, values] = (await this.#all((all) => {
+      all.exists(this.#keys.session(id)).hmget(key, ...(fields.length === 0 ? ['-'] : fields));
+    })) as [number, (string | null)[]];
+    if (exists === 0) return undefined;
+    const width = letters.length + 1;
+    return numbers.map((_, i) => values.slice(i * width, (i + 1) * width)).filter(([json]) => json !== null);
+  }
+
+  async #time(): Promise<number> {
+    if (this.#now !== undefined) return this.#now();
+    const [seconds, micros] = await this.#read(() => this.#redis.time());
+    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+  }
+
+  async #all(fill: (all: ChainableCommander) => unknown): Promise<unknown[]> {
+    const all = this.#redis.pipeline();
+    fill(all);
+    const replies = (await this.#read(() => all.exec())) ?? [];
+    return replies.map(([error, reply]) => {
+      if (error !== null) throw storeError(error, 'sessions');
+      return reply;
+    });
+  }
+
+  #read<T>(question: () => Promise<T>): Promise<T> {
+    return withStoreErrors(question, 'sessions');
+  }
+}
+
+const textOf = (value: unknown): string => (value === undefined ? '' : JSON.stringify(value));
+const done = (reply: readonly Reply[]) => ({ outcome: 'done' as const, joined: reply[1] === 1 });
+const added = (reply: readonly Reply[]) => ({ ...done(reply), id: String(reply[2]), isNew: reply[3] === 1 });
+const following = (after: number, limit: number): string[] =>
+  Array.from({ length: limit }, (_, i) => String(after + i + 1));
+
+function readClaim(json: string): Claim {
+  const { question, by, ends, instance, finding } = JSON.parse(json) as Claim;
+  return { question, by, ends, instance, finding };
+}
+
+function readEntry<T extends { readonly at: string }>(json: string): T {
+  const entry = JSON.parse(json);
+  return { ...entry, at: isoTime(entry.at) };
+}
+
+function toSummary(id: string, hash: Hash): StoredSummary | undefined {
+  const {
+    topic,
+    started_by,
+    started_at,
+    changed_at,
+    findings = 0,
+    actions = 0,
+    completed_at,
+    tenant,
+    untrusted,
+  } = readHash(SESSION, hash);
+  if (started_at === undefined) return undefined;
+  return {
+    ...marked(untrusted as Untrusted | undefined),
+    ...ownedBy(tenant),
+    id,
+    topic: topic!,
+    startedBy: started_by!,
+    startedAt: started_at,
+    changedAt: changed_at!,
+    findings,
+    actions,
+    ...(completed_at === undefined ? {} : { completedAt: completed_at }),
+  };
+}
+
+function readMembers(hash: Hash): { participants: Participant[]; weights: Weight[] } {
+  const participants: Participant[] = [];
+  const weights: Weight[] = [];
+  for (const [field, value] of Object.entries(hash)) {
+    const of = field.slice(2);
+    if (field.startsWith('m:')) {
+      const { joined_at: joinedAt, focus } = JSON.parse(value);
+      participants.push({ name: of, joinedAt, ...(focus === undefined ? {} : { focus }) });
+    }
+    if (!field.startsWith('w:')) continue;
+    const category = CATEGORIES.find((one) => of.startsWith(`${one}:`))!;
+    const name = of.slice(category.length + 1);
+    weights.push({ name, category, weight: Number(value), weighted: Number(hash[`c:${of}`]) });
+  }
+  participants.sort((a, b) => a.joinedAt - b.joinedAt || (a.name < b.name ? -1 : 1));
+  return { participants, weights };
+}
+
+function readExpertise(hash: Hash): Expertise {
+  const known = CATEGORIES.filter((category) => `${category}:judged` in hash);
+  return Object.fromEntries(
+    known.map((category) => [
+      category,
+      { judged: Number(hash[`${category}:judged`]), right: Number(hash[`${category}:right`]) },
+    ]),
+  );
+}

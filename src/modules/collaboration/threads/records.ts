@@ -1,0 +1,49 @@
+// Converts stored threads and messages to their public form.
+
+import { toMessageId } from '../../../base/names.js';
+import { ownedBy } from '../../../core/queue/tasks/tenant-names.js';
+import { marked } from '../../../core/queue/tasks/untrusted/caller.js';
+import type { MessageRecord, ThreadRecord } from './contract.js';
+import type { StoredMessage, StoredThread } from './store.js';
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+export function toThread(stored: StoredThread): ThreadRecord {
+  const { id, subject, status, participants, task, ticket, messages, openedBy, openedAt } = stored;
+  const { type, metadata, lastMessageAt, endedBy, endedAt } = stored;
+  return {
+    id,
+    subject,
+    status,
+    participants: [...participants],
+    ...(task === undefined ? {} : { task }),
+    ...(ticket === undefined ? {} : { ticket }),
+    ...(type === undefined ? {} : { type }),
+    ...(metadata === undefined ? {} : { metadata }),
+    sent: messages,
+    opened_by: openedBy,
+    opened_at: iso(openedAt),
+    ...(lastMessageAt === undefined ? {} : { last_message_at: iso(lastMessageAt) }),
+    ...(endedBy === undefined ? {} : { ended_by: endedBy }),
+    ...(endedAt === undefined ? {} : { ended_at: iso(endedAt) }),
+    ...ownedBy(stored.tenant),
+    ...marked(stored.untrusted),
+  };
+}
+
+export function toMessage(stored: StoredMessage): MessageRecord {
+  const { thread, number, from, to, type, text, metadata, sentAt, readBy } = stored;
+  return {
+    id: toMessageId(thread, number),
+    thread,
+    from,
+    ...(to === undefined ? {} : { to }),
+    type,
+    text,
+    ...(metadata === undefined ? {} : { metadata }),
+    sent_at: iso(sentAt),
+    read_by: readBy.map(({ by, at }) => ({ by, at: iso(at) })),
+    ...ownedBy(stored.tenant),
+    ...marked(stored.untrusted),
+  };
+}

@@ -1,0 +1,282 @@
+// client.votes: questions that several agents or people decide together.
+
+import type { z } from 'zod';
+import type { Instance } from '../../../app/instance.js';
+import { onAbort } from '../../../base/async/on-abort.js';
+import { reportFailure } from '../../../base/async/service.js';
+import type { Call, Calls } from '../../../base/calls.js';
+import { digestOf } from '../../../base/json/digest.js';
+import { listLimit } from '../../../base/paging.js';
+import type { Participant } from '../../../base/participant.js';
+import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { validate } from '../../../base/validation/validate.js';
+import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
+import {
+  type BallotSpec,
+  ballotSpec,
+  toThousandths,
+  type Vote,
+  type VoteOptions,
+  voteSpec,
+} from '../../../core/ports/votes/contract.js';
+import { IdempotencyConflict } from '../../../core/queue/tasks/errors.js';
+import { idOfKey } from '../../../core/queue/tasks/prepare.js';
+import { ownedBy, requireOwn } from '../../../core/queue/tasks/tenant-names.js';
+import { type CallerMark, marked } from '../../../core/queue/tasks/untrusted/caller.js';
+import { BallotWatcher } from './ballot-watcher.js';
+import { announceEnded } from './closer.js';
+import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';
+import { proposedAction } from './rules.js';
+import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
+
+const VOTE_OPTIONS: NamesOf<VoteOptions> = {
+  voters: true,
+  quorum: true,
+  threshold: true,
+  timeoutMs: true,
+  idempotencyKey: true,
+};
+const DEFAULT_THRESHOLD = 0.7;
+/** The polling interval for an awaited vote, since notifications can be lost. */
+const POLL_MS = 2000;
+
+/** A vote, or its id. */
+type VoteRef = string | { readonly id: string };
+const idOf = (vote: VoteRef): string => (typeof vote === 'string' ? vote : vote.id);
+
+interface VotesDeps extends Participant {
+  /** Idempotency keys are scoped to the caller. */
+  readonly caller: string | undefined;
+  readonly calls: Calls;
+  readonly marks: CallerMark;
+  readonly wait: LimitedAwait;
+}
+
+/** Decisions by several agents or people, as `client.votes`. See docs/guides/votes.md. */
+export class Votes {
+  readonly #instance: Instance;
+  readonly #deps: VotesDeps;
+
+  /** Use client.votes. */
+  constructor(instance: Instance, deps: VotesDeps) {
+    this.#instance = instance;
+    this.#deps = deps;
+  }
+
+  /**
+   * Opens a vote. Rejects with INVALID_INPUT, or with IDEMPOTENCY_CONFLICT if the key was used for another question.
+   */
+  async open(question: string, options: VoteOptions): Promise<Vote> {
+    checkOptions('votes.open', options, VOTE_OPTIONS);
+    const { timeoutMs: timeout_ms, idempotencyKey: key, ...rest } = options;
+    const spec = validate(voteSpec, { ...rest, question, timeout_ms }, 'The vote');
+    const { calls, marks, caller, identity: by } = this.#deps;
+    const find = (stored: string) => this.#instance.ports.votes.find(idOfKey(stored, caller));
+    const call = { name: 'votes.open', content: spec, by, isAwaited: true };
+    const id =
+      key === undefined
+        ? await calls.once(call, (own) => this.#open(spec, own))
+        : await this.#open(spec, { by, key: await marks.storedKey(key, find) });
+    return this.#deps.marks.pass(toVote(await this.#found(id)));
+  }
+
+  async #open(spec: z.output<typeof voteSpec>, { by, key }: Call): Promise<string> {
+    const { ports, emitter } = this.#instance;
+    const id = key === undefined ? ports.names.runId() : idOfKey(key, this.#deps.caller);
+    const { quorum, voters } = spec;
+    const terms = quorum === 'threshold' ? { thousandths: toThousandths(spec.threshold ?? DEFAULT_THRESHOLD) } : {};
+    const outcome = await ports.votes.open({
+      id,
+      question: spec.question,
+      ...ownedBy(this.#deps.marks.tenant),
+      voters,
+      quorum,
+      ...terms,
+      openedBy: by,
+      timeoutMs: spec.timeout_ms,
+      ...(key === undefined ? {} : { digest: digestOf(spec) }),
+      ...marked(this.#deps.marks.mark),
+    });
+    if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
+    if (outcome !== 'opened') return id;
+    const { task } = this.#deps;
+    const closes_at = iso((await this.#found(id)).closesAt);
+    emitter.emit('vote.opened', { vote: id, voters, quorum, closes_at, ...(task !== undefined && { task }) });
+    return id;
+  }
+
+  /**
+   * Casts the caller's ballot. The voter is the agent whose handler makes the call, or otherwise the person or program
+   * as named in the journal. Only the first ballot counts; casting the same ballot again has no effect. Rejects with
+   * NOT_A_VOTER, BALLOT_CAST, VOTE_OVER or VOTE_NOT_FOUND.
+   */
+  async cast(vote: VoteRef, ballot: BallotSpec): Promise<void> {
+    const id = idOf(vote);
+    const { calls, identity } = this.#deps;
+    const checked = validate(ballotSpec, ballot, 'The ballot');
+    const spec = { name: 'votes.cast', content: [id, checked], by: identity };
+    await calls.once(spec, ({ by }) => this.#cast(id, by, checked));
+  }
+
+  async #cast(id: string, identity: string, ballot: BallotSpec): Promise<void> {
+    if (this.#deps.marks.tenant !== undefined) await this.#found(id);
+    const cast = (acceptsLate: boolean) =>
+      this.#instance.ports.votes.cast(id, identity, ballot, this.#deps.marks.mark, acceptsLate);
+    let answer = await cast(false);
+    // A vote on an action reports every voter's ballot. Its decision is final all the same.
+    if (answer.outcome === 'over' && proposedAction((await this.#found(id)).question) !== undefined)
+      answer = await cast(true);
+    switch (answer.outcome) {
+      case 'unknown':
+        throw VoteNotFound(id);
+      case 'stranger':
+        throw NotAVoter(identity, id);
+      case 'over':
+        throw VoteOver(id);
+      case 'cast':
+        throw BallotCast(identity, id);
+      case 'counted':
+        if (!this.#deps.isAgent) this.#instance.emitter.emit('person.decided', { deed: 'voted', vote: id });
+        if (answer.ended !== undefined) announceEnded(this.#instance, answer.ended);
+    }
+  }
+
+  /**
+   * Returns a vote, with its ballots once it has ended. undefined: it does not exist, or its retention period has
+   * ended.
+   */
+  async get(vote: VoteRef): Promise<Vote | undefined> {
+    const { marks } = this.#deps;
+    return marks.pass(requireOwn('vote', idOf(vote), await findVote(this.#instance.ports.votes, idOf(vote)), marks));
+  }
+
+  /**
+   * Calls the handler for every current and future vote that awaits the caller's ballot, and casts the ballot that the
+   * handler returns, if any. If the handler throws, it is called again after 30 seconds.
+   */
+  async answer(
+    handler: (vote: Vote) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
+  ): Promise<{ cancel(): void }> {
+    const ask = this.#deps.marks.listener(async (vote: StoredVote) => {
+      const ballot = await handler(toVote(vote));
+      if (ballot === undefined) return;
+      await this.cast(vote, ballot).catch((error) => {
+        // The other voters decided the vote in the meantime.
+        if ((error as { code?: unknown }).code !== 'VOTE_OVER') throw error;
+      });
+    });
+    const watcher = new BallotWatcher(this.#instance, this.#deps.identity, async (vote) => ask(vote));
+    await watcher.start();
+    return { cancel: () => watcher.stop() };
+  }
+
+  /**
+   * Waits until the vote has ended, and resolves to its decision, counts and ballots. Rejects with VOTE_NOT_FOUND, with
+   * WAIT_TIMEOUT after `timeoutMs`, or with the signal's reason if it aborts. Giving up does not affect the vote.
+   */
+  async result(vote: VoteRef, options?: WaitOptions | AbortSignal): Promise<Vote> {
+    const id = idOf(vote);
+    const stateOf = async (): Promise<string> => `The vote closes at ${toVote(await this.#found(id)).closes_at}.`;
+    const ended = await this.#deps.wait(id, options, (signal) => this.#ended(id, signal), stateOf);
+    return this.#deps.marks.pass(toVote(ended, await this.#instance.ports.votes.ballots(ended)));
+  }
+
+  /**
+   * Lists votes without their ballots, newest first. `open`: only open votes. Returns at most `limit` (default 100).
+   */
+  async list(options: { readonly open?: boolean; readonly limit?: number } = {}): Promise<readonly Vote[]> {
+    checkOptions('votes.list', options, { open: true, limit: true });
+    const query = { isOpen: options.open === true, limit: listLimit(options.limit) };
+    return this.#list(query);
+  }
+
+  /** Lists the open votes that await the caller's ballot, newest first. Returns at most `limit` (default 100). */
+  async waiting(options: { readonly limit?: number } = {}): Promise<readonly Vote[]> {
+    checkOptions('votes.waiting', options, { limit: true });
+    const query = { waitingFor: this.#deps.identity, limit: listLimit(options.limit) };
+    return this.#list(query);
+  }
+
+  async #list(query: VoteQuery): Promise<readonly Vote[]> {
+    const { marks } = this.#deps;
+    return marks.pass(marks.visible(await this.#instance.ports.votes.list(query)).map((one) => toVote(one)));
+  }
+
+  async #ended(id: string, signal: AbortSignal | undefined): Promise<StoredVote> {
+    const { votes, clock } = this.#instance.ports;
+    let wake = (): void => undefined;
+    const off = await votes.onEnded((ended) => {
+      if (ended === id) wake();
+    });
+    const offs = [signal, this.#instance.ending].map((each) => onAbort(each, () => wake()));
+    try {
+      for (;;) {
+        // Created before the read, since the vote may end right after it.
+        const woken = new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+        signal?.throwIfAborted();
+        this.#instance.ending.throwIfAborted();
+        const vote = await this.#readAgain(id);
+        if (vote?.result !== undefined) return vote;
+        const cancel = clock.after(POLL_MS, wake, 'poll');
+        await woken;
+        cancel();
+      }
+    } finally {
+      for (const end of [off, ...offs]) end();
+    }
+  }
+
+  /** undefined: the store is unavailable, and the caller should poll again. */
+  async #readAgain(id: string): Promise<StoredVote | undefined> {
+    try {
+      return await this.#found(id);
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== 'STORE_UNAVAILABLE') throw error;
+      reportFailure(this.#instance.emitter, 'vote results', error);
+      return undefined;
+    }
+  }
+
+  async #found(id: string): Promise<StoredVote> {
+    const vote = await this.#instance.ports.votes.find(id);
+    if (vote === undefined) throw VoteNotFound(id);
+    return requireOwn('vote', id, vote, this.#deps.marks);
+  }
+}
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+/** The public form of a vote, with its ballots once it has ended. */
+export async function findVote(store: VoteStore, id: string): Promise<Vote | undefined> {
+  const stored = await store.find(id);
+  return stored && toVote(stored, await store.ballots(stored));
+}
+
+/** Converts a stored vote to its public form. Lists omit `ballots`. */
+export function toVote(stored: StoredVote, ballots?: readonly StoredBallot[]): Vote {
+  const { id, question, voters, quorum, thousandths, openedBy, openedAt, closesAt, result } = stored;
+  const vote = {
+    id,
+    question,
+    voters: [...voters],
+    quorum,
+    ...(thousandths === undefined ? {} : { threshold: thousandths / 1000 }),
+    opened_by: openedBy,
+    opened_at: iso(openedAt),
+    closes_at: iso(closesAt),
+    ...ownedBy(stored.tenant),
+    ...marked(stored.untrusted),
+  };
+  if (result === undefined) return vote;
+  const { endedAt, ...counts } = result;
+  const action = result.decision === 'approved' ? proposedAction(question) : undefined;
+  return {
+    ...vote,
+    ...counts,
+    ...(action !== undefined && { action }),
+    ended_at: iso(endedAt),
+    ...(ballots === undefined ? {} : { ballots: ballots.map((ballot) => ({ ...ballot, at: iso(ballot.at) })) }),
+  };
+}

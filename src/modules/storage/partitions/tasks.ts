@@ -1,0 +1,339 @@
+// The task store of a partitioned installation. A run and all of its tasks live in one partition.
+
+import { partitionOf } from '../../../base/partitions.js';
+import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type {
+  Openings,
+  PageFilter,
+  Settlement,
+  TaskCursor,
+  TaskFilter,
+  TaskPage,
+  TaskTimes,
+  TreePage,
+  TreeQuery,
+  TreeTask,
+  WaitingForApproval,
+} from '../../../core/queue/tasks/store-types.js';
+import { withExemptions } from './exemptions.js';
+import { joinRunPages, joinTaskPages, mergePages } from './pages.js';
+import { PartitionRouter, type Report } from './router.js';
+
+/** The interval at which a handler that waits for something in another partition is resumed to check on it. */
+const POLL_MS = 5000;
+
+/** Methods whose first argument is the id of a task or run. */
+const BY_ID = [
+  'addToolError',
+  'approve',
+  'body',
+  'findWithBody',
+  'cancel',
+  'resetFailureCount',
+  'answerKeys',
+  'countTasks',
+  'dependencies',
+  'effects',
+  'extend',
+  'find',
+  'findRun',
+  'forget',
+  'handoffs',
+  'hasOrderKey',
+  'history',
+  'markUntrusted',
+  'once',
+  'placeInOrder',
+  'progress',
+  'question',
+  'readers',
+  'retire',
+  'runningAttempt',
+  'runTasks',
+  'setPriority',
+  'survivorOf',
+  'token',
+  'uniqueHolder',
+  'waitOf',
+  'wake',
+  'watch',
+] as const;
+/** Methods whose first argument is an object with a task id. */
+const BY_ITS_ID = ['answerHandoff', 'claim', 'handOff', 'markCancelled', 'repair', 'observe', 'redrive'] as const;
+type Routed = (typeof BY_ID)[number] | (typeof BY_ITS_ID)[number];
+
+function routed(router: PartitionRouter<TaskStore>): Pick<TaskStore, Routed> {
+  type Method = (...args: unknown[]) => unknown;
+  const send = (name: Routed, idOf: (first: never) => string): [Routed, Method] => [
+    name,
+    async (...args) => {
+      const store = router.of(idOf(args[0] as never));
+      return (store[name] as Method).apply(store, args);
+    },
+  ];
+  return Object.fromEntries([
+    ...BY_ID.map((name) => send(name, (id: string) => id)),
+    ...BY_ITS_ID.map((name) => send(name, ({ id }: { id: string }) => id)),
+  ]) as Pick<TaskStore, Routed>;
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
+
+export function joinTaskStores(stores: readonly TaskStore[], report?: Report): TaskStore {
+  const router = new PartitionRouter(stores, report);
+  /** From the last data-loss check: the partitions that must redispatch tasks, each with its cutoff time. */
+  let behind: readonly (readonly [TaskStore, number])[] = [];
+  const lists = async (filter: TaskFilter, how: 'list' | 'outlines'): Promise<readonly Task[]> =>
+    filter.run === undefined
+      ? joinLists(await router.all((store) => store[how](filter)), filter)
+      : router.of(filter.run)[how](filter);
+  return {
+    ...routed(router),
+    submit: (task, context, ...rest) =>
+      withExemptions(router, context.root, task, () => router.of(task.id).submit(task, context, ...rest)),
+    submitRun: (run, context) =>
+      withExemptions(router, context.root, run.tasks[0], () => router.of(run.run).submitRun(run, context)),
+    settle: async (settlement) => router.of(settlement.id).settle(withoutOthers(settlement)),
+    recount: async (request) => router.of(request.run).recount(request),
+
+    async taskTimes(ids, reader) {
+      const groups = new Map<TaskStore, string[]>();
+      for (const id of ids) groups.get(router.of(id))?.push(id) ?? groups.set(router.of(id), [id]);
+      const found = new Map<string, TaskTimes | undefined>();
+      for (const [store, some] of groups)
+        for (const [i, times] of (await store.taskTimes(some, reader)).entries()) found.set(some[i]!, times);
+      return ids.map((id) => found.get(id));
+    },
+    // Each partition logs the ends of its own tasks, so the cursor lists theirs.
+    async follow({ reader, ids, cursor = '[]' }) {
+      const cursors = JSON.parse(cursor) as (string | null)[];
+      const pages = await Promise.all(
+        stores.map((store, i) => {
+          const own = ids.filter((id) => router.of(id) === store);
+          const from = cursors[i] ?? undefined;
+          return own.length === 0 && from === undefined ? undefined : store.follow({ reader, ids: own, cursor: from });
+        }),
+      );
+      return {
+        cursor: JSON.stringify(pages.map((page) => page?.cursor ?? null)),
+        isComplete: pages.every((page) => page?.isComplete !== false),
+        ends: pages.flatMap((page) => page?.ends ?? []),
+      };
+    },
+    copyMarks: async (root, marks) => void (await router.all((store) => store.copyMarks(root, marks))),
+    marks: async (root) => (await router.all((store) => store.marks(root))).flat(),
+    async covered(root, ids) {
+      const found = await router.split(ids, same, async (store, some) => {
+        const byId = new Map((await store.covered(root, some)).map((task) => [task.id, task]));
+        return some.map((id) => byId.get(id));
+      });
+      return found.filter((task) => task !== undefined);
+    },
+    postponeSweep: async (root) => void (await router.all((store) => store.postponeSweep(root))),
+    dueSweeps: (limit) =>
+      router.upTo(limit, async (store, some) =>
+        (await store.dueSweeps(some)).map((sweep) => ({ ...sweep, partition: stores.indexOf(store) })),
+      ),
+    finishSweep: async (sweep, keepsMarks) => stores[sweep.partition ?? 0]!.finishSweep(sweep, keepsMarks),
+    async resumeFor(target) {
+      return (await router.all((store) => store.resumeFor(target))).flat();
+    },
+    dispatched: (messages, recheckMs) =>
+      router.send(messages, idOf, (store, some) => store.dispatched(some, recheckMs)),
+    due: (limit) => router.upTo(limit, (store, some) => store.due(some)),
+    async release(limit, assigns) {
+      const answers = await router.available((store) => store.release(limit, assigns));
+      const next = answers.flatMap(({ nextInMs }) => (nextInMs === undefined ? [] : [nextInMs]));
+      return {
+        outcome: 'settled',
+        ready: answers.flatMap(({ ready }) => ready),
+        ended: answers.flatMap(({ ended }) => ended),
+        more: answers.some(({ more }) => more),
+        ...(next.length === 0 ? {} : { nextInMs: Math.min(...next) }),
+      };
+    },
+    async setOpenings(openings) {
+      const known = await router.all((store, partition) =>
+        store.setOpenings(shareOf(openings, partition, stores.length)),
+      );
+      return known.every(Boolean);
+    },
+    setGates: async (gates) => void (await router.all((store) => store.setGates(gates))),
+    missing: (ids) => router.filter(ids, (store, some) => store.missing(some)),
+    overdue: (graceMs, limit) => router.upTo(limit, (store, some) => store.overdue(graceMs, some)),
+    async rescue(...args) {
+      const answers = await router.available((store) => store.rescue(...args));
+      return {
+        rescued: answers.flatMap(({ rescued }) => rescued),
+        ended: answers.flatMap(({ ended }) => ended),
+        more: answers.some(({ more }) => more),
+      };
+    },
+    async reserveDeadLetters(limit, inHand = []) {
+      // Renew the reservations already held, even if `limit` is 0.
+      await router.send(inHand, same, (store, some) => store.reserveDeadLetters(0, some));
+      return router.upTo(limit, (store, some) => store.reserveDeadLetters(some));
+    },
+    async unpublishedDeadLetters(among) {
+      if (among === undefined) return (await router.all((store) => store.unpublishedDeadLetters())).flat();
+      return router.filter(among, (store, some) => store.unpublishedDeadLetters(some));
+    },
+    markDeadLettersPublished: (deaths) =>
+      router.send(deaths, idOf, (store, some) => store.markDeadLettersPublished(some)),
+    popFinishedRuns: (limit) => router.upTo(limit, (store, some) => store.popFinishedRuns(some)),
+    async expire(limit) {
+      return Math.min(limit, sum(await router.available((store) => store.expire(limit))));
+    },
+    async *review(purge) {
+      for (const store of stores) yield* store.review(purge);
+    },
+
+    async held(holder) {
+      return (await router.all((store) => store.held(holder))).flat();
+    },
+    list: (filter) => lists(filter, 'list'),
+    outlines: (filter) => lists(filter, 'outlines'),
+    page: (filter, from) => pageOf(router, filter, from),
+    treeTasks: (root, page) => treePageOf(stores, root, page),
+    findTreeTasks: async (ids) => (await router.available((store) => store.findTreeTasks(ids))).flat(),
+    runsInTree: async (root, runs) => (await router.all((store) => store.runsInTree(root, runs))).flat(),
+    approvals: async (limit, from, tenant) => {
+      const parts = (await router.all((store) => store.approvals(limit, from, tenant))).map(({ tasks, next }) => ({
+        items: tasks,
+        next,
+      }));
+      const { items, next, isFull } = mergePages(parts, limit, approvalPlace, (one, other) => one < other);
+      const place = isFull ? approvalPlace(items.at(-1)!) : next;
+      return { tasks: items, ...(place === undefined ? {} : { next: place }) };
+    },
+    runs: async (filter, from) => joinRunPages(await router.all((store) => store.runs(filter, from)), filter.limit),
+    async readyTasks(limit) {
+      const found = (await router.all((store) => store.readyTasks(limit))).flat();
+      return found.sort((a, b) => a.priority - b.priority || a.readyAt - b.readyAt).slice(0, limit);
+    },
+    async counts() {
+      const all = await router.all((store) => store.counts());
+      const ready = (priority: number): number => sum(all.map((counts) => counts.ready[priority]!));
+      return {
+        ready: [ready(0), ready(1), ready(2), ready(3)],
+        timers: sum(all.map(({ timers }) => timers)),
+        running: sum(all.map(({ running }) => running)),
+      };
+    },
+    async underway() {
+      const all = new Map<string, number>();
+      for (const counts of await router.all((store) => store.underway()))
+        for (const [type, count] of counts) all.set(type, (all.get(type) ?? 0) + count);
+      return all;
+    },
+    async onNotice(instance, listener) {
+      const ends = await router.all((store) => store.onNotice(instance, listener));
+      return () => {
+        for (const end of ends) end();
+      };
+    },
+
+    async suspendTenantIndexes() {
+      await router.all((store) => store.suspendTenantIndexes());
+    },
+    async completeIndexes(...args) {
+      return sum(await router.all((store) => store.completeIndexes(...args)));
+    },
+    async detectDataLoss(manager, last, next) {
+      const answers = await router.all((store) => store.detectDataLoss(manager, last, next));
+      behind = answers.flatMap(({ reconcile }, i) =>
+        reconcile === undefined ? [] : [[stores[i]!, reconcile] as const],
+      );
+      const cause = answers.find((answer) => answer.cause !== undefined)?.cause;
+      return {
+        epoch: sum(answers.map(({ epoch }) => epoch)),
+        ...(cause === undefined ? {} : { cause }),
+        ...(behind.length === 0 ? {} : { reconcile: Math.max(...behind.map(([, until]) => until)) }),
+      };
+    },
+    lastDataLoss: async () => Math.max(...(await router.all((store) => store.lastDataLoss()))),
+    async reconcile(_, recheckMs, limit) {
+      const answers = await Promise.all(behind.map(([store, until]) => store.reconcile(until, recheckMs, limit)));
+      return { count: sum(answers.map(({ count }) => count)), more: answers.some(({ more }) => more) };
+    },
+  };
+}
+
+/** Without a state filter, sorts newest first. Otherwise interleaves the partitions and sorts by priority. */
+function joinLists(lists: readonly (readonly Task[])[], { states, limit }: TaskFilter): readonly Task[] {
+  if (states === undefined || states.length === 0) {
+    const newestFirst = (a: Task, b: Task): number => Date.parse(b.submitted_at) - Date.parse(a.submitted_at);
+    return lists.flat().sort(newestFirst).slice(0, limit);
+  }
+  const longest = Math.max(...lists.map(({ length }) => length));
+  const inTurn = Array.from({ length: longest }, (_, i) => lists.flatMap((list) => list.slice(i, i + 1))).flat();
+  const byPriority = (a: Task, b: Task): number =>
+    a.priority.localeCompare(b.priority) || (a.ready_at ?? '').localeCompare(b.ready_at ?? '');
+  return inTurn.sort(byPriority).slice(0, limit);
+}
+
+const same = (id: string): string => id;
+const idOf = ({ id }: { readonly id: string }): string => id;
+
+/**
+ * An agent's share of slots for direct assignment in one partition. Shares differ by at most one, and the remainder
+ * goes to different partitions for different agents.
+ */
+function shareOf(
+  { agent, instance, capabilities, defaults }: Openings,
+  partition: number,
+  partitions: number,
+): Openings {
+  const turn = [...instance].reduce((code, letter) => code + letter.charCodeAt(0), partition) % partitions;
+  const share = (slots: number): number => Math.floor((slots + turn) / partitions);
+  return {
+    agent,
+    instance,
+    defaults,
+    capabilities: capabilities.map(({ name, slots, urgent, prefetch = 0 }) => ({
+      name,
+      slots: share(slots),
+      urgent: share(urgent),
+      prefetch: share(prefetch),
+    })),
+  };
+}
+
+/** Scripts cannot see other partitions, so a task that waits for something there polls with short suspensions. */
+function withoutOthers(settlement: Settlement): Settlement {
+  const { id, verdict } = settlement;
+  if (verdict.do !== 'suspend') return settlement;
+  const isAnswered = (target: string): boolean => /^#(approval|handoff|event|inbox):/.test(target);
+  const isHere = (target: string): boolean => isAnswered(target) || partitionOf(target) === partitionOf(id);
+  const targets = verdict.for.filter(isHere);
+  const reads = verdict.reads?.filter(isHere);
+  const more = reads === undefined ? {} : { reads };
+  if (targets.length === verdict.for.length) return { ...settlement, verdict: { ...verdict, ...more } };
+  const afterMs = Math.min(verdict.afterMs ?? POLL_MS, POLL_MS);
+  return { ...settlement, verdict: { ...verdict, ...more, for: targets, any: true, afterMs } };
+}
+
+const approvalPlace = ({ id, since }: WaitingForApproval): string => `${String(since).padStart(13, '0')} ${id}`;
+
+/** Reads one partition after the other. */
+async function treePageOf(
+  stores: readonly TaskStore[],
+  root: string,
+  { limit, from, withDetails }: TreeQuery,
+): Promise<TreePage> {
+  let tasks: readonly TreeTask[] = [];
+  const first = from?.partition ?? 0;
+  for (let partition = first; partition < stores.length; partition++) {
+    const query = { limit: limit - tasks.length, from: partition === first ? from : undefined, withDetails };
+    const page = await stores[partition]!.treeTasks(root, query);
+    tasks = tasks.concat(page.tasks);
+    if (page.next !== undefined) return { tasks, next: { ...page.next, partition } };
+  }
+  return { tasks };
+}
+
+async function pageOf(router: PartitionRouter<TaskStore>, filter: PageFilter, from?: TaskCursor): Promise<TaskPage> {
+  if (filter.run !== undefined) return router.of(filter.run).page(filter, from);
+  return joinTaskPages(await router.all((store) => store.page(filter, from)), filter.limit, (run) => router.of(run));
+}

@@ -1,0 +1,35 @@
+// The capabilities that callers outside the fleet may start. A capability stays exposed while its agents restart.
+
+import type { Instance } from '../../../app/instance.js';
+import type { Protocol } from '../../../core/ports/exposure/contract.js';
+import { NotExposed } from './errors.js';
+import { currentRecords, type ExposedCapability, exposedAs } from './rules.js';
+
+/** Sorted by name. Rejects with STORE_UNAVAILABLE. */
+export async function listExposed(instance: Instance, protocol: Protocol): Promise<readonly ExposedCapability[]> {
+  // In this order, so that an agent that stops in between is in both and not in neither.
+  const agents = (await instance.agents()).all();
+  const records = currentRecords(agents, await instance.ports.agents.leftExposed());
+  return [...records.values()]
+    .flatMap((one) => exposedAs(one, protocol) ?? [])
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Rejects with NOT_EXPOSED, also if there is no such capability, or with STORE_UNAVAILABLE. */
+export async function findExposed(instance: Instance, protocol: Protocol, name: string): Promise<ExposedCapability> {
+  const found = await lookUpExposed(instance, protocol, name);
+  if (found === undefined) throw NotExposed(name.slice(0, 128), protocol);
+  return found;
+}
+
+/** Undefined if the capability is not exposed. Rejects with STORE_UNAVAILABLE. */
+export async function lookUpExposed(
+  instance: Instance,
+  protocol: Protocol,
+  name: string,
+): Promise<ExposedCapability | undefined> {
+  const agents = (await instance.agents()).byCapability(name);
+  const left = agents.length > 0 ? [] : await instance.ports.agents.leftExposed(name);
+  const record = currentRecords(agents, left).get(name);
+  return record && exposedAs(record, protocol);
+}

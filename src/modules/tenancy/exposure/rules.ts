@@ -1,0 +1,81 @@
+// Decides which capabilities are exposed, who owns a task, and what its owner is told.
+import { digestOf } from '../../../base/json/digest.js';
+import {
+  CALLER_LABEL,
+  type Detail,
+  exposure,
+  NO_CALLER,
+  PROTOCOL_LABEL,
+  type Protocol,
+} from '../../../core/ports/exposure/contract.js';
+import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import type { AgentRecord, CapabilityRecord } from '../../../core/queue/registry/contract.js';
+import type { Task } from '../../../core/queue/tasks/contract.js';
+
+/** `parameters` and `result` are JSON Schemas. */
+export interface ExposedCapability
+  extends Pick<CapabilityRecord, 'name' | 'description' | 'parameters' | 'result' | 'tags'> {
+  readonly budget?: Amounts | undefined;
+  readonly reveal?: readonly Detail[] | undefined;
+}
+
+/**
+ * By name. Where agents describe a capability differently, the one that joined last decides. `left`: the records of
+ * agents that have stopped, which count only if no agent offers the capability.
+ */
+export function currentRecords(
+  agents: readonly AgentRecord[],
+  left: readonly CapabilityRecord[],
+): ReadonlyMap<string, CapabilityRecord> {
+  const oldestFirst = [...agents].sort((a, b) => Date.parse(a.updated_at) - Date.parse(b.updated_at));
+  return new Map([...left, ...oldestFirst.flatMap(({ capabilities }) => capabilities)].map((one) => [one.name, one]));
+}
+
+export function exposedAs(record: CapabilityRecord, protocol: Protocol): ExposedCapability | undefined {
+  // Earlier versions stored unknown fields unchecked.
+  const { data } = exposure.safeParse(record.expose ?? []);
+  const { protocols, budget, reveal } =
+    data !== undefined && 'protocols' in data ? data : { protocols: data, budget: undefined, reveal: undefined };
+  if (protocols?.includes(protocol) !== true) return undefined;
+  const { name, description, parameters, result, tags } = record;
+  return { name, description, parameters, result, tags, budget, reveal };
+}
+
+/**
+ * The labels alone prove nothing: any submitter can set them, and descendants and tasks that join the run inherit them.
+ * Only the caller's own task has the caller's untrusted mark at first hand, and a mark is never replaced.
+ */
+export function isOwnedBy({ labels, parent, untrusted }: Task, caller: string, protocol: Protocol): boolean {
+  const isFirstHand = untrusted?.source === `${protocol}:${caller}` && untrusted.via === undefined;
+  return (
+    isFirstHand && parent === undefined && labels?.[CALLER_LABEL] === caller && labels[PROTOCOL_LABEL] === protocol
+  );
+}
+
+/** The tenant and limit key of a caller's tasks, such as 'guest:key:a1b2'. A name that does not fit is hashed. */
+export function guestKey(caller: string): string {
+  return `guest:${/^\w+:[\w.-]{1,48}$/.test(caller) ? caller : digestOf(caller).replace(/\W/g, '').slice(0, 32)}`;
+}
+
+/** A handler marks an error as meant for the caller by giving it a code with this prefix. */
+const PUBLIC = 'PUBLIC_';
+
+const CANNOT_ASK =
+  'The tool needs to ask its caller a question, which is not possible over MCP. ' +
+  'Call it again with more complete input, or over A2A.';
+
+/**
+ * The error of a dead or cancelled task for its owner. Other messages may describe the fleet's internals. `called`: the
+ * capability that the owner called, which a handoff may have replaced.
+ */
+export function publicError(task: Task, called = task.capability): { code: string; message: string } {
+  const { status, reason, error } = task;
+  if (status === 'cancelled')
+    return { code: 'CANCELLED', message: `The task was ${reason === 'refused' ? 'refused' : 'cancelled'}.` };
+  const { code = 'ERROR', message = '' } = error ?? {};
+  if (code === 'NOT_SUPPORTED' && message.includes(NO_CALLER) && task.labels?.[PROTOCOL_LABEL] === 'mcp')
+    return { code, message: CANNOT_ASK };
+  const ownInputs = [`The input of '${called}'`, "The answer to 'caller:"];
+  const isOwnInput = code === 'INVALID_INPUT' && ownInputs.some((start) => message.startsWith(start));
+  return { code, message: isOwnInput || code.startsWith(PUBLIC) ? message : 'The task failed.' };
+}

@@ -1,0 +1,201 @@
+// Each user's RabbitMQ permissions and topic permissions, as data. Each is needed, and a test runs agents with only
+// these.
+//   configure: declare and delete.   write: publish to an exchange, bind a queue.   read: consume, purge, bind to an
+//   exchange.
+
+import { LADDER_LEVELS } from '../../../base/bus/delay-ladder.js';
+import {
+  BROADCAST_KEY,
+  delayQueues,
+  type EXCHANGE_KINDS,
+  type ExchangeKind,
+  exchangeName,
+} from '../../../base/bus/topology.js';
+import { agentUser, poolUser } from '../../../core/queue/access/identity.js';
+import { instancesOf, type Roster, type RosterAgent, type RosterUser } from './roster.js';
+
+export interface TopicRight {
+  readonly exchange: string;
+  readonly write: string;
+  readonly read: string;
+}
+export interface BrokerUser {
+  readonly name: string;
+  readonly configure: string;
+  readonly write: string;
+  readonly read: string;
+  readonly topics: readonly TopicRight[];
+}
+
+/** Matches no name, and only the empty routing key. */
+const NOTHING = '^$';
+const NAME = '[a-z0-9_-]+';
+/** An agent id, or the name of an instance. */
+const ID = '[a-z0-9_/-]+';
+const SUFFIX = '-[a-z0-9]{6}';
+/**
+ * Event routing keys: at most eight words after the first, and no suffix that looks like a task's key. Otherwise a user
+ * who may publish events and bind exchanges could route messages through the event exchange into the delay ladder or a
+ * dead-letter queue.
+ */
+const EVENT = `^event(?!(\\.${NAME})*\\.task\\.${NAME}\\.${NAME}$)(\\.${NAME}){1,8}$`;
+const PATH = `([01]\\.){${LADDER_LEVELS}}`;
+
+const quoted = (text: string): string => text.replaceAll('.', '\\.');
+const oneOf = (names: readonly string[]): string => (names.length === 1 ? names[0]! : `(${names.join('|')})`);
+const whole = (...patterns: readonly string[]): string =>
+  patterns.length === 0 ? NOTHING : `^${patterns.length === 1 ? patterns[0] : `(${patterns.join('|')})`}$`;
+
+export function brokerUsers(prefix: string, { agents, users }: Roster): BrokerUser[] {
+  return [
+    ...agents.map((agent) => (agent.kind === 'bus' ? busAgent(prefix, agent) : fullAgent(prefix, agent))),
+    ...users.map((user) => otherUser(prefix, user)),
+  ];
+}
+
+export function userName(prefix: string, { name }: Pick<RosterUser, 'name'>): string {
+  return `${prefix}.${name}`;
+}
+
+export function agentsUser(prefix: string, { id, pool }: Pick<RosterAgent, 'id' | 'pool'>): string {
+  return pool ? poolUser(prefix, id) : agentUser(prefix, id);
+}
+
+/** Matches an agent's own id; for a pool, all ids that its agents may have. */
+const idsOf = ({ id, pool }: RosterAgent): string => (pool ? `${id}-${ID}` : id);
+
+function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
+  const { capabilities, submits } = agent;
+  const id = idsOf(agent);
+  const own = ownQueues(prefix, [id]);
+  const targets = submits === undefined ? NAME : oneOf(submits.length === 0 ? ['(?!)'] : submits);
+  const retried = oneOf(capabilities);
+  return {
+    name: agentsUser(prefix, agent),
+    configure: whole(own),
+    write: whole(
+      own,
+      exchanges(prefix, 'task', 'agent', 'request', 'reply', 'event', 'broadcast', 'dlx'),
+      ladder(prefix),
+    ),
+    read: whole(
+      own,
+      inbox(prefix, id),
+      taskQueues(prefix, capabilities),
+      exchanges(prefix, 'request', 'reply', 'event', 'assigned'),
+    ),
+    topics: [
+      topic(prefix, 'task', `^task\\.${targets}\\.p[0-3]$`, NOTHING),
+      ...requestTopics(prefix, id),
+      topic(prefix, 'event', EVENT, '^event\\.'),
+      // The agent receives tasks assigned to it, and cannot assign tasks to others.
+      topic(prefix, 'assigned', NOTHING, `^${id}${SUFFIX}$`),
+      // For messages that the agent cannot read. Only managers write the dead letters of tasks.
+      topic(prefix, 'dlx', '^malformed\\.task$', NOTHING),
+      ...delayQueues(prefix).map((exchange) => ({
+        exchange,
+        write: `^${PATH}(task\\.${retried}\\.p[0-3]|agent\\.${id})$`,
+        read: NOTHING,
+      })),
+    ],
+  };
+}
+
+function busAgent(prefix: string, agent: RosterAgent): BrokerUser {
+  const { capabilities, submits = [] } = agent;
+  const id = idsOf(agent);
+  const own = ownQueues(prefix, [id]);
+  const submitting = submits.length === 0 ? [] : [exchanges(prefix, 'task')];
+  return {
+    name: agentsUser(prefix, agent),
+    configure: whole(own),
+    write: whole(own, exchanges(prefix, 'result', 'reply'), ...submitting),
+    read: whole(own, inbox(prefix, id), taskQueues(prefix, capabilities), exchanges(prefix, 'request', 'reply')),
+    topics: [
+      ...(submits.length === 0 ? [] : [topic(prefix, 'task', `^task\\.${oneOf(submits)}\\.p[0-3]$`, NOTHING)]),
+      topic(prefix, 'request', NOTHING, `^(request\\.bus:${id}|${BROADCAST_KEY})?$`),
+      topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
+      topic(prefix, 'result', '^(agent|task)\\.[a-z]+$', NOTHING),
+    ],
+  };
+}
+
+function otherUser(prefix: string, user: RosterUser): BrokerUser {
+  const name = userName(prefix, user);
+  const everything = `^${quoted(prefix)}\\.`;
+  switch (user.role) {
+    case 'manager':
+      // The default exchange is for direct replies.
+      return { name, configure: everything, write: `${everything}|^amq\\.default$`, read: everything, topics: [] };
+    case 'provisioner':
+      return { name, configure: everything, write: everything, read: everything, topics: [] };
+    case 'operator': {
+      const own = ownQueues(prefix, instancesOf(user));
+      const kept = `${quoted(prefix)}\\.(dlq\\.${NAME}|unrouted)`;
+      // Since 4.2.6, RabbitMQ shows a queue's length only to users with some permission on it. Write permission does
+      // not allow reading its messages.
+      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue)`;
+      return {
+        name,
+        configure: whole(own),
+        write: whole(
+          own,
+          counted,
+          exchanges(
+            prefix,
+            ...(['task', 'agent', 'assigned', 'request', 'reply', 'event', 'broadcast', 'submit', 'dlx'] as const),
+            'unrouted',
+          ),
+        ),
+        read: whole(own, kept, exchanges(prefix, 'request', 'reply', 'event')),
+        topics: [],
+      };
+    }
+    case 'publisher': {
+      const instances = instancesOf(user);
+      const own = ownQueues(prefix, instances);
+      return {
+        name,
+        configure: whole(own),
+        write: whole(own, exchanges(prefix, 'task', 'agent', 'assigned', 'request', 'event', 'broadcast', 'submit')),
+        read: whole(own, exchanges(prefix, 'request', 'reply', 'event')),
+        topics: [
+          topic(prefix, 'task', `^task\\.${NAME}\\.p[0-3]$`, NOTHING),
+          topic(prefix, 'assigned', `^${ID}$`, NOTHING),
+          topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', instances)}|${BROADCAST_KEY})?$`),
+          topic(prefix, 'reply', NOTHING, `^${ownKeys('reply', instances)}$`),
+          topic(prefix, 'event', EVENT, '^event\\.'),
+        ],
+      };
+    }
+  }
+}
+
+/** The agent may send requests to any other, and receive its own messages. */
+function requestTopics(prefix: string, id: string): readonly TopicRight[] {
+  return [
+    topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', [id])}|${BROADCAST_KEY})?$`),
+    topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
+  ];
+}
+
+function topic(prefix: string, kind: ExchangeKind, write: string, read: string): TopicRight {
+  return { exchange: exchangeName(prefix, kind), write, read };
+}
+
+/**
+ * Routing keys of requests or replies to these instances: their names, with or without a prefix word
+ * (base/bus/names.ts).
+ */
+const ownKeys = (kind: 'request' | 'reply', instances: readonly string[]): string =>
+  `(${kind}\\.)?${oneOf(instances)}${SUFFIX}`;
+const anyKey = (kind: 'request' | 'reply'): string => `^(${kind}\\.|${ID}$)`;
+/** The queues of a process: its mailbox, and those of its subscriptions. */
+const ownQueues = (prefix: string, instances: readonly string[]): string =>
+  `${quoted(prefix)}\\.(instance\\.${oneOf(instances)}${SUFFIX}|sub\\.${oneOf(instances)}${SUFFIX}${SUFFIX})`;
+const inbox = (prefix: string, id: string): string => `${quoted(prefix)}\\.inbox\\.${id}`;
+const taskQueues = (prefix: string, capabilities: readonly string[]): string =>
+  `${quoted(prefix)}\\.task\\.${oneOf(capabilities)}\\.p[0-3]`;
+const exchanges = (prefix: string, ...kinds: readonly (typeof EXCHANGE_KINDS)[number][]): string =>
+  `${quoted(prefix)}\\.${oneOf(kinds)}`;
+const ladder = (prefix: string): string => `${quoted(prefix)}\\.delay\\.\\d+`;

@@ -1,0 +1,98 @@
+// Exports the users for other tools: as RabbitMQ definitions, as a rabbitmqctl script, and as a Redis ACL file.
+import { createHash } from 'node:crypto';
+import { exchangesOf } from '../../../base/bus/topology.js';
+import type { BrokerUser } from './broker-users.js';
+import { aclRules, type RedisUser } from './redis-users.js';
+
+export type Passwords = Readonly<Record<string, string>>;
+
+/** For `rabbitmqctl import_definitions` or `load_definitions`. May be imported repeatedly. */
+export function definitions(users: readonly BrokerUser[], passwords: Passwords, vhost: string, prefix: string): object {
+  return {
+    exchanges: exchangeDefinitions(prefix).map((exchange) => ({ vhost, ...exchange })),
+    users: users.map(({ name }) => ({ name, ...loginOf(name, passwords[name]!) })),
+    permissions: users.map(({ name, configure, write, read }) => ({ user: name, vhost, configure, write, read })),
+    topic_permissions: users.flatMap(({ name, topics }) => topics.map((right) => ({ user: name, vhost, ...right }))),
+  };
+}
+
+/**
+ * Users are created before any process declares the exchanges, and RabbitMQ 4.3 refuses topic permissions for an exchange that does not
+ * exist.
+ */
+export const exchangeDefinitions = (prefix: string) =>
+  exchangesOf(prefix).map(({ name, type, alternate }) => ({
+    name,
+    type,
+    durable: true,
+    auto_delete: false,
+    internal: false,
+    arguments: alternate === undefined ? {} : { 'alternate-exchange': alternate },
+  }));
+
+/** A user's login fields, for definitions and the management API. */
+export const loginOf = (name: string, password: string) => ({
+  password_hash: rabbitHash(password, name),
+  hashing_algorithm: 'rabbit_password_hashing_sha256',
+  tags: [],
+});
+
+/** RabbitMQ's password hash. The salt is derived from user and password, so that the same input gives the same file. */
+function rabbitHash(password: string, user: string): string {
+  const salt = createHash('sha256').update(`${user}\0${password}`).digest().subarray(0, 4);
+  const hash = createHash('sha256').update(salt).update(password).digest();
+  return Buffer.concat([salt, hash]).toString('base64');
+}
+
+/** A password hash in the management API. */
+export interface RabbitHash {
+  readonly password_hash: string;
+  readonly hashing_algorithm: string;
+}
+
+/** Whether the hash belongs to this password, with any salt. */
+export function isRabbitHash({ password_hash, hashing_algorithm }: RabbitHash, password: string): boolean {
+  const kept = Buffer.from(password_hash, 'base64');
+  const salt = kept.subarray(0, 4);
+  const algorithm = hashing_algorithm.replace('rabbit_password_hashing_', '');
+  return kept.subarray(4).equals(createHash(algorithm).update(salt).update(password).digest());
+}
+
+/** The script reads passwords from stdin, one per line, so that they appear in no argument list or file. */
+export function script(users: readonly BrokerUser[], vhost: string): string {
+  const lines = users.flatMap(({ name, configure, write, read, topics }) => [
+    `add_user ${quote(name)}`,
+    // No permissions until the topic permissions are set: without those, the user could use any routing key.
+    `ctl set_permissions -p ${quote(vhost)} ${[name, '^$', '^$', '^$'].map(quote).join(' ')}`,
+    `ctl clear_topic_permissions -p ${quote(vhost)} ${quote(name)}`,
+    ...topics.map(
+      (right) =>
+        `ctl set_topic_permissions -p ${quote(vhost)} ${[name, right.exchange, right.write, right.read].map(quote).join(' ')}`,
+    ),
+    `ctl set_permissions -p ${quote(vhost)} ${[name, configure, write, read].map(quote).join(' ')}`,
+    '',
+  ]);
+  return [
+    '#!/bin/sh',
+    '# Creates the users of Muster in RabbitMQ, without the management plugin. Usage: rabbitmqctl.sh < passwords',
+    '# The file passwords has a line "<user> <password>" for each user. Existing users keep their passwords.',
+    '# RabbitMQ 4.3 needs the exchanges first: run "muster topology apply" as an administrator.',
+    'set -eu',
+    'ctl() { rabbitmqctl -q "$@"; }',
+    'passwords=$(cat)',
+    'add_user() {',
+    '  ctl list_users --formatter=csv | grep -q "^\\"$1\\"" && return',
+    '  printf "%s\\n" "$passwords" | sed -n "s|^$1 ||p" | ctl add_user "$1"',
+    '}',
+    '',
+    ...lines,
+  ].join('\n');
+}
+
+const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+
+/** Disables the default user, without changing it otherwise. Anyone could otherwise connect without a password. */
+export function aclFile(users: readonly RedisUser[], passwords: Passwords): string {
+  const lines = users.map((user) => `user ${user.name} ${aclRules(user, passwords[user.name]!).slice(1).join(' ')}`);
+  return ['user default off', ...lines, ''].join('\n');
+}

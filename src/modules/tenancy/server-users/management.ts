@@ -1,0 +1,57 @@
+// A client for the RabbitMQ management API, used to read and write users and permissions.
+import { ManagementFailed } from '../../../core/queue/access/errors.js';
+
+const TIMEOUT_MS = 15_000;
+
+export interface Management {
+  get(path: string): Promise<unknown>;
+  put(path: string, body: unknown): Promise<void>;
+  delete(path: string): Promise<void>;
+}
+
+/** The virtual host of the first address: the text after the slash, or the default one. */
+export function vhostOf(urls: string | undefined): string {
+  const first = urls?.split(',')[0] ?? '';
+  const path = URL.canParse(first) ? new URL(first).pathname : '';
+  return path.length > 1 ? decodeURIComponent(path.slice(1)) : '/';
+}
+
+/** `url`: http(s)://user:password@host:port. Rejects with MANAGEMENT_FAILED, whose message omits the credentials. */
+export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management {
+  const { username, password, protocol, host, pathname } = new URL(url);
+  const base = `${protocol}//${host}${pathname.replace(/\/$/, '')}/api`;
+  const login = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`).toString('base64');
+  const send = async (method: string, path: string, body?: unknown): Promise<Response> => {
+    const failed = (why: string, cause?: unknown) =>
+      ManagementFailed(`${protocol}//${host}`, `${method} ${path}`, why, { cause });
+    const headers = { authorization: `Basic ${login}`, 'content-type': 'application/json' };
+    let response: Response;
+    try {
+      const content = body === undefined ? {} : { body: JSON.stringify(body) };
+      response = await fetch(base + path, {
+        method,
+        headers,
+        redirect: 'error',
+        signal: AbortSignal.timeout(timeoutMs),
+        ...content,
+      });
+    } catch (error) {
+      const cause = (error as Error).cause;
+      throw failed(cause instanceof Error ? cause.message : (error as Error).message, error);
+    }
+    if (response.ok || (response.status === 404 && method !== 'PUT')) return response;
+    throw failed(`it responded with status ${response.status} ${(await response.text()).slice(0, 200)}`);
+  };
+  return {
+    async get(path) {
+      const response = await send('GET', path);
+      return response.status === 404 ? undefined : response.json();
+    },
+    async put(path, body) {
+      await send('PUT', path, body);
+    },
+    async delete(path) {
+      await send('DELETE', path);
+    },
+  };
+}

@@ -1,0 +1,234 @@
+// Each user's Redis ACL rules: the commands of Muster's scripts and stores, on the keys that the role needs. A script
+// runs with its caller's permissions. SECURITY.md describes the harm that an agent can still do within these rules.
+import { createHash } from 'node:crypto';
+import { type Keys, keysFor } from '../../../app/catalog.js';
+import { slotKey, taggedPrefix } from '../../../base/redis/slot.js';
+import { agentsUser, userName } from './broker-users.js';
+import type { Roster, RosterAgent } from './roster.js';
+
+export interface RedisUser {
+  readonly name: string;
+  /** The arguments of ACL SETUSER, without the password. */
+  readonly rules: readonly string[];
+}
+
+/** Commands for the connection itself. */
+const CONNECTION = ['ping', 'info', 'hello', 'auth', 'select', 'client|setname', 'client|id', 'time'];
+const READS = [
+  'exists',
+  'get',
+  'mget',
+  'hget',
+  'hmget',
+  'hgetall',
+  'hexists',
+  'hlen',
+  'hrandfield',
+  'lindex',
+  'llen',
+  'lpos',
+  'lrange',
+  'strlen',
+];
+const SET_READS = [
+  'scard',
+  'sismember',
+  'smembers',
+  'srandmember',
+  'zcard',
+  'zcount',
+  'zmscore',
+  'zrange',
+  'zrangebyscore',
+  'zrank',
+  'zrevrange',
+  'zrevrangebyscore',
+  'zscore',
+];
+const WRITES = [
+  'set',
+  'del',
+  'unlink',
+  'pexpire',
+  'persist',
+  'hset',
+  'hsetnx',
+  'hdel',
+  'hincrby',
+  'hincrbyfloat',
+  'rpush',
+  'lpop',
+  'ltrim',
+  'sadd',
+  'srem',
+  'spop',
+];
+const SORTED_WRITES = ['zadd', 'zrem', 'zpopmin', 'zremrangebyscore'];
+const RUNNING = ['eval', 'evalsha', 'publish', 'subscribe', 'unsubscribe'];
+/** The commands of every role that uses the store. */
+export const COMMANDS: readonly string[] = [
+  ...CONNECTION,
+  ...READS,
+  ...SET_READS,
+  ...WRITES,
+  ...SORTED_WRITES,
+  ...RUNNING,
+];
+/** Additional commands in a cluster: to find the node with the keys, and nodes that are down. */
+export const CLUSTER_COMMANDS: readonly string[] = ['cluster|slots', 'cluster|nodes'];
+/** Additional commands for managers and operators: scanning all keys, and the journal. */
+export const MORE_COMMANDS: readonly string[] = [
+  'multi',
+  'exec',
+  'scan',
+  'hscan',
+  'sscan',
+  'zscan',
+  'pubsub|numsub',
+  'pubsub|channels',
+  'xadd',
+  'xrange',
+  'xrevrange',
+  'xlen',
+  'xtrim',
+  'xread',
+  'rename',
+  'zremrangebyrank',
+  'config|get',
+  'acl|whoami',
+];
+
+type KeyName = Exclude<keyof Keys, 'prefix'>;
+/** Keys that agents and clients may not change: operator, manager and access control data. */
+const NOT_FOR_AGENTS: readonly KeyName[] = [
+  ...(['journal', 'journalHead', 'accessKeys', 'pulse', 'epoch', 'schedule', 'schedules', 'pauses'] as const),
+  ...(['keptDecisions', 'appendedDecision', 'erasure', 'streamCopy', 'streamCopier'] as const),
+  ...(['letters', 'shelves', 'letter', 'edited', 'redriven', 'discarded', 'replay', 'replays'] as const),
+  ...([
+    'feed',
+    'feedNumbers',
+    'feedMissing',
+    'feedSources',
+    'feedSeen',
+    'throughput',
+    'chartPeriod',
+    'autonomy',
+    'helped',
+    'riskRules',
+    'given',
+    'trials',
+    'guestTasks',
+    'guestDay',
+    'routing',
+    'routingModes',
+    'triggers',
+    'triggerActivity',
+    'triggerLog',
+    'triggerReceipt',
+    'triggerRate',
+    'notifications',
+    'notified',
+    'blobLocation',
+  ] as const),
+];
+/** The subset that they may read: the last detected data loss, why capabilities are paused, and the blob store. */
+const READ_ONLY: readonly KeyName[] = ['epoch', 'pauses', 'blobLocation'];
+const CHANNELS: readonly KeyName[] = [
+  'instanceChannel',
+  'formatChannel',
+  'registryChannel',
+  'breakerChannel',
+  'lockChannel',
+  'voteChannel',
+  'votesDueChannel',
+  'messageChannel',
+  'conversationChannel',
+  'syncChannel',
+  'outputChannel',
+];
+
+/** `inCluster`: for the nodes of a Redis Cluster, where all keys have different names. */
+export function redisUsers(prefix: string, { agents, users }: Roster, inCluster = false): RedisUser[] {
+  const everywhere = (rulesFor: (prefix: string) => string[]): string[] => {
+    if (!inCluster) return rulesFor(prefix);
+    const [keys, ofPartitions] = [prefix, `${prefix}/*`].map(taggedPrefix) as [string, string];
+    // The commands are the same, so allow them only once.
+    const places = [...rulesFor(ofPartitions), ...clusterRules(ofPartitions)].filter((rule) => !/^[+-]/.test(rule));
+    return [...rulesFor(keys), ...clusterRules(keys), ...places];
+  };
+  return [
+    ...agents
+      .filter(({ kind }) => kind === 'full')
+      .map((one) => ({ name: agentsUser(prefix, one), rules: everywhere((keys) => agent(keys, one)) })),
+    ...users.map((user) => ({ name: userName(prefix, user), rules: everywhere(ROLES[user.role]) })),
+  ];
+}
+
+/** The cluster commands, and permission to pass the slot key to scripts. No user may write to that key. */
+function clusterRules(prefix: string): string[] {
+  const key = slotKey(prefix)!;
+  return [...CLUSTER_COMMANDS.map((command) => `+${command}`), `(~${key} +eval +evalsha)`];
+}
+
+/** A line of an ACL file, or the arguments of ACL SETUSER. Starts with `reset`, which makes it idempotent. */
+export function aclRules(user: RedisUser, password: string): string[] {
+  const digest = createHash('sha256').update(password).digest('hex');
+  return ['reset', 'on', `#${digest}`, ...user.rules];
+}
+
+function agent(prefix: string, { id, pool }: RosterAgent): string[] {
+  const all = keysFor(prefix);
+  const patterns = patternsOf(all);
+  // Excludes the sets of held tasks: a claim in another agent's name would have to write to that agent's set.
+  const keys = new Set([...patterns].filter(([name]) => name !== 'held').map(([, pattern]) => `~${pattern}`));
+  const held = patterns.get('held')!;
+  return [
+    ...keys,
+    // Exactly six characters, like an instance suffix: `web-*` would also match the sets of `web-admin`.
+    `~${held.replace(/\*$/, `${id}${pool ? '-*' : ''}-??????`)}`,
+    ...readable(all),
+    ...channels(all),
+    ...allowed(COMMANDS),
+    // To take over from a dead agent, a script removes the task from that agent's set. It can add tasks only to its own
+    // set.
+    `(~${held} +srem +scard +smembers +exists)`,
+  ];
+}
+
+function client(prefix: string): string[] {
+  const all = keysFor(prefix);
+  const patterns = patternsOf(all);
+  const keys = new Set([...patterns.values()].map((pattern) => `~${pattern}`));
+  return [...keys, ...readable(all), ...channels(all), ...allowed(COMMANDS)];
+}
+
+/** A client that may also append to the journal, to record what it declares at the broker. */
+function provisioner(prefix: string): string[] {
+  const { journal, journalHead } = keysFor(prefix);
+  return [...client(prefix), `(~${journal} ~${journalHead} +xadd +hmget +hset)`];
+}
+
+function fullAccess(prefix: string): string[] {
+  return [`~${prefix}:*`, `&${prefix}:*`, ...allowed([...COMMANDS, ...MORE_COMMANDS])];
+}
+
+const ROLES = { manager: fullAccess, operator: fullAccess, publisher: client, provisioner } as const;
+
+const allowed = (commands: readonly string[]): string[] => ['-@all', ...commands.map((command) => `+${command}`)];
+
+const readable = (keys: Keys): string[] => READ_ONLY.map((name) => `%R~${patternOf(keys, name)}`);
+
+const channels = (keys: Keys): string[] => [...new Set(CHANNELS.map((name) => `&${patternOf(keys, name)}`))];
+
+function patternsOf(keys: Keys): Map<KeyName, string> {
+  const names = (Object.keys(keys) as (KeyName | 'prefix')[]).filter(
+    (name): name is KeyName => name !== 'prefix' && !CHANNELS.includes(name) && !NOT_FOR_AGENTS.includes(name),
+  );
+  return new Map(names.map((name) => [name, patternOf(keys, name)]));
+}
+
+/** The pattern for a key, or for all keys of a kind, with wildcards for its parameters. */
+function patternOf(keys: Keys, name: KeyName): string {
+  const made = keys[name] as string | ((...parts: string[]) => string);
+  return typeof made === 'string' ? made : `${made('x', 'x', 'x').split(':').slice(0, 2).join(':')}:*`;
+}

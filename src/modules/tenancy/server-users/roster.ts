@@ -1,0 +1,90 @@
+// The roster: the agents and their capabilities, and the people and other programs that need a user. Read from a file,
+// or derived from the registry.
+import { z } from 'zod';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import { agentName, name } from '../../../base/names.js';
+import { validate } from '../../../base/validation/validate.js';
+import { isOfPool } from '../../../core/queue/access/identity.js';
+import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+
+/**
+ * manager: full access to the installation; also for the HTTP API, which claims tasks for agents. operator: the CLI.
+ * publisher: clients. provisioner: `muster topology apply`.
+ */
+export const USER_ROLES = ['manager', 'operator', 'publisher', 'provisioner'] as const;
+
+const rosterAgent = z.strictObject({
+  id: agentName,
+  /** One user for any number of agents, whose ids start with this id and a hyphen. */
+  pool: z.boolean().default(false),
+  capabilities: z.array(name).min(1).max(200),
+  /** bus: an agent without Redis, which sends reports. */
+  kind: z.enum(['full', 'bus']).default('full'),
+  /** The capabilities for which it may submit tasks. Default: all, or none for an agent without Redis. */
+  submits: z.array(name).max(200).optional(),
+});
+const rosterUser = z.strictObject({
+  name: name,
+  role: z.enum(USER_ROLES),
+  /** The names of its instances, as given to `connect({ name })`. */
+  instances: z.array(name).max(20).optional(),
+});
+const roster = z.strictObject({
+  agents: z.array(rosterAgent).max(20_000).default([]),
+  /** Default: one user for each role, named after it. */
+  users: z.array(rosterUser).max(200).optional(),
+});
+export type RosterAgent = z.infer<typeof rosterAgent>;
+export type RosterUser = z.infer<typeof rosterUser>;
+export interface Roster {
+  readonly agents: readonly RosterAgent[];
+  readonly users: readonly RosterUser[];
+}
+
+/** Throws INVALID_INPUT, listing every problem. */
+export function readRoster(document: unknown): Roster {
+  const { agents, users = everyRole() } = validate(roster, document, 'The roster');
+  for (const [what, names] of [
+    ['agent', agents.map(({ id }) => id)],
+    ['user', users.map((user) => user.name)],
+  ] as const) {
+    const twice = names.find((one, i) => names.indexOf(one) !== i);
+    if (twice !== undefined) throw InvalidInput('The roster', `${what} '${twice}' is listed twice`);
+  }
+  for (const { id } of agents.filter(({ pool }) => pool)) {
+    const other = agents.find((one) => isOfPool(id, one.id));
+    if (other !== undefined)
+      throw InvalidInput(
+        'The roster',
+        `an agent of the pool '${id}' could impersonate '${other.id}', whose name starts with the prefix of the pool; rename one of them`,
+      );
+  }
+  for (const user of users)
+    for (const instance of instancesOf(user)) {
+      const other = agents.find(({ id, pool }) => (pool ? isOfPool(id, instance) : instance === id));
+      if (other !== undefined)
+        throw InvalidInput(
+          'The roster',
+          `${other.pool ? 'an agent of the pool' : 'the agent'} '${other.id}' could read the mailbox of '${instance}', an instance of the user '${user.name}'; rename one of them`,
+        );
+    }
+  // Users of agents are called '<prefix>.agent.<id>', and no other user may get such a name.
+  if (users.some((user) => user.name === 'agent')) throw InvalidInput('The roster', "no user may be called 'agent'");
+  return { agents, users };
+}
+
+/** Managers and provisioners may use any name for their instances. */
+export const instancesOf = ({ role, instances }: RosterUser): readonly string[] =>
+  instances ?? (role === 'operator' ? ['cli'] : role === 'publisher' ? ['client'] : []);
+
+export function rosterOf(records: readonly AgentRecord[]): Roster {
+  // Agents over HTTP have an API key, and need no user at the broker.
+  const agents = records.flatMap(({ agent_id, capabilities, kind }): RosterAgent[] =>
+    kind === 'http'
+      ? []
+      : [{ id: agent_id, pool: false, capabilities: capabilities.map((capability) => capability.name), kind }],
+  );
+  return { agents: agents.sort((a, b) => (a.id < b.id ? -1 : 1)), users: everyRole() };
+}
+
+const everyRole = (): RosterUser[] => USER_ROLES.map((role) => ({ name: role, role }));

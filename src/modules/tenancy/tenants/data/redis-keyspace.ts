@@ -1,0 +1,63 @@
+// Paged reads and bounded writes on the keys of one partition.
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../../app/catalog.js';
+import { type Command, readAll, writeAll } from '../../../../base/redis/commands.js';
+import { type Argument, loadScript, type Reply, runScript, type Script } from '../../../../base/redis/script.js';
+import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+
+const REMOVE_ITEMS = loadScript('modules/tenancy/tenants/data', 'remove-items');
+export const PAGE = 250;
+
+export function* inPages<Item>(items: readonly Item[], size = PAGE): Generator<Item[]> {
+  for (let from = 0; from < items.length; from += size) yield items.slice(from, from + size);
+}
+
+export class Keyspace {
+  readonly redis: Redis;
+  readonly keys: Keys;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.redis = redis;
+    this.keys = keys;
+  }
+
+  run(script: Script, args: readonly Argument[]): Promise<Reply> {
+    return runScript(this.redis, script, [this.keys.prefix, ...args]);
+  }
+
+  async read<Answer>(...command: Command): Promise<Answer> {
+    return (await readAll(this.redis, this.keys.prefix, [command]))[0] as Answer;
+  }
+
+  /** In order. Up to PAGE commands are atomic. */
+  async write(commands: readonly Command[]): Promise<void> {
+    for (const some of inPages(commands)) await writeAll(this.redis, this.keys.prefix, some);
+  }
+
+  async removeItems(list: string, items: readonly string[]): Promise<void> {
+    if (items.length > 0) await this.run(REMOVE_ITEMS, [list, ...items]);
+  }
+
+  /** The names of the keys that match a pattern. */
+  names(pattern: string): AsyncGenerator<string[]> {
+    return scanned((cursor) => this.redis.scan(cursor, 'MATCH', pattern, 'COUNT', 4 * PAGE));
+  }
+
+  members(set: string): AsyncGenerator<string[]> {
+    return scanned((cursor) => this.redis.sscan(set, cursor, 'COUNT', PAGE));
+  }
+
+  async *fields(hash: string): AsyncGenerator<(readonly [field: string, value: string])[]> {
+    for await (const flat of scanned((cursor) => this.redis.hscan(hash, cursor, 'COUNT', PAGE)))
+      yield flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!] as const] : []));
+  }
+}
+
+async function* scanned(next: (cursor: string) => Promise<[string, string[]]>): AsyncGenerator<string[]> {
+  let cursor = '0';
+  do {
+    const [following, found] = await withStoreErrors(() => next(cursor), 'scan');
+    cursor = following;
+    if (found.length > 0) yield found;
+  } while (cursor !== '0');
+}

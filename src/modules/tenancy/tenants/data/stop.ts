@@ -1,0 +1,152 @@
+// The first stages of a walk: everything that would create further data of the tenant.
+
+import { errorRecord } from '../../../../base/errors/record.js';
+import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
+import { ApiKeys } from '../../../../core/queue/access/api-keys.js';
+import { isFinal, type Task } from '../../../../core/queue/tasks/contract.js';
+import { hasUndoKey } from '../../../../core/queue/tasks/rules/of-workflow.js';
+import { type Notification, sealedNotification } from '../../../automation/notifications/contract.js';
+import { submitNotification } from '../../../automation/notifications/submit.js';
+import { Triggers } from '../../../automation/triggers/client.js';
+import { selected, taskPages, type Visit } from './visit.js';
+
+/** What the tenant's tasks show about the messages that they may have left in RabbitMQ. */
+export interface Survey {
+  tasks: number;
+  /** When the last of them ended, in ms on the store's clock. */
+  lastEnd: number;
+  /** Of the tasks that mayBeQueued(). */
+  readonly capabilities: Set<string>;
+  readonly agents: Set<string>;
+  /** The ids of the compensation tasks that have not completed. */
+  readonly compensations: string[];
+}
+
+const CANCEL_BATCH_SIZE = 50;
+
+export async function visitKeys({ instance, tenant, actor, found }: Visit): Promise<void> {
+  const { apiKeys: store, journal, clock, names } = instance.ports;
+  const keys = new ApiKeys({ store, journal, clock, names, actor });
+  for (const key of await keys.list()) {
+    const tenants = key.scope?.tenants ?? [];
+    if (key.state !== 'valid' || tenants.length === 0 || tenants.some((name) => name !== tenant)) continue;
+    await found('api_keys', {
+      count: 1,
+      lines: () => [{ kind: 'api_key', key }],
+      erase: () => keys.revoke(key.id, `tenant '${tenant}' is erased`),
+    });
+  }
+}
+
+export async function visitSchedules({ instance: { ports }, tenant, found }: Visit): Promise<void> {
+  for (const { spec } of await ports.schedules.list())
+    if (spec.task.tenant === tenant)
+      await found('schedules', {
+        count: 1,
+        lines: () => [{ kind: 'schedule', schedule: spec }],
+        erase: () => ports.schedules.remove(spec.name),
+      });
+}
+
+export async function visitTriggers({ instance, tenant, actor, found }: Visit): Promise<void> {
+  for (const { spec } of await instance.ports.triggers.list())
+    if (spec.task.tenant === tenant)
+      await found('triggers', {
+        count: 1,
+        lines: () => [{ kind: 'trigger', trigger: spec }],
+        erase: () => new Triggers(instance, actor).remove(spec.name),
+      });
+}
+
+/** Compensation undoes effects outside Muster, such as a payment, so it runs before its workflow is erased. */
+const isOfCompensation = ({ id, parent }: Task): boolean => hasUndoKey(id) || hasUndoKey(parent ?? '');
+
+/** Whether a message of the task may still be in a queue. An agent that finds no record for a message runs the task. */
+export function mayBeQueued({ status, reason, attempt, ready_at, submitted_priority }: Task): boolean {
+  if (submitted_priority !== undefined) return true;
+  if (status === 'completed' || (ready_at === undefined && attempt === 0)) return false;
+  return status !== 'dead' || attempt === 0 || reason === 'deadline';
+}
+
+/** Cancels each task on its own, since a subtask may belong to another tenant. */
+export async function visitUnfinished(visit: Visit): Promise<Survey> {
+  const { instance, tenant, found } = visit;
+  const survey: Survey = { tasks: 0, lastEnd: 0, capabilities: new Set(), agents: new Set(), compensations: [] };
+  const stop = async (own: readonly Task[], beforeCancel?: (task: Task) => Promise<void>): Promise<void> => {
+    const unfinished = own.filter(({ status }) => !isFinal(status));
+    const erase = async (): Promise<void> => {
+      for (const task of unfinished) await beforeCancel?.(task);
+      await cancel(
+        visit,
+        unfinished.filter((task) => !isOfCompensation(task)),
+      );
+    };
+    await found('unfinished', { count: beforeCancel === undefined ? unfinished.length : 0, erase });
+    if (unfinished.length > 0) survey.lastEnd = await instance.ports.schedules.now();
+    for (const task of own) {
+      survey.tasks += 1;
+      if (hasUndoKey(task.id) && task.status !== 'completed') survey.compensations.push(task.id);
+      if (task.finished_at !== undefined) survey.lastEnd = Math.max(survey.lastEnd, Date.parse(task.finished_at));
+      // The end of a dependency can make an unfinished task ready before it is cancelled.
+      if (isFinal(task.status) && !mayBeQueued(task)) continue;
+      survey.capabilities.add(task.capability);
+      if (task.assigned_to !== undefined) survey.agents.add(task.assigned_to);
+    }
+  };
+  for await (const page of taskPages(instance, { outline: true }))
+    await stop(page.filter((task) => task.tenant === tenant));
+  await found('notifications', { count: 0, erase: () => clearOutboxes(visit) });
+  for await (const page of notificationPages(visit)) await stop(page, (task) => notifyOthers(visit, task));
+  return survey;
+}
+
+async function cancel({ instance, actor }: Visit, tasks: readonly Task[]): Promise<void> {
+  const one = ({ id }: Task) =>
+    instance.taskCommands.cancel(id, 'cancelled_by_request', undefined, actor).catch((error) => {
+      // Its run is not completely submitted, or it has been deleted since.
+      if (errorRecord(error).code !== 'TASK_NOT_FOUND') throw error;
+    });
+  // In reverse order: cancelling a task may release its dependents, and most of them were submitted later.
+  for (let to = tasks.length; to > 0; to -= CANCEL_BATCH_SIZE)
+    await Promise.all(
+      tasks
+        .slice(Math.max(0, to - CANCEL_BATCH_SIZE), to)
+        .reverse()
+        .map(one),
+    );
+}
+
+/** The tasks that deliver notifications about the tenant's work. */
+export async function* notificationPages({ instance, owns }: Visit): AsyncGenerator<readonly Task[]> {
+  for await (const page of taskPages(instance, { capability: NOTIFY_CAPABILITY }))
+    yield await selected(page, async (task) => task.tenant === undefined && owns.message(task));
+}
+
+export const notificationOf = (task: Task): Notification => sealedNotification.parse(task.parameters).notification;
+
+/** The notification without the tenant's items, unless that leaves none. */
+async function forOthers({ owns }: Visit, notification: Notification): Promise<Notification[]> {
+  const { own, others: items } = await owns.divide(notification.items);
+  if (own.length === 0) return [notification];
+  const count = own.reduce((left, item) => left - item.count, notification.count);
+  return items.length === 0 ? [] : [{ ...notification, id: `${notification.id}r`, count, items }];
+}
+
+/** An undelivered notification may also report on other tenants. */
+async function notifyOthers(visit: Visit, task: Task): Promise<void> {
+  for (const rest of await forOthers(visit, notificationOf(task))) {
+    const rule = await visit.instance.ports.notifications.find(rest.rule);
+    if (rule !== undefined) await submitNotification(visit.instance, rule, rest);
+  }
+}
+
+async function clearOutboxes(visit: Visit): Promise<void> {
+  const store = visit.instance.ports.notifications;
+  for (const listed of await store.list())
+    for (let rule: typeof listed | undefined = listed; rule !== undefined; rule = await store.find(listed.spec.name)) {
+      const { outbox: before } = rule;
+      const outbox = (await Promise.all(before.map((notification) => forOthers(visit, notification)))).flat();
+      if (before.every((one) => outbox.includes(one)) || (await store.swap(rule.spec.name, rule, { ...rule, outbox })))
+        break;
+    }
+}

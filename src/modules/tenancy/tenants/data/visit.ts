@@ -1,0 +1,53 @@
+// What the stages of a walk share.
+
+import type { Instance } from '../../../../app/instance.js';
+import { NotSupported } from '../../../../base/errors/errors.js';
+import type { Task } from '../../../../core/queue/tasks/contract.js';
+import type { PageFilter, TaskCursor } from '../../../../core/queue/tasks/store-types.js';
+import type { Kind, Problem } from './contract.js';
+import type { Ownership } from './ownership.js';
+import type { Found, PartitionData, TenantData } from './store.js';
+
+export interface Visitor {
+  readonly purpose: 'count' | 'export' | 'erase';
+  /** Recorded as the one who cancels and revokes. */
+  readonly actor: string;
+  /** Counts, exports or erases. The walk continues when it resolves. */
+  found(kind: Kind, found: Found): Promise<void>;
+  problem(problem: Problem): void;
+}
+
+export interface Visit extends Visitor {
+  readonly instance: Instance;
+  readonly tenant: string;
+  readonly owns: Ownership;
+  /** By partition. */
+  readonly data: readonly [TenantData, ...PartitionData[]];
+}
+
+export function dataOf({ ports }: { readonly ports: Pick<Instance['ports'], 'tenantData'> }): Visit['data'] {
+  if (ports.tenantData !== undefined) return ports.tenantData as Visit['data'];
+  throw NotSupported(
+    'An installation in memory cannot export or erase a tenant',
+    'Stop the process, which discards all its data, or use Redis and RabbitMQ',
+  );
+}
+
+/** Reads every task, in Redis and in the archive. It uses no index of tenants, since earlier versions wrote none. */
+export async function* taskPages(
+  { ports }: Instance,
+  filter: Omit<PageFilter, 'limit'>,
+): AsyncGenerator<readonly Task[]> {
+  let from: TaskCursor | undefined;
+  do {
+    const page = await ports.tasks.page({ ...filter, limit: 500 }, from);
+    yield page.tasks;
+    from = page.next;
+  } while (from !== undefined);
+}
+
+/** The items that `test` accepts. The tests run concurrently. */
+export async function selected<Item>(items: readonly Item[], test: (item: Item) => Promise<boolean>): Promise<Item[]> {
+  const accepted = await Promise.all(items.map(test));
+  return items.filter((_, i) => accepted[i]);
+}

@@ -1,0 +1,36 @@
+// The TenantStore on Redis: one hash of records, each of which is replaced as a whole.
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { loadScript, runScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import type { TenantRecord } from '../../../core/ports/tenants/contract.js';
+import { byName, type TenantStore } from '../../../core/ports/tenants/store.js';
+
+const change = loadScript('core/queue/access', 'change');
+
+export class RedisTenantStore implements TenantStore {
+  readonly #redis: Redis;
+  readonly #key: string;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.#redis = redis;
+    this.#key = keys.tenants;
+  }
+
+  async find(name: string): Promise<TenantRecord | undefined> {
+    const json = await withStoreErrors(() => this.#redis.hget(this.#key, name));
+    return json === null ? undefined : JSON.parse(json);
+  }
+
+  async list(): Promise<readonly TenantRecord[]> {
+    const all = await withStoreErrors(() => this.#redis.hgetall(this.#key));
+    return Object.values(all)
+      .map((json) => JSON.parse(json) as TenantRecord)
+      .sort(byName);
+  }
+
+  async swap(name: string, before: TenantRecord | undefined, after: TenantRecord | undefined): Promise<boolean> {
+    const texts = [before, after].map((record) => JSON.stringify(record) ?? '');
+    return (await runScript(this.#redis, change, [this.#key, name, ...texts])) === 1;
+  }
+}

@@ -1,0 +1,58 @@
+// Schemas of the approvals inbox: everything that waits for a person, and the decisions that were made.
+import { z } from 'zod';
+import { taskId } from '../../../base/names.js';
+import { gives } from '../../../base/validation/named-schemas.js';
+import { approvalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
+import { action } from '../../collaboration/sessions/contract.js';
+
+const common = {
+  id: z.string().meta({ description: 'The id of the task, or `<session>/<action>`.' }),
+  name: z.string().meta({ description: 'The path or capability of the task, or the topic of the session.' }),
+  since: z.string(),
+};
+
+export const inboxItem = gives(
+  'InboxItem',
+  z.discriminatedUnion('type', [
+    z.strictObject({
+      type: z.literal('task'),
+      ...common,
+      tenant: z.string().optional(),
+      labels: z.record(z.string(), z.string()),
+      questions: z.array(approvalQuestion),
+    }),
+    z.strictObject({ type: z.literal('action'), ...common, session: z.string(), action }),
+  ]),
+);
+export type InboxItem = z.infer<typeof inboxItem>;
+
+export const inbox = gives(
+  'Inbox',
+  z.strictObject({
+    items: z.array(inboxItem),
+    total: z.int().meta({
+      description: 'The number of items on all pages. It may include approvals of later pages that have just expired.',
+    }),
+    next: z.string().optional().meta({ description: 'Set if there may be more items; pass it as `cursor`.' }),
+  }),
+);
+export type Inbox = z.infer<typeof inbox>;
+
+export const pastDecision = gives(
+  'PastDecision',
+  z.strictObject({
+    id: z.string().meta({ description: 'The id of the journal entry.' }),
+    at: z.string(),
+    outcome: z.enum(['approved', 'refused']),
+    by: z.string().meta({ description: 'The actor, as the journal records it.' }),
+    by_label: z.string().optional().meta({ description: 'The label of the API key that was used.' }),
+    name: z.string().meta({ description: 'The name of the task or session, or its id once it has expired.' }),
+    task: taskId.optional(),
+    tenant: z.string().optional(),
+    session: z.string().optional(),
+    key: z.string().optional().meta({ description: 'The key of the approval, or the number of the action.' }),
+    question: z.string().optional(),
+    comment: z.string().optional(),
+  }),
+);
+export type PastDecision = z.infer<typeof pastDecision>;

@@ -1,0 +1,89 @@
+// The history of decisions: the journal's entries about approvals, with the names of their tasks and sessions.
+
+import type { Stores } from '../../../app/stores.js';
+import type { Amounts } from '../../../core/queue/budgets/contract.js';
+import { costText } from '../../../core/queue/costs/report.js';
+import { ownerOf } from '../../../core/queue/journal/decisions.js';
+import { matches } from '../../../core/queue/journal/search.js';
+import type { JournalEntry } from '../../../core/queue/journal/store.js';
+import { APPROVAL } from '../../../core/queue/tasks/rules/reserved-keys.js';
+import { ownName } from '../../../core/queue/tasks/tree-view/names.js';
+import { readPaths } from '../../../core/queue/tasks/tree-view/paths.js';
+import { actionText } from '../../collaboration/sessions/rules.js';
+import type { PastDecision } from './contract.js';
+
+const OUTCOMES: Readonly<Record<string, PastDecision['outcome']>> = {
+  'task.approve': 'approved',
+  'task.refuse': 'refused',
+  'budget.raise': 'approved',
+  'session.approve': 'approved',
+  'session.reject': 'refused',
+};
+const PAGE = 1000;
+/** One call reads at most this many journal entries. */
+const MAX_READ = 10 * PAGE;
+
+/** Newest first. `before` and `next` are ids of journal entries. A page with `next` may be short or empty. */
+export async function readDecisions(
+  stores: Pick<Stores, 'journal' | 'tasks' | 'sessions'>,
+  limit: number,
+  before?: string,
+  tenant?: string,
+): Promise<{ readonly items: PastDecision[]; readonly next?: string }> {
+  const found: JournalEntry[] = [];
+  let next = before;
+  const filter = { of: 'decisions', tenant } as const;
+  // A tenant's search does not stop early, since its cursor would be the id of another tenant's entry.
+  for (let read = 0; (read < MAX_READ || tenant !== undefined) && found.length <= limit; read += PAGE) {
+    const page = await stores.journal.read({ limit: PAGE, before: next, filter });
+    found.push(...page.filter((entry) => matches(entry, filter)).reverse());
+    next = page.length < PAGE ? undefined : page[0]!.id;
+    if (next === undefined) break;
+  }
+  const entries = found.slice(0, limit);
+  if (found.length > limit) next = entries.at(-1)!.id;
+  const ids = [...new Set(entries.flatMap(({ action, object }) => (action.startsWith('session.') ? [] : object)))];
+  const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids, tenant)]);
+  // The id of an expired task may have been used again.
+  const own = tasks.filter((task) => tenant === undefined || task.tenant === tenant);
+  const names = new Map(own.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
+  const items = entries.map(async (entry): Promise<PastDecision> => {
+    const { id, at, actor: by, action, reason, details: { actor_label: label } = {} } = entry;
+    const subject = action.startsWith('session.') ? await ofAction(stores, entry) : ofTask(entry, names);
+    const owner = ownerOf(entry).tenant;
+    return {
+      id,
+      at,
+      outcome: OUTCOMES[action]!,
+      by,
+      ...(typeof label === 'string' && { by_label: label }),
+      ...subject,
+      ...(owner !== undefined && { tenant: owner }),
+      ...(reason !== undefined && { comment: reason }),
+    };
+  });
+  return { items: await Promise.all(items), ...(next && { next }) };
+}
+
+function ofTask(
+  { object: task, details: { key, question, limits } = {} }: JournalEntry,
+  names: ReadonlyMap<string, string>,
+) {
+  return {
+    name: names.get(task) ?? task,
+    task,
+    ...(typeof key === 'string' && key !== APPROVAL && { key }),
+    ...(limits !== undefined && { question: `Raise the budget to ${costText(limits as Amounts)}` }),
+    ...(typeof question === 'string' && { question }),
+  };
+}
+
+async function ofAction({ sessions }: Pick<Stores, 'sessions'>, { object, details }: JournalEntry) {
+  const [session = '', key = ''] = object.split('/');
+  const [stored, [action] = []] = await Promise.all([
+    sessions.find(session),
+    sessions.actions(session, { after: Number(key) - 1, limit: 1 }),
+  ]);
+  const question = action === undefined ? details?.question : actionText(action);
+  return { name: stored?.topic ?? session, session, key, ...(typeof question === 'string' && { question }) };
+}

@@ -1,0 +1,245 @@
+// The AuditStore on Redis. It scans all keys and indexes in pages, and reads each task atomically with a script. It
+// never writes, and holds only one page and a few lists of dependents in memory.
+
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { Memoized } from '../../../base/async/memoized.js';
+import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import type { PriorityClass } from '../../../base/priority.js';
+import { readAll } from '../../../base/redis/commands.js';
+import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { RUN, TASK } from '../../../core/queue/tasks/keys.js';
+import { LIMITS_AND_LOCKS } from '../../../core/queue/tasks/redis/scripts.js';
+import { isConfirmed, RECHECK_MS } from '../../../core/queue/tasks/rules/outbox.js';
+import { isFinalState } from '../../../core/queue/tasks/rules/states.js';
+import { type TaskReply, toTaskSnapshot } from './replies.js';
+import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
+import { walkAll } from './walk.js';
+
+const snapshot = loadScript('modules/views/audit', 'snapshot', [
+  'core/queue/tasks/redis/lua/common',
+  'core/queue/tasks/redis/lua/run-indexes',
+  ...LIMITS_AND_LOCKS,
+]);
+const edges = loadScript('modules/views/audit', 'edges', ['core/queue/tasks/redis/lua/common']);
+
+/** Tasks per script call. Redis needs a few ms for a batch. */
+const BATCH = 100;
+/** Dependencies per call, and the number of entries of each list of dependents that the script compares. */
+const DEPENDENCIES = 100;
+const LIST_ENTRIES = 500;
+const LIST_PAGE = 5000;
+const PAGE = 500;
+const COUNT_TRIES = 5;
+/** Maximum number of cached entries of long lists of dependents. */
+const MAX_KEPT = 300_000;
+const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
+
+export interface AuditStoreOptions {
+  /** Tests only: replaces the Redis clock in the scripts, in ms. */
+  readonly now?: () => number;
+}
+
+export class RedisAuditStore implements AuditStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+  readonly #now: (() => number) | undefined;
+  /** Long lists of dependents, cached by key. */
+  readonly #lists = new Map<string, Memoized<ReadonlySet<string>>>();
+  #kept = 0;
+
+  constructor(redis: Redis, keys: Keys, options: AuditStoreOptions = {}) {
+    this.#redis = redis;
+    this.#keys = keys;
+    this.#now = options.now;
+  }
+
+  subjects(run?: string): ReturnType<AuditStore['subjects']> {
+    this.#clearLists();
+    return walkAll(this.#redis, this.#keys, run);
+  }
+
+  async readTasks(subjects: readonly TaskSubject[], again?: 'again'): Promise<readonly TaskSnapshot[]> {
+    if (again !== undefined) this.#clearLists();
+    const seen: TaskSnapshot[] = [];
+    for (let from = 0; from < subjects.length; from += BATCH) {
+      const some = subjects.slice(from, from + BATCH);
+      const args = some.flatMap(({ task, holder, agent, unique, slot, line }) =>
+        [task, holder, agent, unique, slot, line].map((hint) => hint ?? ''),
+      );
+      const [now, replies] = (await this.#run(snapshot, args)) as [string, TaskReply[]];
+      const whole = replies.map(async (reply, i): Promise<TaskSnapshot> => {
+        const one = toTaskSnapshot(some[i]!.task, Number(now), reply);
+        const waits = one.record?.state === 'blocked' && one.run !== 'open';
+        return waits ? { ...one, edges: await this.#dependencies(one.id) } : one;
+      });
+      seen.push(...(await Promise.all(whole)));
+    }
+    return seen;
+  }
+
+  async #dependencies(id: string): Promise<DependencySnapshot[]> {
+    const found: DependencySnapshot[] = [];
+    let cursor = '0';
+    do {
+      const [next, keys] = await this.#call(() =>
+        this.#redis.sscan(this.#keys.open(id), cursor, 'COUNT', DEPENDENCIES),
+      );
+      cursor = next;
+      // Redis ignores COUNT for a small set.
+      for (let from = 0; from < keys.length; from += DEPENDENCIES) {
+        const some = keys.slice(from, from + DEPENDENCIES);
+        const replies = (await this.#run(edges, [id, LIST_ENTRIES, ...some])) as [number, string, string][];
+        for (const [i, [waits, state, listing]] of replies.entries()) {
+          if (waits === 0) continue;
+          const key = some[i]!;
+          const listed = listing === 'listed' || (listing === 'unsure' && (await this.#hasDependent(id, key)));
+          found.push({ key, state: state === '' ? undefined : (state as DependencySnapshot['state']), listed });
+        }
+      }
+    } while (cursor !== '0');
+    return found;
+  }
+
+  /** Whether a dependency's long list of dependents contains the task. Each list is read once and cached. */
+  async #hasDependent(id: string, dependency: string): Promise<boolean> {
+    const { run, key } = splitTaskId(id);
+    const list = this.#keys.dependents(joinTaskId(run, dependency));
+    const known = this.#lists.get(list) ?? new Memoized(() => this.#readList(list));
+    this.#lists.set(list, known);
+    return (await known.get()).has(key);
+  }
+
+  async #readList(list: string): Promise<ReadonlySet<string>> {
+    const keys = new Set<string>();
+    for (let from = 0; ; from += LIST_PAGE) {
+      const entries = await this.#call(() => this.#redis.lrange(list, from, from + LIST_PAGE - 1));
+      for (const entry of entries) keys.add(entry.slice(2));
+      if (entries.length < LIST_PAGE) break;
+    }
+    if (this.#kept + keys.size > MAX_KEPT) this.#clearLists();
+    this.#kept += keys.size;
+    return keys;
+  }
+
+  #clearLists(): void {
+    this.#lists.clear();
+    this.#kept = 0;
+  }
+
+  async readRun(run: string): Promise<RunSnapshot | undefined> {
+    for (let tries = 0; tries < COUNT_TRIES; tries++) {
+      const before = await this.#runRecord(run);
+      const counted = await this.#countMembers(run);
+      const seen = await this.#runRecord(run);
+      // The run's record changes whenever a member ends. If it is unchanged, no member ended during the count.
+      if (JSON.stringify(before.slice(0, 5)) !== JSON.stringify(seen.slice(0, 5))) continue;
+      const [status, total, done, failed, members, retention, listed, ownTask, unreleased, releasing] = seen;
+      return {
+        run,
+        now: await this.now(),
+        status: status === null ? undefined : String(status),
+        total: Number(total ?? 0),
+        done: Number(done ?? 0),
+        failed: Number(failed ?? 0),
+        members: Number(members),
+        ...counted,
+        retention: retention === null ? undefined : Number(retention),
+        listed: listed !== null,
+        ownTask: ownTask === 1,
+        unreleased: Number(unreleased),
+        releasing: releasing !== null,
+      };
+    }
+    return undefined;
+  }
+
+  async #runRecord(run: string): Promise<readonly (string | number | null)[]> {
+    const keys = this.#keys;
+    const [record, ...rest] = await readAll(this.#redis, keys.prefix, [
+      ['HMGET', keys.run(run), RUN.state.stored, RUN.total.stored, RUN.done.stored, RUN.failed.stored],
+      ['LLEN', keys.members(run)],
+      ['ZSCORE', keys.retention, run],
+      ['ZSCORE', keys.runs, run],
+      ['EXISTS', keys.task(run)],
+      ['LLEN', keys.dependents(run)],
+      ['ZSCORE', keys.releasing, run],
+    ]);
+    return [...(record as (string | null)[]), ...(rest as (string | number | null)[])];
+  }
+
+  async #countMembers(run: string): Promise<Pick<RunSnapshot, 'stored' | 'over' | 'finishedFailed'>> {
+    const counted = { stored: 0, over: 0, finishedFailed: 0 };
+    for (let from = 0; ; from += PAGE) {
+      const members = await this.#call(() => this.#redis.lrange(this.#keys.members(run), from, from + PAGE - 1));
+      const pipeline = this.#redis.pipeline();
+      for (const key of members) pipeline.hget(this.#keys.task(joinTaskId(run, key)), TASK.state.stored);
+      for (const state of (await this.#exec(pipeline)) as (NonNullable<DependencySnapshot['state']> | null)[]) {
+        if (state === null) continue;
+        counted.stored += 1;
+        if (!isFinalState(state)) continue;
+        counted.over += 1;
+        if (state !== 'completed') counted.finishedFailed += 1;
+      }
+      if (members.length < PAGE) return counted;
+    }
+  }
+
+  async *unclaimed(): AsyncIterable<readonly UnclaimedTask[]> {
+    for (const priority of CLASSES) {
+      let cursor = '0';
+      do {
+        const key = this.#keys.ready(priority);
+        const [next, entries] = await this.#call(() => this.#redis.zscan(key, cursor, 'COUNT', PAGE));
+        cursor = next;
+        const confirmed: [string, number][] = [];
+        for (let i = 0; i < entries.length; i += 2) {
+          const at = Number(entries[i + 1]);
+          if (isConfirmed(at)) confirmed.push([entries[i]!, at]);
+        }
+        if (confirmed.length > 0) yield await this.#unclaimedOf(confirmed, priority);
+      } while (cursor !== '0');
+    }
+  }
+
+  async #unclaimedOf(confirmed: readonly [string, number][], priority: PriorityClass): Promise<UnclaimedTask[]> {
+    const pipeline = this.#redis.pipeline();
+    const { state, capability, assigned_to, least_connections, reserved_agent } = TASK;
+    const names = [state, capability, assigned_to, least_connections, reserved_agent].map((field) => field.stored);
+    for (const [id] of confirmed) pipeline.hmget(this.#keys.task(id), ...names);
+    const records = (await this.#exec(pipeline)) as (string | null)[][];
+    return records.flatMap(([state, capability, to, leastConnections, reserved], i) => {
+      // The task was sent to the least loaded agent, whose slot reservation has been released. Its queue is unknown
+      // until it is dispatched again.
+      const lost = leastConnections !== null && reserved === null && to === null;
+      if (state !== 'ready' || typeof capability !== 'string' || lost) return [];
+      const agent = to ?? (leastConnections === null ? undefined : (reserved ?? undefined));
+      const [id, at] = confirmed[i]!;
+      return [{ id, capability, priority, confirmedAt: at - RECHECK_MS, agent }];
+    });
+  }
+
+  async now(): Promise<number> {
+    if (this.#now !== undefined) return this.#now();
+    const [seconds, micros] = await this.#call(() => this.#redis.time());
+    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+  }
+
+  #run(script: typeof snapshot, args: readonly (string | number)[]): Promise<Reply> {
+    const now = this.#now === undefined ? '' : this.#now();
+    return runScript(this.#redis, script, [this.#keys.prefix, now, 0, ...args]);
+  }
+
+  async #exec(pipeline: ReturnType<Redis['pipeline']>): Promise<unknown[]> {
+    const replies = await this.#call(() => pipeline.exec());
+    return (replies ?? []).map(([error, reply]) => {
+      if (error !== null) throw storeError(error);
+      return reply;
+    });
+  }
+
+  #call<T>(commands: () => Promise<T>): Promise<T> {
+    return withStoreErrors(commands);
+  }
+}

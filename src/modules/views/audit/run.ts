@@ -1,0 +1,39 @@
+// Runs the audit for the CLI and the HTTP API.
+
+import type { Instance } from '../../../app/instance.js';
+import { readCapabilities } from '../../../base/names.js';
+import { indexSyncOf } from '../../../core/queue/dead-letters/dead-letters.js';
+import { recorded } from '../../../core/queue/journal/record.js';
+import { Audit, type AuditOptions, type AuditReport } from './audit.js';
+
+export type { AuditFinding, AuditOptions, AuditProgress, AuditReport } from './audit.js';
+
+/** Checks everything stored; see Audit.run. */
+export function audit(instance: Instance, options: AuditOptions = {}): Promise<AuditReport> {
+  const { ports, taskCommands, emitter, config } = instance;
+  const { audits: store, tasks, agents, letters, bus, clock, random, names } = ports;
+  const common = { tasks, letters, bus, clock, random, names, emitter, prefix: config.MUSTER_PREFIX };
+  const repairLetterQueue = (queue: string): Promise<void> => indexSyncOf(instance).repair([queue]);
+  const packs = readCapabilities(config.MUSTER_PACK);
+  const workflows = instance.workflowAudit();
+  return Audit.run({ ...common, workflows, packs, store, agents, taskCommands, repairLetterQueue }, options);
+}
+
+/** Maximum number of repairs listed in a journal entry. */
+const MAX_JOURNAL_FINDINGS = 100;
+
+/** Runs the audit and repairs what is safe to repair. The journal records the repairs and the actor. */
+export function repair(instance: Instance, actor: string, options: Omit<AuditOptions, 'repair'>): Promise<AuditReport> {
+  const { ports } = instance;
+  const act = { actor, action: 'audit.repair', object: options.run ?? 'everything' };
+  return recorded(
+    ports.journal,
+    act,
+    () => audit(instance, { ...options, repair: true }),
+    ({ drift, findings }) => {
+      const mended = findings.filter((finding) => finding.mended === true);
+      const named = mended.slice(0, MAX_JOURNAL_FINDINGS).map(({ subject, what }) => `${subject}: ${what}`);
+      return { drift, mended: mended.length, ...(named.length === 0 ? {} : { what: named }) };
+    },
+  );
+}

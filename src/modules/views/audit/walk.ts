@@ -1,0 +1,124 @@
+// Lists everything that the audit must check, in pages: all records, found by SCAN, and the index and set entries that
+// have no record. Entries with a record are checked together with it.
+import type { ChainableCommander, Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { joinTaskId } from '../../../base/names.js';
+import { storeError } from '../../../base/redis/store-errors.js';
+import type { AuditSubject } from './store.js';
+
+const PAGE = 500;
+const SETS = { held: 'holder', reserved: 'agent', using: 'slot' } as const;
+const PARTS = ['body', 'outcome', 'open', 'after', 'dependents', 'fallen', 'history'] as const;
+
+export async function* walkAll(redis: Redis, keys: Keys, run?: string): AsyncGenerator<readonly AuditSubject[]> {
+  if (run === undefined) {
+    yield* walkIndexes(redis, keys);
+    yield* walkUniques(redis, keys);
+    yield* walkKeys(redis, keys);
+  } else {
+    yield [{ run }, { task: run }];
+    for (let from = 0; ; from += PAGE) {
+      const members = await redis.lrange(keys.members(run), from, from + PAGE - 1);
+      if (members.length > 0) yield members.map((key) => ({ task: joinTaskId(run, key) }));
+      if (members.length < PAGE) return;
+    }
+  }
+}
+
+/** Entries of indexes without a record. */
+async function* walkIndexes(redis: Redis, keys: Keys): AsyncGenerator<readonly AuditSubject[]> {
+  const { timers, suspended, deadlines, releasing, retention, runs, burying } = keys;
+  const ready = ([0, 1, 2, 3] as const).map((priority) => keys.ready(priority));
+  for (const index of [...ready, timers, suspended, deadlines, releasing, retention, runs, burying]) {
+    let cursor = '0';
+    do {
+      const [next, entries] = await redis.zscan(index, cursor, 'COUNT', PAGE);
+      cursor = next;
+      yield await withoutRecord(
+        redis,
+        keys,
+        entries.filter((_, i) => i % 2 === 0),
+      );
+    } while (cursor !== '0');
+  }
+}
+
+async function* walkUniques(redis: Redis, keys: Keys): AsyncGenerator<readonly AuditSubject[]> {
+  let cursor = '0';
+  do {
+    const [next, entries] = await redis.hscan(keys.uniques, cursor, 'COUNT', PAGE);
+    cursor = next;
+    yield entries.flatMap((unique, i) => (i % 2 === 0 ? [{ task: entries[i + 1]!, unique }] : []));
+  } while (cursor !== '0');
+}
+
+async function* walkKeys(redis: Redis, keys: Keys): AsyncGenerator<readonly AuditSubject[]> {
+  const start = keys.prefix.length + 1;
+  let cursor = '0';
+  do {
+    const [next, found] = await redis.scan(cursor, 'MATCH', `${keys.prefix}:*`, 'COUNT', PAGE);
+    cursor = next;
+    const subjects: AuditSubject[] = [];
+    const parts = new Set<string>();
+    for (const key of found) {
+      const colon = key.indexOf(':', start);
+      if (colon < 0) continue;
+      const [kind, name] = [key.slice(start, colon), key.slice(colon + 1)];
+      if (kind === 'task') subjects.push({ task: idOf(name) });
+      else if (kind === 'run') subjects.push({ run: idOf(name) });
+      else if (PARTS.some((part) => part === kind)) parts.add(idOf(name));
+      else if (isSet(kind)) yield* walkSet(redis, key, SETS[kind], name);
+      else if (kind === 'waiting') yield* walkWaitQueue(redis, key, name);
+    }
+    yield subjects;
+    yield await withoutRecord(redis, keys, [...parts]);
+  } while (cursor !== '0');
+}
+
+function isSet(kind: string): kind is keyof typeof SETS {
+  return Object.hasOwn(SETS, kind);
+}
+
+async function* walkWaitQueue(redis: Redis, key: string, line: string): AsyncGenerator<readonly AuditSubject[]> {
+  let cursor = '0';
+  do {
+    const [next, entries] = await redis.zscan(key, cursor, 'COUNT', PAGE);
+    cursor = next;
+    yield entries.flatMap((task, i) => (i % 2 === 0 ? [{ task, line }] : []));
+  } while (cursor !== '0');
+}
+
+/**
+ * All members of an instance's, agent's or limit's set, including those with a record, which may contradict the set.
+ */
+async function* walkSet(
+  redis: Redis,
+  key: string,
+  of: (typeof SETS)[keyof typeof SETS],
+  name: string,
+): AsyncGenerator<readonly AuditSubject[]> {
+  let cursor = '0';
+  do {
+    const [next, ids] = await redis.sscan(key, cursor, 'COUNT', PAGE);
+    cursor = next;
+    yield ids.map((task) => ({ task, [of]: name }));
+  } while (cursor !== '0');
+}
+
+async function withoutRecord(redis: Redis, keys: Keys, ids: readonly string[]): Promise<AuditSubject[]> {
+  if (ids.length === 0) return [];
+  const pipeline: ChainableCommander = redis.pipeline();
+  for (const id of ids) pipeline.exists(keys.task(id), keys.run(id));
+  const replies = (await pipeline.exec()) ?? [];
+  return ids.flatMap((task, i) => {
+    const [error, count] = replies[i] ?? [null, 0];
+    if (error !== null) throw storeError(error);
+    return count === 0 ? [{ task }] : [];
+  });
+}
+
+/** Turns '{run}' or '{run}:key' into a task id. */
+function idOf(name: string): string {
+  const end = name.indexOf('}');
+  return joinTaskId(name.slice(1, end), name.slice(end + 2));
+}

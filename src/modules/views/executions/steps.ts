@@ -1,0 +1,121 @@
+// Reduces a history to the times and ends of its steps. It keeps no results, so it is small enough to cache.
+import type { Entry, RetryEntry, StepEntry, WaitEntry } from '../../../core/runtime/workflows/history.js';
+import { readableName } from '../../../integrations/ai/history/model-steps.js';
+import { causeOf } from './causes.js';
+import { GraphNodes } from './graph-nodes.js';
+import { stepName } from './step-names.js';
+import { addRun, newStep, type StepRecord } from './step-record.js';
+
+export class StepLog {
+  /** By name, in the order of their first entries. */
+  readonly steps = new Map<string, StepRecord>();
+  /** How many entries were read. */
+  length = 0;
+  readonly #nodes = new GraphNodes(this.steps);
+
+  /** Reads the next entry. `storedAt`: when the store appended it. */
+  add(entry: Entry, storedAt: number): void {
+    this.length += 1;
+    switch (entry.kind) {
+      case 'wait':
+        this.#wait(entry);
+        return;
+      case 'retry':
+        this.#retry(entry, storedAt);
+        return;
+      case 'repeat':
+      case 'undo':
+        for (const name of entry.names) invalidate(this.steps.get(name), storedAt);
+        return;
+      case 'restore':
+        this.#restore(entry.to, storedAt, entry.fork_of !== undefined);
+        return;
+      case 'checkpoint':
+        this.#mark('checkpoint', entry.name ?? '', storedAt);
+        return;
+      case 'node':
+        this.#nodes.add(entry);
+        return;
+      case 'message':
+      case 'answer':
+      case 'final':
+      case 'resume':
+      case 'begun':
+      case 'overtake':
+      case 'reinstate':
+      case 'change':
+        return;
+      default:
+        this.#end(entry, storedAt);
+    }
+  }
+
+  #restore(to: number, at: number, isFork: boolean): void {
+    let point = to === 0 ? 'the beginning' : `step ${to}`;
+    for (const step of this.steps.values()) {
+      if (step.kind === 'restore' || step.kind === 'node') continue;
+      if (step.number === to) point = `'${readableName(stepName(step) ?? step.name)}'`;
+      const isAfter = (step.number ?? Number.POSITIVE_INFINITY) > to;
+      // A timer that began before the point of the restore continues.
+      if (isAfter || (step.since !== undefined && step.kind !== 'sleep')) invalidate(step, at);
+    }
+    this.#mark('restore', isFork ? `forked ${to === 0 ? 'at' : 'after'} ${point}` : `restored to ${point}`, at);
+  }
+
+  #mark(kind: 'checkpoint' | 'restore', name: string, at: number): void {
+    const step = this.#named(`#${kind} ${this.length}:${name}`, kind);
+    step.number = this.length;
+    addRun(step, { from: at, to: at, isFailed: false });
+  }
+
+  #wait({ step: name, for: kind, at, target, role }: WaitEntry): void {
+    const step = this.#named(name, kind);
+    step.role = role;
+    // Code that starts again without an end or a retry was interrupted, at the latest now.
+    if (kind === 'step' && step.since !== undefined && step.number !== undefined) {
+      addRun(step, { from: step.since, to: at, isFailed: true });
+      step.since = at;
+    }
+    step.since ??= at;
+    step.number = this.length;
+    step.error = undefined;
+    step.within ??= this.#nodes.askerOf(name);
+    this.#nodes.onWait(at);
+    if (kind === 'task' && target !== undefined) step.tasks.set(target, this.length);
+  }
+
+  #retry({ step: name, at, until }: RetryEntry, storedAt: number): void {
+    const step = this.#named(name, 'step');
+    addRun(step, { from: step.since ?? at, to: storedAt, isFailed: true, retryAt: until });
+    step.since = until;
+    step.number = undefined;
+  }
+
+  #end({ name, kind, at, ms = 0, task, within, error, role }: StepEntry, storedAt: number): void {
+    const step = this.#named(name, kind);
+    step.role = role;
+    const to = at ?? storedAt;
+    addRun(step, { from: step.since ?? to - ms, to, isFailed: error !== undefined });
+    step.since = undefined;
+    step.number = this.length;
+    step.within = within ?? this.#nodes.askerOf(name);
+    step.error = error && causeOf(error);
+    if (task !== undefined) step.tasks.set(task, this.length);
+  }
+
+  #named(name: string, kind: StepRecord['kind']): StepRecord {
+    const step = this.steps.get(name) ?? newStep(name, kind);
+    step.kind = kind;
+    step.isUndone = false;
+    this.steps.set(name, step);
+    return step;
+  }
+}
+
+/** A step that has failed keeps its error until it runs again. */
+function invalidate(step: StepRecord | undefined, at: number): void {
+  if (step === undefined || step.error !== undefined) return;
+  if (step.since !== undefined) addRun(step, { from: Math.min(step.since, at), to: at, isFailed: false });
+  step.since = undefined;
+  step.isUndone = true;
+}

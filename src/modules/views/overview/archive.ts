@@ -1,0 +1,20 @@
+// Tells an operator that finished work is not leaving Redis.
+import type { Stores } from '../../../app/stores.js';
+import type { ServerProblem } from './server-rules.js';
+
+/** Archiving normally lags by a second or two. */
+const TOLERATED_MS = 60_000;
+
+export async function archiveProblems({ archives = [] }: Pick<Stores, 'archives'>): Promise<ServerProblem[]> {
+  const counts = await Promise.all(archives.map((archive) => archive.overdue(TOLERATED_MS)));
+  const overdue = counts.reduce((sum, count) => sum + count, 0);
+  if (overdue === 0) return [];
+  return [
+    {
+      check: 'archive',
+      cause: `${overdue.toLocaleString('en-US')} finished ${overdue === 1 ? 'run is' : 'runs are'} overdue for the archive`,
+      effect: 'Redis keeps them, and grows',
+      next: 'check that a manager runs and reaches PostgreSQL; if the number falls, it is catching up',
+    },
+  ];
+}

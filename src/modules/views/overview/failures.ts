@@ -1,0 +1,117 @@
+// Groups the dead letters that are not superseded by fingerprint. Caches what it has read, since few change between
+// calls.
+import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
+import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
+import { callerOf, type Positioned, withSuperseded } from '../../../core/queue/dead-letters/superseded.js';
+import { restoreCommand } from '../../../core/queue/tasks/replay/advice.js';
+import type { AncestryStores } from '../../../core/queue/tasks/replay/ancestry.js';
+import type { FailureGroup } from './rules.js';
+import type { LetterAt, OverviewStore } from './store.js';
+
+/** Only this many of the newest dead letters are counted. */
+const MAX_LETTERS = 5000;
+/** The whole index is reread at this interval, even if its size and its newest entry are unchanged. */
+const RESCAN_MS = 10_000;
+
+interface Seen {
+  readonly failures: readonly FailureGroup[];
+  /** The counts are lower bounds. */
+  readonly failuresAreMore: boolean;
+}
+
+type Known = Positioned &
+  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at' | 'death'> & {
+    readonly code: string;
+    readonly message: string;
+    readonly isTask: boolean;
+    isWanted?: boolean;
+    caller?: string | undefined;
+  };
+
+export class Failures {
+  /** Keyed by nameOf(). undefined marks an index entry whose dead letter is no longer valid. */
+  #known = new Map<string, Known | undefined>();
+  #last: { readonly mark: string; readonly atMs: number; readonly seen: Seen } | undefined;
+
+  #judgedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** `nowMs` is a monotonic time. */
+  async read(stores: AncestryStores, overviews: OverviewStore, nowMs: number): Promise<Seen> {
+    const [count, [newest]] = await Promise.all([stores.letters.count(), overviews.newestLetters(1)]);
+    const mark = `${count} ${newest === undefined ? '' : nameOf(newest)}`;
+    if (this.#last?.mark !== mark || nowMs - this.#last.atMs > RESCAN_MS)
+      this.#last = { mark, atMs: nowMs, seen: await this.#readAll(stores, overviews, nowMs) };
+    return this.#last.seen;
+  }
+
+  async #readAll(stores: AncestryStores, overviews: OverviewStore, nowMs: number): Promise<Seen> {
+    const listed = await overviews.newestLetters(MAX_LETTERS + 1);
+    const newest = listed.slice(0, MAX_LETTERS);
+    const missing = newest.filter((letter) => !this.#known.has(nameOf(letter)));
+    const found = missing.length === 0 ? this.#known : await this.#load(stores.letters, missing);
+    this.#known = new Map(newest.map((letter) => [nameOf(letter), found.get(nameOf(letter))]));
+    const valid = [...this.#known.values()].filter((letter) => letter !== undefined);
+    const isRescan = nowMs - this.#judgedAtMs > RESCAN_MS;
+    if (isRescan) this.#judgedAtMs = nowMs;
+    // A step looks superseded for an instant before its workflow fails too, so only `true` is kept until a rescan.
+    const unsure = valid.filter(({ isWanted }) => isRescan || !isWanted);
+    for (const [i, judged] of (await withSuperseded(stores, unsure)).entries()) {
+      unsure[i]!.isWanted = judged.superseded === undefined;
+      unsure[i]!.caller = callerOf(judged);
+    }
+    const callers = new Set(valid.flatMap(({ caller }) => caller ?? []));
+    const wanted = valid.filter(({ isWanted }) => isWanted);
+    return { failures: group(wanted, callers), failuresAreMore: listed.length > MAX_LETTERS };
+  }
+
+  async #load(letters: DeadLetterStore, missing: readonly LetterAt[]): Promise<Map<string, Known | undefined>> {
+    const found = new Map(this.#known);
+    // New index entries are usually among the newest dead letters, so the range is short.
+    const range = { since: missing.at(-1)!.diedAt, until: missing[0]!.diedAt };
+    for await (const page of letters.all(range)) {
+      for (const { id, task, root, position, fingerprint, capability, died_at, death, error } of page) {
+        const known = { fingerprint, capability, died_at, death, code: error.code, message: error.message };
+        found.set(nameOf({ id, diedAt: Date.parse(died_at) }), {
+          ...known,
+          task,
+          root,
+          position,
+          isTask: task !== undefined,
+        });
+      }
+    }
+    return found;
+  }
+}
+
+const nameOf = ({ id, diedAt }: LetterAt): string => `${id}@${diedAt}`;
+
+/** `letters` must be sorted newest first. `callers`: the tasks that wait for superseded ones. */
+function group(letters: readonly Known[], callers: ReadonlySet<string>): FailureGroup[] {
+  const groups = new Map<string, Known[]>();
+  for (const letter of letters) {
+    const known = groups.get(letter.fingerprint);
+    if (known === undefined) groups.set(letter.fingerprint, [letter]);
+    else known.push(letter);
+  }
+  return [...groups].map(([fingerprint, all]) => {
+    const { code, message, isTask, died_at: lastAt } = all[0]!;
+    const capabilities = [...new Set(all.map(({ capability }) => capability))].sort();
+    const firstAt = all.at(-1)!.died_at;
+    const waiting = all.filter(({ task }) => callers.has(task ?? ''));
+    const stuck = all.every(({ death }) => death > 1) && waiting.length === all.length;
+    const instead = stuck ? `muster task why ${all[0]!.task}` : restoreCommand(all[0]!.task ?? '', code);
+    return {
+      fingerprint,
+      count: all.length,
+      code,
+      message,
+      capabilities,
+      isOfTasks: isTask,
+      firstAt,
+      lastAt,
+      ...(waiting.length > 0 && { awaitsSuperseded: true }),
+      ...(instead !== undefined && { instead }),
+    };
+  });
+}

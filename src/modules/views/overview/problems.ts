@@ -1,0 +1,84 @@
+// The one list of the installation's problems, which `muster status`, `muster doctor`, the dashboard, the managers' logs
+// and the metric `muster_problems` show.
+
+import type { Stores } from '../../../app/stores.js';
+import type { Config } from '../../../base/process/config.js';
+import { shellQuote } from '../../../base/shell-quote.js';
+import { isoTime } from '../../../base/time/clock.js';
+import { pausesWork, type RecoveryState, STAGES } from '../../../core/ports/recovery/contract.js';
+import { formatProblems } from '../../../core/queue/formats/rules.js';
+import { archiveProblems } from './archive.js';
+import { postgresProblems } from './postgres.js';
+import type { ServerProblem } from './server-rules.js';
+import { serverProblems } from './servers.js';
+
+/** How long a loss of data is listed. */
+const RECENT_MS = 3_600_000;
+
+/** The problems that take connections to other servers to find, so that a frequent caller may cache them. */
+export async function probeServers(stores: Stores, config: Config): Promise<ServerProblem[]> {
+  const { database, overviews } = stores;
+  return (
+    await Promise.all([postgresProblems(database?.postgres, database), serverProblems(overviews, config)])
+  ).flat();
+}
+
+/** Rejects with STORE_UNAVAILABLE if Redis does not respond. */
+export async function readProblems(
+  stores: Stores,
+  config: Config,
+  probed: Promise<readonly ServerProblem[]> = probeServers(stores, config),
+): Promise<ServerProblem[]> {
+  const hasPostgres = config.MUSTER_POSTGRES_URL !== undefined;
+  const formats = stores.formats.readers().then((readers) => formatProblems(readers, hasPostgres));
+  return (await Promise.all([probed, lossProblems(stores), archiveProblems(stores), formats])).flat();
+}
+
+async function lossProblems({ recoveries = [], overviews, schedules }: Stores): Promise<ServerProblem[]> {
+  const [states, noticedAt, now] = await Promise.all([
+    Promise.all(recoveries.map((store) => store.check())),
+    overviews.lastLoss(),
+    schedules.now(),
+  ]);
+  const recovering = states.filter(({ loss, stage }) => loss !== undefined && stage !== 'done').slice(0, 1);
+  const lostAt = Math.max(noticedAt, ...states.map(({ surelyLostAt }) => surelyLostAt));
+  const problems = recovering.map(recoveryProblem);
+  if (lostAt > 0 && now < lostAt + RECENT_MS)
+    problems.push({
+      check: 'store loss',
+      cause: `Redis lost data at ${isoTime(lostAt).slice(11, 16)} UTC`,
+      effect: `accepted ${states.length > 0 ? 'plain tasks that were not archived' : 'tasks and workflows'} may be missing, or may run again`,
+      next: 'check the persistence of Redis, and submit missing work again with its idempotency keys',
+      command: 'muster audit',
+    });
+  const databaseLostAt = states[0]?.databaseLostAt ?? 0;
+  if (databaseLostAt > 0 && now < databaseLostAt + RECENT_MS)
+    problems.push({
+      check: 'database loss',
+      cause: `PostgreSQL returned to an earlier state at ${isoTime(databaseLostAt).slice(11, 16)} UTC`,
+      effect:
+        'workflows that have lost steps wait for an approval; events, checkpoints and archived work may be missing',
+      next: 'check the workflows that were active then, and use synchronous replication if PostgreSQL can fail over',
+      command: 'muster audit',
+    });
+  return [...problems, ...Array.from(new Set(states.flatMap(({ unerased }) => unerased)), erasureProblem)];
+}
+
+const erasureProblem = (tenant: string): ServerProblem => ({
+  check: 'tenant erasure',
+  cause: `Redis has returned to a state from before the erasure of tenant '${tenant}'`,
+  effect: 'its work does not run, but its data is stored again',
+  next: 'erase the tenant again',
+  command: `muster tenant erase ${shellQuote(tenant)}`,
+});
+
+function recoveryProblem({ stage, checked }: RecoveryState): ServerProblem {
+  const number = STAGES.indexOf(stage as never) + 1;
+  const progress = `stage ${number} of ${STAGES.length} (${stage}), ${checked.toLocaleString('en-US')} checked`;
+  return {
+    check: 'store recovery',
+    cause: 'Redis is recovering from PostgreSQL',
+    effect: `${pausesWork(stage) ? 'no task starts' : 'work continues, but lists may be incomplete'}; ${progress}`,
+    next: 'wait; if there is no progress, check that a manager runs and reaches PostgreSQL',
+  };
+}

@@ -1,0 +1,148 @@
+// Reads the data for the overview. Only a bounded part of each index is read, however much is stored.
+
+import type { StoreReader } from '../../../app/stores.js';
+import { agentOf } from '../../../base/instances.js';
+import { systemClock } from '../../../base/time/clock.js';
+import { withPaths } from '../../../core/queue/tasks/tree-view/paths.js';
+import { isWatched } from '../../automation/triggers/rules.js';
+import { pendingActions } from '../../collaboration/sessions/pending.js';
+import { MINUTE_MS } from '../throughput/store.js';
+import { Failures } from './failures.js';
+import { keyLabelsOf } from './key-labels.js';
+import { probeServers, readProblems } from './problems.js';
+import { ReadyCount } from './ready-count.js';
+import { type Fleet, MAX_NEEDS, MINUTES, type WaitingVote } from './rules.js';
+import type { ServerProblem } from './server-rules.js';
+import { readSpentTenants } from './spent-tenants.js';
+import { readReserved } from './stalls.js';
+
+/** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
+const MAX_VOTES = 200;
+const MAX_PEOPLE = 50;
+/** The held locks that are checked for long waits, in the order of their names. */
+const MAX_LOCKS = 500;
+const MAX_TENANTS = 100;
+/** How long the server health is cached, since reading it opens connections. */
+const SERVERS_MS = 15_000;
+
+/** Reads the state of one fleet repeatedly, caching what is expensive to read. */
+export class FleetReader {
+  readonly #failures = new Failures();
+  readonly #ready = new ReadyCount();
+  #servers: { readonly atMs: number; readonly problems: readonly ServerProblem[] } | undefined;
+
+  async #serverProblems(stores: StoreReader): Promise<readonly ServerProblem[]> {
+    const atMs = systemClock.monotonic();
+    if (this.#servers === undefined || atMs - this.#servers.atMs > SERVERS_MS)
+      this.#servers = { atMs, problems: await probeServers(stores, stores.config) };
+    return this.#servers.problems;
+  }
+
+  async read(stores: StoreReader): Promise<Fleet> {
+    const { agents, breakers, letters, overviews, tasks, throughput } = stores;
+    const nowMs = await stores.now();
+    const minute = Math.floor(nowMs / MINUTE_MS);
+    const [
+      broker,
+      managers,
+      records,
+      paused,
+      states,
+      waiting,
+      failures,
+      successes,
+      asking,
+      approvalCount,
+      minutes,
+      triggers,
+      servers,
+      locks,
+      actions,
+      notificationRules,
+      limited,
+      spentTenants,
+      mismatched,
+      missing,
+      deferred,
+    ] = await Promise.all([
+      stores.broker(),
+      agents.managers(),
+      agents.all(),
+      agents.pauses(),
+      breakers.list(),
+      this.#ready.next(overviews, systemClock.monotonic()),
+      this.#failures.read(stores, overviews, systemClock.monotonic()),
+      letters.successes(),
+      tasks.approvals(MAX_NEEDS),
+      overviews.countApprovals(),
+      throughput.read(minute - MINUTES + 1, minute),
+      stores.triggers.list(),
+      readProblems(stores, stores.config, this.#serverProblems(stores)),
+      stores.locks.list({}, MAX_LOCKS),
+      pendingActions(stores.sessions),
+      stores.notifications.list(),
+      stores.limits.backlog(),
+      readSpentTenants(stores.budgets, MAX_TENANTS),
+      stores.mismatches.recent(),
+      stores.mismatches.missing(),
+      overviews.countDeferred(),
+    ]);
+    const busy = records.filter(({ in_flight }) => in_flight > 0);
+    const [running, votes] = await Promise.all([
+      overviews.countRunning(busy.map(({ instance }) => instance)),
+      votesOf(stores, new Set(records.map(({ agent_id }) => agent_id))),
+    ]);
+    return {
+      nowMs,
+      broker,
+      managers: managers.length,
+      agents: records,
+      waiting,
+      spentTenants,
+      changedCode: { mismatched, missing, deferred },
+      limited,
+      running,
+      paused,
+      breakers: states,
+      locks,
+      keyLabels: await keyLabelsOf(overviews, [
+        ...[...paused.values()].map(({ by }) => by),
+        ...states.map(({ state }) => state?.by),
+      ]),
+      ...failures,
+      servers,
+      reserved: await readReserved(overviews, waiting, nowMs),
+      successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
+      approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),
+      // The index also counts expired and withdrawn questions.
+      approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,
+      actions,
+      votes,
+      stopped: triggers.filter(isWatched).filter(({ stoppedAt }) => stoppedAt !== undefined),
+      notificationRules,
+      minutes,
+    };
+  }
+}
+
+/** Votes that wait for people: voters who are not registered as agents. */
+async function votesOf({ votes }: StoreReader, agents: ReadonlySet<string>): Promise<WaitingVote[]> {
+  const open = await votes.list({ isOpen: true, limit: MAX_VOTES });
+  const people = [...new Set(open.flatMap(({ voters }) => voters))].filter((voter) => !agents.has(agentOf(voter)));
+  const asked = new Map<string, string[]>();
+  await Promise.all(
+    people.slice(0, MAX_PEOPLE).map(async (person) => {
+      for (const { id } of await votes.list({ waitingFor: person, limit: MAX_VOTES }))
+        asked.set(id, [...(asked.get(id) ?? []), person]);
+    }),
+  );
+  return open
+    .filter(({ id }) => asked.has(id))
+    .map(({ id, question, openedAt, closesAt }) => ({
+      id,
+      question,
+      people: asked.get(id)!.sort(),
+      openedAt: new Date(openedAt).toISOString(),
+      closesAt: new Date(closesAt).toISOString(),
+    }));
+}

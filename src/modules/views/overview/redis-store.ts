@@ -1,0 +1,138 @@
+// The OverviewStore on Redis. Scripts do the counting, since fetching each task would take ten times as long.
+
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
+import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { EPOCH } from '../../../core/queue/tasks/keys.js';
+import { CHANGED_CODE_ERRORS } from '../../../core/queue/tasks/rules/verdict.js';
+import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
+import type { LetterAt, OverviewStore, TaskCounts } from './store.js';
+
+const script = (name: string) => loadScript('modules/views/overview', name, ['core/queue/tasks/redis/lua/common']);
+const scripts = {
+  countReady: script('count-ready'),
+  countDeferred: script('count-deferred'),
+  countRunning: script('count-running'),
+};
+
+/** Instances per script call. Kept small because an agent may run thousands of tasks. */
+const BATCH = 50;
+
+export class RedisOverviewStore implements OverviewStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.#redis = redis;
+    this.#keys = keys;
+  }
+
+  #run(name: keyof typeof scripts, args: readonly (string | number)[]): Promise<Reply> {
+    return runScript(this.#redis, scripts[name], [this.#keys.prefix, '', 0, ...args]);
+  }
+
+  server(): ReturnType<OverviewStore['server']> {
+    return withStoreErrors(async () => {
+      const info = await readInfo(this.#redis);
+      if (info.cluster_enabled !== '1') return { info };
+      const clusterNodes = await this.#redis.cluster('NODES').catch((error: Error) => {
+        // Managed services and ACL users of an earlier release may lack the command. `muster doctor` reports that.
+        if (error.name !== 'ReplyError') throw error;
+      });
+      return { info, clusterNodes: clusterNodes as string | undefined };
+    }, 'info');
+  }
+
+  memory(): Promise<MemoryUse> {
+    return withStoreErrors(async () => memoryOf(await readInfo(this.#redis, 'memory')), 'info');
+  }
+
+  keyLabel(id: string): Promise<string | undefined> {
+    return withStoreErrors(async () => {
+      const record = await this.#redis.hget(this.#keys.accessKeys, id).catch((error: Error) => {
+        if (!error.message.startsWith('NOPERM')) throw error;
+      });
+      return typeof record === 'string' ? (JSON.parse(record) as { label: string }).label : undefined;
+    });
+  }
+
+  async countReady(skip: number, limit: number): ReturnType<OverviewStore['countReady']> {
+    const [scanned, ...reply] = (await this.#run('countReady', [skip, limit])) as [number, ...Reply[]];
+    const [counts, oldest] = [new Map<string, number>(), new Map<string, number>()];
+    const withheld = new Map<string, number>();
+    for (let at = 0; at < reply.length; at += 4) {
+      const [capability, count, since, held] = reply.slice(at, at + 4) as [string, number, number, number];
+      counts.set(capability, count);
+      if (since > 0) oldest.set(capability, since);
+      if (held > 0) withheld.set(capability, held);
+    }
+    return { scanned, counts, withheld, oldest };
+  }
+
+  async countDeferred(): Promise<Deferred> {
+    const reply = await this.#run('countDeferred', [MAX_DEFERRAL_MS, MAX_SCANNED, ...CHANGED_CODE_ERRORS]);
+    const [isMore, ...rows] = reply as [number, ...[string, number, string, string][]];
+    const groups = rows.map(([capability, count, example, error]) => ({
+      capability,
+      count,
+      example,
+      error: JSON.parse(error),
+    }));
+    return { groups, isMore: isMore === 1 };
+  }
+
+  async countRunning(instances: readonly string[]): Promise<TaskCounts> {
+    const sums = new Map<string, number>();
+    for (let from = 0; from < instances.length; from += BATCH) {
+      const counts = toCounts((await this.#run('countRunning', instances.slice(from, from + BATCH))) as Reply[]);
+      for (const [capability, count] of counts) sums.set(capability, (sums.get(capability) ?? 0) + count);
+    }
+    return sums;
+  }
+
+  reservedSlots(capability: string): Promise<ReadonlyMap<string, number>> {
+    return withStoreErrors(async () => {
+      const openings = await this.#redis.hgetall(this.#keys.openings(capability)).catch((error: Error) => {
+        // ACL users created by an earlier release may lack access to the key.
+        if (!error.message.startsWith('NOPERM')) throw error;
+        return {};
+      });
+      const reserved = new Map<string, number>();
+      for (const [agent, opening] of Object.entries<string>(openings)) {
+        const [slots, urgent] = opening.split(' ', 2).map(Number) as [number, number];
+        if (urgent > slots) reserved.set(agent, urgent - slots);
+      }
+      return reserved;
+    }, 'openings');
+  }
+
+  async lastLoss(): Promise<number> {
+    return Number(await withStoreErrors(() => this.#redis.hget(this.#keys.epoch, EPOCH.lost_at.stored), 'epoch'));
+  }
+
+  countApprovals(): Promise<number> {
+    return withStoreErrors(() => this.#redis.zcard(this.#keys.approvals), 'approvals');
+  }
+
+  async newestLetters(limit: number): Promise<readonly LetterAt[]> {
+    const { letters } = this.#keys;
+    const found = await withStoreErrors(() => this.#redis.zrevrange(letters, 0, limit - 1, 'WITHSCORES'), 'letters');
+    return Array.from({ length: found.length / 2 }, (_, i) => ({
+      id: found[2 * i]!,
+      diedAt: Number(found[2 * i + 1]),
+    }));
+  }
+}
+
+function toCounts(reply: readonly Reply[]): TaskCounts {
+  return new Map(
+    Array.from({ length: reply.length / 2 }, (_, i) => [String(reply[2 * i]), Number(reply[2 * i + 1])] as const),
+  );
+}
+
+async function readInfo(redis: Redis, ...sections: string[]): Promise<Record<string, string>> {
+  const fields = (await redis.info(...sections)).matchAll(/^(\w+):(.*?)\r?$/gm);
+  return Object.fromEntries([...fields].map(([, name, value]) => [name, value]));
+}

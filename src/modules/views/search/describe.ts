@@ -1,0 +1,68 @@
+// Reads what a list shows about one root, without reading its tree.
+import type { BudgetStore } from '../../../core/queue/budgets/store.js';
+import type { Run, Task } from '../../../core/queue/tasks/contract.js';
+import { isOfRoot } from '../../../core/queue/tasks/records.js';
+import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
+import { patternNameOf, RUN_PATTERN } from '../../../core/queue/tasks/rules/of-pattern.js';
+import type { TaskStore } from '../../../core/queue/tasks/store.js';
+import type { ListedExecution } from './contract.js';
+import { summaryOf } from './summary.js';
+
+export interface SearchStores {
+  readonly tasks: TaskStore;
+  readonly budgets: Pick<BudgetStore, 'find'>;
+}
+
+/** A run is named after the capabilities of this many tasks. */
+const NAMING_TASKS = 20;
+const MAX_NAMES = 3;
+
+/** Returns undefined if the root has been deleted. */
+export async function describeRoot({ tasks, budgets }: SearchStores, id: string): Promise<ListedExecution | undefined> {
+  const [run, { tasks: own }, budget] = await Promise.all([
+    tasks.findRun(id),
+    tasks.page({ run: id, limit: NAMING_TASKS, outline: true }),
+    budgets.find(id),
+  ]);
+  if (run === undefined || own.length === 0) return undefined;
+  const single = own.find((task) => task.id === id);
+  const [first, ending] = await Promise.all([tasks.find((single ?? own[0]!).id), endingOf(tasks, run)]);
+  const isPattern = first?.capability === RUN_PATTERN;
+  const name = (isPattern && single !== undefined ? patternNameOf(first) : undefined) ?? nameOf(own);
+  const summary = summaryOf(isPattern ? Object(first.parameters).input : first?.parameters, {
+    ...run.labels,
+    tenant: first?.tenant ?? '',
+  });
+  const toolError = own.flatMap((task) => task.tool_errors ?? []).at(-1);
+  const { total, done, failed, labels, submitted_at, finished_at } = run;
+  return {
+    id,
+    name,
+    ...ending,
+    ...(toolError !== undefined && { tool_error: toolError }),
+    ...(summary !== undefined && { summary }),
+    ...(single === undefined
+      ? { run: { total, done, failed } }
+      : { task: { status: single.status, waiting_for: single.waiting_for } }),
+    descendants: budget?.descendants ?? 0,
+    cost: budget?.spent ?? {},
+    ...(own[0]!.tenant !== undefined && { tenant: own[0]!.tenant }),
+    labels,
+    submitted_at,
+    ...(finished_at !== undefined && { finished_at }),
+  };
+}
+
+function nameOf(own: readonly Task[]): string {
+  const names = [...new Set(own.filter(isOfRoot).map(({ capability }) => capability))];
+  return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');
+}
+
+async function endingOf(tasks: TaskStore, { id, status }: Run): Promise<Pick<ListedExecution, 'state' | 'error'>> {
+  if (status !== 'failed') return { state: status === 'completed' ? 'completed' : 'running' };
+  const { tasks: found, next } = await tasks.page({ run: id, states: ['dead'], limit: 1 });
+  const [dead] = found;
+  if (dead === undefined) return { state: next === undefined ? 'cancelled' : 'failed' };
+  const message = dead.error?.message ?? dead.reason;
+  return { state: 'failed', ...(message !== undefined && { error: errorLine(message) }) };
+}

@@ -1,0 +1,78 @@
+// The ThroughputStore on Redis: one hash for each minute, and for each period of a chart.
+
+import type { Redis } from 'ioredis';
+import type { Keys } from '../../../app/catalog.js';
+import { type Command, writeAll } from '../../../base/redis/commands.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
+import { systemClock } from '../../../base/time/clock.js';
+import { replies } from '../../../core/queue/tasks/redis/reading.js';
+import type { ChartRange } from './charts/contract.js';
+import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
+import { addCounts, fromText, toText } from './rules.js';
+import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, type ThroughputStore } from './store.js';
+
+export class RedisThroughputStore implements ThroughputStore {
+  readonly #redis: Redis;
+  readonly #keys: Keys;
+
+  constructor(redis: Redis, keys: Keys) {
+    this.#redis = redis;
+    this.#keys = keys;
+  }
+
+  async put({ minute, counter, counts }: CountedMinute): Promise<void> {
+    if (counts.size === 0) return;
+    const key = this.#keys.throughput(String(minute));
+    const fields = [...counts].map(
+      ([capability, of]): Command => ['HSET', key, `${capability} ${counter}`, toText(of)],
+    );
+    await writeAll(this.#redis, this.#keys.prefix, [...fields, ['PEXPIRE', key, KEPT_MS]]);
+  }
+
+  async read(first: number, last: number): Promise<readonly ReadonlyMap<string, Counts>[]> {
+    const answers = await this.#call((redis) => {
+      const pipeline = redis.pipeline();
+      for (let minute = first; minute <= last; minute++) pipeline.hgetall(this.#keys.throughput(String(minute)));
+      return pipeline;
+    });
+    return answers.map((stored) => {
+      const sums = new Map<string, Counts>();
+      for (const [field, text] of Object.entries(stored as Record<string, string>))
+        addCounts(sums, field.slice(0, field.indexOf(' ')), fromText(text));
+      return sums;
+    });
+  }
+
+  async putPeriod({ range, period, counter, series }: CountedPeriod): Promise<void> {
+    if (series.size === 0) return;
+    const key = this.#keys.chartPeriod(range, String(period));
+    const fields = [...series].map(
+      ([name, measures]): Command => ['HSET', key, `${counter} ${name}`, JSON.stringify(measures)],
+    );
+    await writeAll(this.#redis, this.#keys.prefix, [
+      ...fields,
+      ['PEXPIRE', key, expiryOf(range, period) - systemClock.now()],
+    ]);
+  }
+
+  async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {
+    const answers = await this.#call((redis) => {
+      const pipeline = redis.pipeline();
+      for (let period = first; period <= last; period++)
+        pipeline.hgetall(this.#keys.chartPeriod(range, String(period)));
+      return pipeline;
+    });
+    return answers.map((stored) => {
+      const sums = new Map<string, Measures>();
+      for (const [field, text] of Object.entries(stored as Record<string, string>)) {
+        const name = field.slice(field.indexOf(' ') + 1);
+        sums.set(name, addMeasures(sums.get(name) ?? {}, JSON.parse(text) as Measures));
+      }
+      return sums;
+    });
+  }
+
+  #call(commands: (redis: Redis) => ReturnType<Redis['pipeline']>): Promise<unknown[]> {
+    return withStoreErrors(async () => replies(commands(this.#redis)), 'throughput');
+  }
+}

@@ -1,0 +1,62 @@
+// Sends the planner's prompts to its model. Each call is a step of `muster/ai`, which counts towards the budget.
+
+import { NotSupported } from '../../base/errors/errors.js';
+import type { Flow } from '../../core/runtime/agent/workflow/flow.js';
+import type { Models } from '../../integrations/ai/call.js';
+import { configuredModel, configuredPrices } from '../../integrations/ai/configured.js';
+import { durable } from '../../integrations/ai/durable.js';
+import type { ModelOptions } from '../../integrations/ai/model.js';
+import type { Answer, ModelRequest } from '../../integrations/ai/protocol.js';
+import type { Prompt } from './prompts.js';
+
+export interface ModelChoice {
+  /** The first argument of ai.model(). Default: the model of MUSTER_LLM_URL. */
+  readonly model?: Models;
+  /** The second argument of ai.model(). */
+  readonly modelOptions?: Omit<ModelOptions, 'name' | 'changedPrompt'>;
+  /** The most tokens that the model may write per response, including its reasoning. Default: MUSTER_PLANNER_MAX_TOKENS. */
+  readonly maxOutputTokens?: number;
+}
+
+export interface Reply {
+  readonly text: string;
+  readonly ending: 'complete' | 'truncated' | 'refused';
+}
+
+/** `name` is unique in the workflow. */
+export type Ask = (name: string, prompt: Prompt) => Promise<Reply>;
+
+const TIMEOUT_MS = 300_000;
+
+/** Throws NOT_SUPPORTED if there is no model. */
+export function askerOf(flow: Flow, { model, modelOptions, maxOutputTokens }: ModelChoice): Ask {
+  const { config } = flow.context.client.instance;
+  const chosen = model ?? configuredModel(config, TIMEOUT_MS);
+  const prices = { ...(model === undefined && configuredPrices(config)), ...modelOptions?.prices };
+  if (chosen === undefined)
+    throw NotSupported(
+      'The planner has no language model',
+      'Set MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL for its agent, or pass a model to planner()',
+    );
+  return async (name, { system, messages }) => {
+    const request: ModelRequest = {
+      prompt: [
+        { role: 'system', content: system },
+        ...messages.map(({ role, text }) => ({ role, content: [{ type: 'text', text }] })),
+      ],
+      maxOutputTokens: maxOutputTokens ?? config.MUSTER_PLANNER_MAX_TOKENS,
+    };
+    // The name identifies the call, so a running workflow survives an upgrade that rewords a prompt.
+    const key = flow.context.client.marks.defaults.exactConversations ? name : undefined;
+    const recorded = durable(flow).model(chosen, { ...modelOptions, prices, name, key, changedPrompt: 'reuse' });
+    const { content, finishReason } = (await recorded.doGenerate(request as never)) as Answer;
+    const { unified } = finishReason;
+    return {
+      text: content
+        .flatMap((part) => (part.type === 'text' ? [part.text] : []))
+        .join('')
+        .trim(),
+      ending: unified === 'length' ? 'truncated' : unified === 'content-filter' ? 'refused' : 'complete',
+    };
+  };
+}

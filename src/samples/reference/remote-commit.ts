@@ -1,0 +1,51 @@
+// Finds the commit that an input names by `repo_url`, for the actions and the workflows.
+import { z } from 'zod';
+import type { Context } from '../../core/runtime/agent/attempt/context.js';
+import { type Mirror, mirrorOf, pullRequestCommit, remoteCommit } from '../../integrations/repositories/remote.js';
+import { git } from '../../integrations/repositories/repository.js';
+
+export const repoUrlField = z
+  .string()
+  .min(1)
+  .max(2000)
+  .describe('Clone URL of a git repository on a host in MUSTER_GIT_HOSTS');
+export const prNumberField = z
+  .union([
+    z.int().min(1),
+    z
+      .string()
+      .regex(/^[1-9]\d{0,14}$/)
+      .transform(Number),
+  ])
+  .describe('Number of a pull request or merge request');
+
+export interface WantedCommit {
+  readonly repo_url: string;
+  /** A branch, tag or commit. It takes precedence over `pr_number`, whose head may have moved since. */
+  readonly ref?: string | null | undefined;
+  readonly pr_number?: number | null | undefined;
+}
+
+/**
+ * Fetches the commit, by default that of the default branch. Marks the work as untrusted if no branch or tag contains
+ * the commit, because anyone who can fork the repository may have written it.
+ */
+export async function fetchWanted(
+  { repo_url, ref, pr_number }: WantedCommit,
+  context: Context,
+): Promise<{ readonly source: Mirror; readonly commit: string }> {
+  const { signal } = context;
+  const source = await mirrorOf(repo_url, context);
+  const commit =
+    ref == null && pr_number != null
+      ? await pullRequestCommit(source, pr_number, signal)
+      : await remoteCommit(source, ref ?? 'HEAD', signal);
+  await markIfUnnamed(source, commit, context);
+  return { source, commit };
+}
+
+/** Marks the work as untrusted if no branch or tag of the mirror contains the commit. */
+export async function markIfUnnamed({ path, url }: Mirror, commit: string, context: Context): Promise<void> {
+  const unnamed = await git(path, ['rev-list', '-1', commit, '--not', '--all', '--'], context.signal);
+  if (unnamed !== '') await context.markUntrusted(`git:${url}`);
+}

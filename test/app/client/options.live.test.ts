@@ -1,0 +1,97 @@
+// Mistyped options and loosely formatted values from JavaScript: unambiguous input works, and the rest is rejected by
+// name.
+import { agent, type Client, capability, connect, serve } from '../../../src/index.js';
+
+let client: Client;
+beforeAll(async () => {
+  client = await connect({ memory: true });
+});
+afterAll(() => client.close());
+
+const mistyped: readonly [string, (client: Client) => unknown, string][] = [
+  ['submit', (c) => c.submit('x', {}, { prioritty: 'P1' } as never), "unknown 'prioritty' (did you mean 'priority'?)"],
+  ['submit', (c) => c.submit('x', {}, { requires_approval: true } as never), "did you mean 'requiresApproval'?"],
+  ['submit', (c) => c.submit('x', {}, 'P1' as never), 'they must be an object such as { priority: ... }'],
+  [
+    'run',
+    (c) => c.run({ tasks: [{ capability: 'x', constraints: { requiresApproval: true } as never }] }),
+    "tasks.0.constraints: unknown 'requiresApproval' (did you mean 'requires_approval'?)",
+  ],
+  [
+    'run',
+    (c) => c.run({ tasks: [{ capability: 'x', after: [{ task: 'a', on_fail: 'skip' }] } as never] }),
+    "tasks.0.after.0: unknown 'on_fail' (did you mean 'on_failure'?)",
+  ],
+  ['run', (c) => c.run({ tasks: [{ capability: 'x', input: {} } as never] }), "unknown 'input'; known are key, after,"],
+  ['request', (c) => c.request('any', 'x', {}, { timeout: 5 } as never), "did you mean 'timeoutMs'?"],
+  ['broadcast', (c) => c.broadcast('x', {}, { excluded: ['a'] } as never), "did you mean 'exclude'?"],
+  ['gather', (c) => c.gather('all', 'x', {}, { timeoutms: 5 } as never), "did you mean 'timeoutMs'?"],
+  ['subscribe', (c) => c.subscribe('a.b', () => undefined, { durabel: 'a' } as never), "did you mean 'durable'?"],
+  ['tasks', (c) => c.tasks({ state: ['ready'] } as never), "did you mean 'states'?"],
+  ['agents', (c) => c.agents({ capability: 'x' } as never), "unknown 'capability'"],
+  ['agent', () => agent('a', [], { concurency: 5 } as never), "did you mean 'concurrency'?"],
+  ['capability', () => capability('a', { timeout: 5 } as never), "did you mean 'timeoutMs'?"],
+  ['connect', () => connect({ in_memory: true } as never), "did you mean 'memory'?"],
+  ['connect', () => connect({ settings: { MUSTER_API_RATES: 1 } as never }), "did you mean 'MUSTER_API_RATE'?"],
+  ['serve', () => serve({ metricPort: 1 } as never), "did you mean 'metricsPort'?"],
+  ['start', () => agent('a', []).start({ Memory: true } as never), "did you mean 'memory'?"],
+  [
+    'schedules.add',
+    (c) => c.schedules.add({ name: 'a', every_ms: 1000, task: { capability: 'x', timeout: 5 } as never }),
+    "task: unknown 'timeout'",
+  ],
+  ['limits.set', (c) => c.limits.set('gpu', { concurency: 1 } as never), "did you mean 'concurrency'?"],
+];
+
+it.each(mistyped)('%s rejects an unknown option: %#', async (_, call, message) => {
+  await expect(async () => call(client)).rejects.toMatchObject({
+    code: 'INVALID_INPUT',
+    message: expect.stringContaining(message),
+  });
+});
+
+it('ignores options meant for other components, and warns once', async () => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  process.env.REDIS_PORT = 'tcp://10.0.0.1:6379';
+  try {
+    const whole = { memory: true, database: 'postgres://db', logger: console } as never;
+    const settings = { ...process.env, MUSTER_PREFIX: 'own' };
+    for (let i = 0; i < 2; i++) await (await connect({ ...(whole as object), settings })).close();
+    agent('a', [], whole);
+    capability('a', { title: 'A' } as never);
+    expect(warn.mock.calls.map(([text]) => text)).toEqual([
+      'muster: connect ignores unknown options: database, logger. Valid options are settings, memory, name, signals, defaults',
+      expect.stringMatching(
+        /^muster: agent ignores unknown options: memory, database, logger. Valid options are name,/,
+      ),
+      expect.stringMatching(/^muster: capability ignores unknown options: title. Valid options are input,/),
+    ]);
+  } finally {
+    delete process.env.REDIS_PORT;
+    warn.mockRestore();
+  }
+});
+
+it('accepts common spellings of priorities and times', async () => {
+  const how = { priority: ' p1', notBefore: '2099-01-31 12:00+0100', assignedTo: undefined, traceparent: undefined };
+  const { id } = await client.submit('x', {}, how as never);
+  expect(await client.task(id)).toMatchObject({ priority: 'P1', due_at: '2099-01-31T11:00:00.000Z' });
+  const { tasks } = await client.run({
+    tasks: ['High', '7', 'P1', 8].map((priority) => ({ capability: 'x', priority }) as never),
+  });
+  for (const task of tasks) expect(await client.task(task)).toMatchObject({ priority: 'P1' });
+});
+
+it.each([
+  [{ priority: 'urgent' }, '"urgent" is not a valid priority; use P0 to P3, critical'],
+  [{ deadlineAt: '2027-02-30T12:00:00Z' }, 'there is no such day or time; write it with an offset, such as'],
+  [{ deadlineAt: '2027-02-28' }, 'its time is missing'],
+  [{ deadlineAt: '2027-02-28T12:00' }, 'its offset from UTC is missing'],
+  [{ deadlineAt: new Date('tomorrow') }, 'it is not a moment'],
+  [{ timeoutMs: '60s' }, 'constraints.timeout'],
+])('rejects %j, and shows the correct form', async (how, message) => {
+  await expect(client.submit('x', {}, how as never)).rejects.toMatchObject({
+    code: 'INVALID_INPUT',
+    message: expect.stringContaining(message),
+  });
+});

@@ -1,0 +1,65 @@
+// What a cancelled task keeps in the store for its grace period.
+import { capability } from '../../../../src/core/runtime/agent/capability.js';
+import { Fleet, PLACES } from '../../../support/either-fleet.js';
+import { eventually } from '../../../support/eventually.js';
+
+const CASES = PLACES.flatMap((place) => [
+  { place, options: { limits: ['gpu:1'] }, state: 'limited' },
+  { place, options: { locks: ['gpu:1'] }, state: 'limited' },
+  { place, options: { orderKey: 'chat 1' }, state: 'blocked' },
+]);
+
+it.each(CASES)(
+  '$place, a task with $options waits until the cancelled holder ends its grace period',
+  async ({ place, options, state }) => {
+    const fleet = await Fleet.open(place);
+    const { client } = fleet;
+    const { tasks } = client.instance.ports;
+    try {
+      await (
+        await fleet.join(
+          'ann',
+          capability('work').handle(() => null),
+        )
+      ).stop();
+      await client.limits.set('gpu:*', { concurrency: 1 });
+      const { id } = await client.submit('work', {}, options);
+      const grant = await tasks.claim({ id, holder: client.instance.id, redelivered: false, defaults: '0.3' });
+      if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
+      await client.cancel(id);
+      const next = await client.submit('work', {}, options);
+      expect((await client.task(next))?.status).toBe(state);
+      await tasks.extend(id, grant.token, 0);
+      await eventually(
+        () => client.task(next),
+        (task) => task?.status === 'dispatched',
+        { withinMs: 20_000 },
+      );
+    } finally {
+      await fleet.close();
+    }
+  },
+);
+
+it.each(CASES)(
+  '$place, a dead task with $options is replayed only after its grace period',
+  async ({ place, options }) => {
+    const fleet = await Fleet.open(place);
+    const { client } = fleet;
+    const { tasks } = client.instance.ports;
+    try {
+      await client.limits.set('gpu:*', { concurrency: 1 });
+      const work = capability('work').handle(() => null);
+      await (await fleet.join('ann', work)).stop();
+      const { id } = await client.submit('work', {}, options);
+      const grant = await tasks.claim({ id, holder: client.instance.id, redelivered: false, defaults: '0.3' });
+      if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
+      await tasks.cancel(id, { state: 'dead', reason: 'deadline' });
+      expect(await tasks.redrive({ id })).toEqual({ outcome: 'stopping' });
+      await tasks.extend(id, grant.token, 0);
+      expect(await tasks.redrive({ id })).toMatchObject({ outcome: 'redriven' });
+    } finally {
+      await fleet.close();
+    }
+  },
+);

@@ -1,0 +1,146 @@
+// A sample of the scenarios of test/sim/admission.test.ts, on real servers with each kind of agent.
+import { setTimeout as delay } from 'node:timers/promises';
+import { CLASSES } from '../../../../src/base/bus/names.js';
+import { exchangeName } from '../../../../src/base/bus/topology.js';
+import { judge, type Tolerance } from '../../../sim/admission/judge.js';
+import { Failure, Play, type Timing } from '../../../sim/admission/play.js';
+import { drawScenario, type Shape, type Worker } from '../../../sim/admission/scenario.js';
+import { eventually } from '../../../support/eventually.js';
+import { serving } from '../../../support/http.js';
+import { type Held, HttpAgent } from '../../../support/http-agent.js';
+import { testSeeds } from '../../../support/seeds.js';
+import { type World, world } from '../../../support/world.js';
+
+/** Other tests share the processors. */
+const REAL: Tolerance = { lagMs: 400, idleMs: 4000, keptMs: 20_000 };
+
+/** Only what a handler can do without the SDK. */
+const PLAIN: Shape = {
+  spanMs: 2000,
+  batchSizes: [2, 4, 8],
+  taskMs: [5, 50, 150],
+  perSecond: [10, 20],
+  behaviors: ['fails', 'dies', 'is throttled'],
+  actions: ['set', 'pause limit', 'pause queue', 'open breaker', 'drain'],
+};
+
+type Stop = () => Promise<unknown>;
+type Join = (w: World, worker: Worker, play: Play, timing: Timing) => Promise<Stop>;
+
+/** Runs a handler, and returns its failure as HTTP and bus-only agents report it. */
+async function failureOf(handling: Promise<unknown>): Promise<object | undefined> {
+  try {
+    await handling;
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    const { retryable, rateLimited, retryAfterMs, pauseLimit } = error.advice;
+    return {
+      error: { code: 'PLANNED', message: error.message },
+      retryable,
+      rate_limited: rateLimited,
+      retry_after_seconds: retryAfterMs && retryAfterMs / 1000,
+      pause_limit: pauseLimit,
+    };
+  }
+}
+
+const withSdk: Join = async (w, worker, play, timing) => {
+  const { id, slots, fetchMode } = worker;
+  const running = await w.join(id, play.offers(worker, timing), { concurrency: slots, fetchMode });
+  return () => running.stop();
+};
+
+const overHttp: Join = async (w, worker, play, timing) => {
+  const served = await serving(await w.connect('api'));
+  const agent = new HttpAgent(served.api.url, worker.id);
+  expect((await agent.register(worker.capabilities, { capacity: worker.slots })).status).toBe(201);
+  const handling = new Set<Promise<void>>();
+  const handle = async (task: Held): Promise<void> => {
+    const failure = await failureOf(play.handle(worker, task.parameters, timing));
+    expect((await agent.say(failure ? 'fail' : 'complete', task, failure ?? { output: null })).status).toBeLessThan(
+      300,
+    );
+  };
+  let isStopped = false;
+  const claiming = (async () => {
+    while (!isStopped) {
+      if (handling.size >= worker.slots) await Promise.race(handling);
+      for (const task of await agent.claim({ max: worker.slots - handling.size, wait_seconds: 1 })) {
+        const handled: Promise<void> = handle(task).finally(() => handling.delete(handled));
+        handling.add(handled);
+      }
+    }
+  })();
+  return async () => {
+    isStopped = true;
+    await Promise.all([claiming, ...handling]);
+    await served.stop();
+  };
+};
+
+/** Starts whatever it receives, without waiting for a response to its report. */
+const withAmqp: Join = async (w, worker, play, timing) => {
+  const channel = await (await w.amqp()).createChannel();
+  const report = (type: string, fields: object): boolean =>
+    channel.publish(exchangeName(w.prefix, 'result'), type, Buffer.from(JSON.stringify({ type, ...fields })));
+  const capabilities = worker.capabilities.map((name) => ({ name }));
+  report('agent.register', { agent: { agent_id: worker.id, agent_name: worker.id, capabilities } });
+  await eventually(
+    () => w.client.agents(),
+    (agents) => JSON.stringify(agents).includes(`"${worker.id}"`),
+  );
+  for (const capability of worker.capabilities)
+    for (const priority of CLASSES) {
+      const queue = w.queueOf(capability, priority);
+      await channel.consume(queue, async (message) => {
+        if (message === null) return;
+        const task = JSON.parse(message.content.toString());
+        const attempt = Number(message.properties.headers?.['x-muster-attempt'] ?? 1);
+        const about = { task_id: task.id, agent_id: worker.id, attempt };
+        report('task.started', about);
+        const failure = await failureOf(play.handle(worker, task.parameters, timing));
+        report(failure ? 'task.failed' : 'task.completed', { ...about, ...(failure ?? { output: null }) });
+        channel.ack(message);
+      });
+    }
+  return () => channel.close();
+};
+
+const KINDS: [string, Join, Shape][] = [
+  ['with the SDK', withSdk, { ...PLAIN, behaviors: ['fails', 'sleeps', 'awaits a child', 'spends its budget'] }],
+  ['over HTTP', overHttp, PLAIN],
+  ['with RabbitMQ alone', withAmqp, { ...PLAIN, actions: PLAIN.actions.filter((action) => action !== 'drain') }],
+];
+
+describe.each(KINDS)('agents that work %s', (_, join, shape) => {
+  it.each(testSeeds(Number(process.env.MUSTER_TEST_SCENARIOS ?? 1)))('keep every rule (seed %i)', async (seed) => {
+    const scenario = drawScenario(seed, shape);
+    const play = new Play(scenario);
+    const w = await world();
+    const stops: Stop[] = [];
+    try {
+      await w.manager();
+      let begin = 0;
+      const timing: Timing = { now: () => performance.now() - begin, sleep: (ms) => delay(ms) };
+      for (const worker of scenario.workers) {
+        w.note(worker.id, worker.capabilities);
+        stops.push(await join(w, worker, play, timing));
+        play.joined(worker, 0);
+      }
+      begin = performance.now();
+      const performing: Promise<string[]>[] = [];
+      for (const { at, perform, lasts } of play.steps()) {
+        await delay(Math.max(0, at - timing.now()));
+        performing.push(perform(w.client, timing));
+        if (!lasts) await performing.at(-1);
+      }
+      await Promise.all((await Promise.all(performing)).flat().map((id) => w.client.outcome(id)));
+      play.trace.endedAt = timing.now();
+      expect(judge(play.trace, REAL)).toEqual([]);
+    } finally {
+      await Promise.all(stops.map((stop) => stop()));
+      await w.close();
+    }
+  });
+});

@@ -1,0 +1,16 @@
+// Runs the BreakerStore contract tests in memory.
+import { ManualClock } from '../../../../src/base/time/manual-clock.js';
+import { MemoryBreakerStore, MemoryBreakerWorld } from '../../../../src/core/queue/breakers/memory-store.js';
+import { testBreakerStore } from './store.suite.js';
+
+testBreakerStore(async () => {
+  const clock = new ManualClock();
+  const world = new MemoryBreakerWorld(clock);
+  return {
+    store: new MemoryBreakerStore(world),
+    another: async () => new MemoryBreakerStore(world),
+    offer: async (capability, agents) => world.askOffering((asked) => (asked === capability ? agents.length : 0)),
+    pass: (ms) => clock.advance(ms),
+    close: async () => undefined,
+  };
+});

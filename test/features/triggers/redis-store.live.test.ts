@@ -1,9 +1,0 @@
-// Runs the TriggerStore contract tests on Redis.
-import { RedisTriggerStore } from '../../../src/features/triggers/redis-store.js';
-import { liveTasks } from '../../support/live-tasks.js';
-import { testTriggerStore } from './store.suite.js';
-
-testTriggerStore(async () => {
-  const { keys, connect, close } = await liveTasks();
-  return { store: new RedisTriggerStore(await connect('triggers'), keys), close };
-});

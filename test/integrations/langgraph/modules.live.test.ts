@@ -1,0 +1,25 @@
+// Jest loads only LangChain's CommonJS build, so a program in a child process checks the other one against dist.
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { root } from '../../support/muster-program.js';
+
+const PROGRAM = `
+  import { FakeListChatModel } from '@langchain/core/utils/testing';
+  import { agent, capability, connect } from 'muster';
+  import 'muster/langgraph';
+
+  const model = new FakeListChatModel({ responses: ['Hello'] });
+  const ask = capability('ask').handle(async () => (await model.invoke('Hi', { callbacks: [] })).text);
+  const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  const worker = await agent('worker', ask, { defaults: '0.3' }).start(client);
+  const task = await client.submit(ask, {});
+  await client.result(task);
+  console.log(JSON.stringify((await client.costs({ root: task })).total));
+  await worker.stop();
+  await client.close();
+`;
+
+it('charges the first call of a model that a program imports as an ES module', async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', PROGRAM], { cwd: root });
+  expect(JSON.parse(stdout).tokens).toBeGreaterThan(0);
+});

@@ -1,0 +1,161 @@
+// Every kind of name, used by two tenants in a random order and at random levels of defaults.
+import { Annotation, START, StateGraph } from '@langchain/langgraph';
+import fc from 'fast-check';
+import { NAME_KINDS, type NameKind } from '../../../../src/core/queue/tasks/tenant-names.js';
+import { agent, type Client, type Context, capability, type SubmitOptions } from '../../../../src/index.js';
+import { MusterSaver } from '../../../../src/integrations/langgraph/index.js';
+
+/** Finds or creates the record with this name. Resolves to its identity, which begins with the tenant that created it. */
+type Use = (client: Client, name: string, tenant: string) => Promise<string>;
+
+const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => a.concat(b), default: () => [] }) });
+const graph = new StateGraph(State).addNode('listen', () => ({})).addEdge(START, 'listen');
+const identity = (record: { tenant?: string | undefined; id: string } | undefined) => `${record?.tenant} ${record?.id}`;
+const submitted = async (client: Client, options: SubmitOptions) =>
+  (await client.task(await client.submit('idle', {}, options)))!;
+const firstOfRun = async (client: Client, names: object) =>
+  identity(await client.task((await client.run({ ...names, tasks: [{ capability: 'idle' }] })).tasks[0]!));
+
+const opened = new Map<string, Promise<{ id: string }>>();
+async function idOfFirst(name: string, open: () => Promise<{ id: string }>): Promise<string> {
+  if (!opened.has(name)) opened.set(name, open());
+  return (await opened.get(name)!).id;
+}
+
+const USES: Record<NameKind, readonly Use[]> = {
+  'idempotency key': [
+    async (client, idempotencyKey) => identity(await submitted(client, { idempotencyKey })),
+    (client, idempotency_key) => firstOfRun(client, { idempotency_key }),
+    async ({ threads }, idempotencyKey) => identity(await threads.open('Subject', { idempotencyKey })),
+    async ({ votes }, idempotencyKey) => identity(await votes.open('Yes?', { voters: ['ann'], idempotencyKey })),
+  ],
+  'unique key': [async (client, key) => identity(await submitted(client, { unique: { key } }))],
+  'order key': [async (client, orderKey, tenant) => `${tenant} ${(await submitted(client, { orderKey })).order_key}`],
+  conversation: [undefined, 'first'].map((idempotencyKey) => async (client, key) => {
+    const id = await client.workflows.postOrStart({ workflow: 'idle', key }, 'inbox', 1, { idempotencyKey });
+    return identity(await client.task(id));
+  }),
+  session: [
+    async ({ sessions }, name, tenant) => {
+      const { id } = (await sessions.get(name)) ?? (await sessions.start(name));
+      await sessions.at(name).post({ category: 'observation', content: tenant, confidence: 1 });
+      const { findings } = await (await sessions.join(id)).findings();
+      return `${[...new Set(findings.map(({ content }) => content))]} ${id}`;
+    },
+  ],
+  schedule: [
+    async ({ schedules }, name) => {
+      await schedules.add({ name, every_ms: 86_400_000, task: { capability: 'idle' } }, { replace: true });
+      const found = await schedules.pause(name);
+      return `${found.task.tenant} ${found.name}`;
+    },
+  ],
+  trigger: [
+    async ({ triggers }, name) => {
+      await triggers.set({ name, when: { capability: 'idle' }, task: { capability: 'other' } });
+      const found = (await triggers.get(name))!;
+      return `${found.task.tenant} ${found.name}`;
+    },
+  ],
+  'sync point': [
+    async (client, name, tenant) => {
+      const party = client.onBehalfOf({ traceparent: '', author: tenant });
+      return `${await party.coordination.sync(name, { parties: ['acme', 'bits'], atLeast: 1 })} ${tenant}`;
+    },
+  ],
+  'graph thread': [
+    async (client, thread_id, tenant) => {
+      const compiled = graph.compile({ checkpointer: new MusterSaver(client) });
+      const { said } = await compiled.invoke({ said: [tenant] }, { configurable: { thread_id } });
+      return `${[...new Set(said)]} ${tenant}`;
+    },
+  ],
+  id: [(client, id) => firstOfRun(client, { id })],
+  workflow: [
+    async ({ workflows }, name, tenant) => {
+      await idOfFirst(name, () =>
+        workflows.createWorkflow('plain', { id: name, state: { tenant } }).then(() => ({ id: name })),
+      );
+      return `${/acme|bits/.exec(JSON.stringify(await workflows.getState(name)))} ${name}`;
+    },
+    async (client, name) => {
+      const id = await idOfFirst(name, () => client.submit('idle'));
+      await client.workflows.send(id, 'paid');
+      return identity(await client.task(id));
+    },
+  ],
+  thread: [async ({ threads }, name) => identity(await threads.get(await idOfFirst(name, () => threads.open(name))))],
+  vote: [
+    async ({ votes }, name) =>
+      identity(await votes.get(await idOfFirst(name, () => votes.open(name, { voters: ['ann'] })))),
+  ],
+};
+
+/** These names are the same for the whole installation, so they are refused at every level. */
+const IDS: readonly NameKind[] = ['id', 'workflow', 'thread', 'vote'];
+const LEVELS = { old: '0.2', new: '0.3' } as const;
+
+const calls = fc.array(
+  fc.record({ tenant: fc.constantFrom('acme', 'bits'), level: fc.constantFrom('old', 'new'), isOuter: fc.boolean() }),
+  { minLength: 3, maxLength: 5 },
+);
+const atOneLevel = (level: 'old' | 'new') =>
+  ['acme', 'bits', 'acme', 'bits'].map((tenant, i) => ({ tenant, level, isOuter: i > 1 }));
+
+export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
+  let client: Client;
+  let stop: () => Promise<unknown>;
+  let code: (context: Context, isOuter: boolean) => Promise<string>;
+  let count = 0;
+  beforeAll(async () => {
+    client = await open();
+    const agents = Object.entries(LEVELS).map(([name, defaults]) => {
+      const offer = capability(name).handle((isOuter, context) =>
+        code(context, isOuter === true).catch(({ message }) => `refused ${message}`),
+      );
+      return agent(name, offer, { defaults, concurrency: 4 }).start(client);
+    });
+    const started = await Promise.all(agents);
+    stop = () => Promise.all(started.map((each) => each.stop()));
+  });
+  afterAll(() => stop());
+
+  async function check(kind: NameKind, use: Use, plan: ReturnType<typeof atOneLevel>, isConcurrent = false) {
+    const name = `name-${++count}`;
+    code = (context, isOuter) => use(isOuter ? client : context.client, name, context.tenant!);
+    const found = new Map<string, string>();
+    const isMixed = new Set(plan.map(({ level }) => level)).size > 1;
+    const call = async ({ tenant, level, isOuter }: (typeof plan)[number]): Promise<void> => {
+      const result = String(await client.result(await client.submit(level, isOuter, { tenant })));
+      if (result.startsWith('refused')) {
+        // MusterSaver asks for an explicit option after a change of the level.
+        if (kind === 'graph thread' && isMixed) return expect(result).toContain('perTenant');
+        expect(result).toContain('belongs to another tenant');
+        return expect(level === 'old' || IDS.includes(kind)).toBe(true);
+      }
+      expect(result.split(' ')[0]).toBe(tenant);
+      expect(result).toBe(found.get(tenant) ?? result);
+      found.set(tenant, result);
+    };
+    if (isConcurrent) await Promise.all(plan.map(call));
+    else for (const each of plan) await call(each);
+    expect(found.size).toBeGreaterThan(0);
+    // At level 0.2, tenants share an order key.
+    if (kind !== 'order key' || plan.every(({ level }) => level === 'new'))
+      expect(new Set([...found.values()].map((result) => result.split(' ')[1])).size).toBe(found.size);
+  }
+
+  it.each(NAME_KINDS)("a %s finds the tenant's own record, or is refused", async (kind) => {
+    for (const use of USES[kind]) {
+      for (const level of ['old', 'new'] as const) {
+        await check(kind, use, atOneLevel(level));
+        // LangGraph itself does not support concurrent runs of one thread.
+        if (kind !== 'graph thread' || level === 'new') await check(kind, use, atOneLevel(level).slice(0, 2), true);
+      }
+      await fc.assert(
+        fc.asyncProperty(calls, (plan) => check(kind, use, plan)),
+        { numRuns, endOnFailure: true },
+      );
+    }
+  });
+}

@@ -1,0 +1,53 @@
+// Runs the OverviewStore contract tests on Redis.
+import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
+import { RedisLimitStore } from '../../../../src/core/queue/limits/redis-store.js';
+import { RedisOverviewStore } from '../../../../src/modules/views/overview/redis-store.js';
+import { liveTasks } from '../../../support/live-tasks.js';
+import { Stage } from '../../../support/task-stage.js';
+import { testOverviewStore } from './store.suite.js';
+
+testOverviewStore(async () => {
+  const live = await liveTasks();
+  const redis = await live.connect('overview');
+  return {
+    store: live.store,
+    letters: new RedisDeadLetterStore(redis, live.keys, () => live.clock.now()),
+    overviews: new RedisOverviewStore(redis, live.keys),
+    another: live.another,
+    now: () => live.clock.now(),
+    pass: (ms) => live.clock.advance(ms),
+    register: live.register,
+    stored: live.storedKeys,
+    close: live.close,
+  };
+});
+
+it('counts withheld tasks, and bounds the count of limited tasks without hiding a small limit', async () => {
+  const live = await liveTasks();
+  try {
+    const [redis, stage] = [
+      await live.connect('overview'),
+      new Stage({
+        ...live,
+        now: () => live.clock.now(),
+        pass: (ms) => live.clock.advance(ms),
+        stored: live.storedKeys,
+      }),
+    ];
+    const limits = new RedisLimitStore(redis, live.keys);
+    await redis.sadd(live.keys.paused, 'docs');
+    await stage.submit('held', { capability: 'docs' });
+    await stage.submit('free', { capability: 'build' });
+    const { withheld } = await new RedisOverviewStore(redis, live.keys).countReady(0, 100);
+    expect(Object.fromEntries(withheld)).toEqual({ docs: 1 });
+
+    for (const key of ['large', 'small']) await limits.set(key, { concurrency: 0 });
+    await Promise.all(Array.from({ length: 1001 }, (_, i) => stage.submit(`t${i}`, { limit: 'large' })));
+    await stage.submit('one', { limit: 'small' });
+    const { groups, isMore } = await limits.backlog();
+    const counts = Object.fromEntries(groups.map(({ keys, tasks }) => [keys[0], tasks]));
+    expect([counts, isMore]).toEqual([{ large: 1000, small: 1 }, true]);
+  } finally {
+    await live.close();
+  }
+});
