@@ -53,6 +53,7 @@ function run(file: string, environment: Record<string, string> = {}): Promise<st
       resolve(String(out));
     });
     isRunning = true;
+    errors = '';
     examples.send({ file: pathToFileURL(file).href, environment });
   });
 }

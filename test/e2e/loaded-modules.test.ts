@@ -1,0 +1,39 @@
+// A program that only submits and runs tasks loads the core, and little else.
+import { execFile } from 'node:child_process';
+import { join, relative } from 'node:path';
+import { promisify } from 'node:util';
+import { Foreign } from '../protocol/foreign.js';
+
+const root = join(__dirname, '../..');
+const PROGRAM = `
+  process.on('exit', () => console.log(JSON.stringify(Object.keys(require.cache).filter(isOptional))));
+  const isOptional = (file) => /dist.(modules|integrations|samples|interfaces)./.test(file);
+  import('./examples/hello.mjs');`;
+/** The catalog names the errors, events and keys of every module. */
+const DECLARATION = /\/(errors|events|keys)\.js$/;
+
+it('hello world loads only the exports and storage guards of optional parts', async () => {
+  const foreign = await Foreign.open();
+  foreign.remember('greeter', 'greet');
+  try {
+    const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
+    const env = { AMQP_URL, REDIS_URL, MUSTER_PREFIX };
+    const { stdout } = await promisify(execFile)(process.execPath, ['-e', PROGRAM], { cwd: root, env });
+    const [greeting, files] = stdout.split('\n');
+    const loaded = (JSON.parse(files!) as string[]).map((file) => relative(join(root, 'dist'), file));
+    expect(greeting).toBe('Hello, world!');
+    expect(loaded.filter((file) => !DECLARATION.test(file)).sort()).toEqual([
+      'modules/automation/patterns/merge.js',
+      'modules/automation/patterns/offer.js',
+      'modules/storage/archive/marks.js',
+      'modules/storage/archive/scripts.js',
+      'modules/storage/archive/without-postgres.js',
+      'modules/storage/recovery/database.js',
+      'modules/storage/retention/redis-store.js',
+      'modules/storage/retention/rules.js',
+      'samples/planner/index.js',
+    ]);
+  } finally {
+    await foreign.close();
+  }
+});
