@@ -42,7 +42,7 @@ async function effectsOf(paths: string[][], isStopped: boolean, tries = 1): Prom
   async function runCode(flow: Flow, path: string[]): Promise<string[]> {
     if (path[0] === 'task') await flow.task('work', agent, { path: path.slice(1) });
     else if (path[0] === 'step') await flow.step('work', act);
-    else if (path[0] === 'slow step') await flow.step('work', () => act() && linger(flow.context));
+    else if (path[0] === 'slow step') await flow.step('work', async () => act() && linger(flow.context));
     else return path;
     return [];
   }
