@@ -21,6 +21,8 @@ const SINCE = {
   declaredEnvironments: '0.3',
   nodesOutlastFailure: '0.3',
   refusalEndsGraph: '0.3',
+  refusalPinsCode: '0.3',
+  replayAsksAgain: '0.3',
   countsGraphSteps: '0.3',
   typedGraphState: '0.3',
   strictWorkflows: '0.3',

@@ -54,7 +54,7 @@ export const declines = (question: Interrupt, answer: unknown): boolean =>
   isReview(question) ? verdictsIn(question, answer).some(({ type }) => type !== 'approve') : answer === false;
 
 /** LangChain's humanInTheLoopMiddleware asks about one tool call, or about a batch. It needs a verdict for each. */
-function isReview(question: Interrupt): boolean {
+export function isReview(question: Interrupt): boolean {
   const { type, tool_call_id } = Object(question.value);
   const isAboutOneCall = type === 'tool_approval' && tool_call_id !== undefined && jsonSchemaOf(question) !== undefined;
   return isAboutOneCall || batchOf(question) !== undefined;

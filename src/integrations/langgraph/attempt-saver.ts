@@ -11,12 +11,13 @@ import {
   SCHEDULED,
 } from '@langchain/langgraph-checkpoint';
 import { untilStored } from '../../base/async/retry-call.js';
+import { errorRecord } from '../../base/errors/record.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { Takeover } from './defaults-0.2/takeovers.js';
 import { openGraphThread } from './graphs/graph-thread.js';
 import type { GraphSpec } from './invoke.js';
-import { type ChainStart, startedNode } from './namespaces.js';
+import { type ChainStart, startedNode, taskIdOf } from './namespaces.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { removedNode } from './removed-nodes.js';
 import { MusterSaver } from './saver.js';
@@ -47,6 +48,8 @@ export class AttemptSaver extends MusterSaver {
   readonly namespaces = new Set<string>();
   /** Muster's own data about the current step of the root graph. */
   readonly notes = new Map<string, unknown>();
+  /** The ids of the nodes whose latest run in this attempt has failed. */
+  readonly failed = new Set<string>();
   /** Those of the current invocation. */
   limits: StepLimits | undefined;
   #root: RunnableConfig | undefined;
@@ -58,10 +61,8 @@ export class AttemptSaver extends MusterSaver {
     name: 'MusterSaverObserver',
     awaitHandlers: true,
     handleChainStart: (...start: ChainStart): void => {
-      const id = startedNode(...start)
-        ?.split(':')
-        .at(-1);
-      if (id !== undefined) this.#begun.add(id);
+      const namespace = startedNode(...start);
+      if (namespace !== undefined) this.#begun.add(taskIdOf(namespace));
     },
   };
 
@@ -86,6 +87,17 @@ export class AttemptSaver extends MusterSaver {
 
   get isBusy(): boolean {
     return this.#openCalls > 0;
+  }
+
+  /** Whether the parallel calls of the calling ToolNode run as tasks. */
+  get recordsToolCalls(): boolean {
+    // LangGraph numbers the tasks of a node, and the code of once() is not repeated with it.
+    return this.#context.client.marks.defaults.nodesOutlastFailure && this.#context.calls.node !== undefined;
+  }
+
+  throwIfSuspended(): void {
+    const { signal } = this.#context;
+    if (signal.aborted && errorRecord(signal.reason).code === 'SUSPENDED') throw signal.reason;
   }
 
   async note(key: string, value: unknown): Promise<void> {
@@ -142,6 +154,8 @@ export class AttemptSaver extends MusterSaver {
     // After a failure, LangGraph reports the nodes that maxConcurrency has delayed as finished.
     if (!this.#begun.delete(taskId) && has(NO_WRITES)) return;
     const end = has(ERROR) ? 'failed' : has(INTERRUPT) ? 'interrupted' : 'completed';
+    if (end === 'failed') this.failed.add(taskId);
+    else this.failed.delete(taskId);
     await this.#asks.onNodeEnd(taskId, end);
     // A node may fail or be aborted after it has written its state and before it has triggered its successors.
     // With those writes stored, LangGraph would take the node as finished and never run the successors.

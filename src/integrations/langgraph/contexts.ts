@@ -23,8 +23,6 @@ interface GraphHost {
   readonly context: Context;
   /** Undefined if the graph is serving a request. */
   readonly asks?: RecordedAsks;
-  /** Whether the parallel calls of the calling ToolNode run as tasks. */
-  readonly recordsToolCalls?: () => boolean;
 }
 
 /** Each run has its own RunControl, which all its nodes get, including those of subgraphs. */

@@ -24,4 +24,7 @@ export const startedNode = (...[, , , , tags = [], metadata]: ChainStart): strin
 export const callingNode = (): string | undefined =>
   nodeOf(AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata);
 
+/** The id under which LangGraph stores the writes of a node. */
+export const taskIdOf = (namespace: string): string => namespace.split(':').at(-1)!;
+
 export const isWithin = (inner: string, outer: string): boolean => inner.startsWith(`${outer}|`);

@@ -123,6 +123,14 @@ export class Questions {
     await this.#drop(question, problem);
   }
 
+  /** Drops all decisions at the position of a question, so that ask() asks it again. */
+  async reopen(question: Question): Promise<void> {
+    const execution = await this.#steps.open();
+    const decided = [...execution.progress.steps.keys()].filter((name) => name.startsWith(positionOf(question)));
+    for (const name of decided) this.#requests.delete(name);
+    await execution.repeat(decided);
+  }
+
   /** By the id of each decided question: whether its latest decision allows what it proposes. */
   async decisions(): Promise<Map<string, boolean>> {
     const { steps } = (await this.#steps.open()).progress;

@@ -1,15 +1,17 @@
 // Stops a node that skips a refused question, because its code or its data has changed.
 //
 // Invariant: until a node has reached that question again, it begins only the effects that it had begun before it
-// asked, and no node follows it.
+// asked, and no node follows it. Its plain code cannot be stopped, so with defaults 0.3 the node does not start at all
+// if its function has changed.
 import { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import { isGraphInterrupt, isParentCommand } from '@langchain/langgraph';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import { digestOf } from '../../base/json/digest.js';
-import { keyOf } from './answers.js';
+import { isReview, keyOf } from './answers.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { isQuestion } from './invoke.js';
-import { type ChainStart, isWithin, nodeOf, startedNode } from './namespaces.js';
+import { type ChainStart, isWithin, nodeOf, startedNode, taskIdOf } from './namespaces.js';
+import { codeOf } from './structure.js';
 
 interface NodeRun {
   readonly namespace: string;
@@ -21,6 +23,8 @@ interface NodeRun {
 
 /** A note: a question, and the run of its node at the moment that it asked. */
 interface Asked extends NodeRun {
+  /** See codeOf(). */
+  readonly code?: string | undefined;
   readonly id: string;
   readonly key: string;
   readonly outcome?: 'read' | 'skipped';
@@ -35,6 +39,7 @@ export class Refusals extends BaseCallbackHandler {
   override raiseError = true;
   readonly #saver: AttemptSaver;
   readonly #refused: readonly Asked[];
+  readonly #graph: object | undefined;
   /** By LangChain's id of the run. */
   readonly #byRun = new Map<string, NodeRun>();
   readonly #byNamespace = new Map<string | undefined, NodeRun>();
@@ -42,9 +47,10 @@ export class Refusals extends BaseCallbackHandler {
   readonly #noted = new Set<string>();
   #stop: Error | undefined;
 
-  /** `refused`: the ids of questions. */
-  constructor(saver: AttemptSaver, refused: readonly string[]) {
+  /** `refused`: the ids of questions. Without `graph`, a changed node may start. */
+  constructor(saver: AttemptSaver, refused: readonly string[], graph: object | undefined) {
     super();
+    this.#graph = graph;
     this.#saver = saver;
     this.#refused = refused.flatMap((id) => this.#asked(id) ?? []);
     const skipped = this.#refused.find(({ outcome }) => outcome === 'skipped');
@@ -66,6 +72,14 @@ export class Refusals extends BaseCallbackHandler {
     if (node !== undefined) node.reached = number;
   }
 
+  /** Their ids. A node that was stopped here has not failed because of an answer. */
+  questionsOfFailedNodes(): string[] {
+    if (this.hasStopped) return [];
+    const { notes, failed } = this.#saver;
+    const all = [...notes].flatMap(([key, note]) => (key.startsWith(ASKED) ? [note as Asked] : []));
+    return all.filter(({ namespace }) => failed.has(taskIdOf(namespace))).map(({ id }) => id);
+  }
+
   beforeEffect(namespace: string | undefined, effect: string): void {
     const node = this.#byNamespace.get(namespace);
     if (node === undefined) return;
@@ -82,6 +96,7 @@ export class Refusals extends BaseCallbackHandler {
   override handleChainStart(...start: ChainStart): void {
     const namespace = startedNode(...start);
     if (namespace === undefined) return;
+    this.#stop ??= this.#changeIn(namespace);
     this.check();
     const [, , id, , , metadata] = start;
     const outer = namespace.replace(/(\|\d+)?\|[^|]*$/, '');
@@ -116,8 +131,22 @@ export class Refusals extends BaseCallbackHandler {
     for (const question of error.interrupts.filter(isQuestion)) {
       if (this.#noted.has(question.id)) continue;
       this.#noted.add(question.id);
-      await this.#note({ ...node, id: question.id, key: keyOf(question) });
+      // What a review forbids is a tool call, which beforeEffect() stops.
+      const code = isReview(question) ? undefined : this.#graph && codeOf(this.#graph, node.namespace);
+      await this.#note({ ...node, code, id: question.id, key: keyOf(question) });
     }
+  }
+
+  /** The error for a node that would take a refusal to other code than that which asked. */
+  #changeIn(starting: string): Error | undefined {
+    for (const { namespace, key, code, outcome } of this.#refused) {
+      const isAffected = namespace === starting || (isWithin(namespace, starting) && outcome !== 'read');
+      if (isAffected && code && this.#graph && codeOf(this.#graph, namespace) !== code)
+        return changed(
+          `A person has refused '${key}', but the code that asked has changed, so its node was not resumed. The state was kept. Next: replay the task with the earlier graph, or submit it again.`,
+        );
+    }
+    return undefined;
   }
 
   async #end(id: string): Promise<NodeRun | undefined> {

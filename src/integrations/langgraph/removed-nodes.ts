@@ -1,22 +1,13 @@
 // Finds a node that a checkpoint leads to and that the graph no longer has. LangGraph would skip it and all that follows
 // it, and report the graph as finished.
 import { type CheckpointTuple, TASKS } from '@langchain/langgraph-checkpoint';
+import { graphAt, nodesOn } from './structure.js';
 
 const TRIGGER = 'branch:to:';
 
-interface Structure {
-  readonly nodes?: Readonly<Record<string, { readonly subgraphs?: readonly Structure[] } | undefined>>;
-}
-
 /** A subgraph that the code of a node invokes is not known, and not checked. */
 export function removedNode(root: object, namespace: string, found: CheckpointTuple): string | undefined {
-  // LangChain's createAgent() wraps its graph.
-  let graph: Structure | undefined = Object(root).graph ?? root;
-  for (const part of namespace.split('|').filter(Boolean)) {
-    const subgraphs: readonly Structure[] | undefined = graph?.nodes?.[part.split(':', 1)[0]!]?.subgraphs;
-    graph = subgraphs?.length === 1 ? subgraphs[0] : undefined;
-  }
-  const nodes = graph?.nodes;
+  const nodes = graphAt(root, nodesOn(root, namespace))?.nodes;
   if (nodes === undefined) return undefined;
   const written = (found.pendingWrites ?? []).map(([, channel, value]) => [channel, value] as const);
   return [...Object.entries(found.checkpoint.channel_values), ...written]

@@ -26,6 +26,7 @@ import { Refusals } from './refusals.js';
 import { RunningNodes } from './running-nodes.js';
 import { StepLimits } from './step-limits.js';
 import { GraphSteps } from './steps.js';
+import { SuspectAnswers } from './suspect-answers.js';
 
 /** Stands for a node in the write which records that a suspended graph has asked concurrent questions. */
 const LATE_BRANCH = 'concurrent-questions';
@@ -35,6 +36,7 @@ export class GraphRun {
   readonly #context: Attempt;
   readonly #saver: AttemptSaver;
   readonly #questions: Questions;
+  readonly #suspects: SuspectAnswers;
   readonly #log: NodeLog;
   readonly #output: GraphOutput;
   /** Undefined if questions are compared after every answer. */
@@ -64,21 +66,19 @@ export class GraphRun {
     this.#context = context;
     this.#saver = new AttemptSaver(context, asks);
     this.#questions = new Questions(steps, context, this.#saver);
+    this.#suspects = new SuspectAnswers(context, this.#saver, this.#questions);
     this.#log = new NodeLog(context, steps);
     this.#output = new GraphOutput(context, this.#log, spec.stream, (namespace) =>
       this.#saver.namespaces.has(namespace),
     );
     context.calls.findRun = () => this.#output.currentRun;
-    const { nodesOutlastFailure } = context.client.marks.defaults;
     this.#nodes = new RunningNodes(context, this.#saver, () => this.#refusals?.hasStopped === true);
     context.calls.graph = {
       isWorking: () => this.#nodes.isWorking,
       waitFor: (wait) => this.#nodes.waitFor(wait),
       beforeEffect: (effect) => this.#refusals?.beforeEffect(callingNode(), effect),
     };
-    // LangGraph numbers the tasks of a node, and the code of once() is not repeated with it.
-    const recordsToolCalls = () => nodesOutlastFailure && context.calls.node !== undefined;
-    setHost(this.#control, { context, asks, recordsToolCalls });
+    setHost(this.#control, { context, asks });
     let refuse!: (error: Error) => void;
     this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
     this.#watcher = {
@@ -107,6 +107,7 @@ export class GraphRun {
           if (questions.length === 0) break;
           await this.#questions.recognize(questions, earlier);
         }
+        await this.#suspects.onAsked(questions);
         await this.#questions.reportChanges(questions);
         ({ state, questions } = await this.#answer(questions));
       }
@@ -114,6 +115,7 @@ export class GraphRun {
     } catch (error) {
       // Another agent continues after the last step.
       if (isGraphDrained(error)) context.handBack(error);
+      await this.#suspects.onFailure(error, this.#refusals?.questionsOfFailedNodes() ?? []);
       throw isEndless(error) ? Object.assign(error, { retryable: false }) : error;
     } finally {
       off();
@@ -200,9 +202,10 @@ export class GraphRun {
   /** Prepares the next invocation for the decisions that have been made. */
   async #applyDecisions(): Promise<Refusals> {
     const decisions = await this.#questions.decisions();
-    if (this.#context.client.marks.defaults.countsGraphSteps) this.#saver.limits = new StepLimits(decisions.size);
+    const { countsGraphSteps, refusalPinsCode } = this.#context.client.marks.defaults;
+    if (countsGraphSteps) this.#saver.limits = new StepLimits(decisions.size);
     const refused = [...decisions.keys()].filter((id) => !decisions.get(id));
-    this.#refusals = new Refusals(this.#saver, refused);
+    this.#refusals = new Refusals(this.#saver, refused, refusalPinsCode ? this.#spec.graph : undefined);
     this.#refusals.check();
     return this.#refusals;
   }

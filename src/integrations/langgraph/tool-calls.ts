@@ -2,6 +2,7 @@
 // node runs again, because one call has failed, asked or waited, the calls that have finished are not repeated.
 import {
   Command,
+  CompiledStateGraph,
   type LangGraphRunnableConfig as Config,
   getConfig,
   isCommand,
@@ -10,15 +11,25 @@ import {
   isInvalidResume,
   task,
 } from '@langchain/langgraph';
-import * as prebuilt from '@langchain/langgraph/prebuilt';
+import { ToolNode } from '@langchain/langgraph/prebuilt';
 import { digestOf } from '../../base/json/digest.js';
-import { hostOf } from './contexts.js';
 import { importModule } from './model-hooks.js';
 
 /** The protected methods of a ToolNode. */
 interface Tools {
   run(input: unknown, config: Config): Promise<unknown>;
   runTool(call: unknown, config: Config, state: unknown): Promise<unknown>;
+}
+
+interface AgentGraph {
+  readonly nodes: { readonly tools?: { readonly bound?: unknown } };
+  stream(...given: unknown[]): unknown;
+}
+
+/** The part of AttemptSaver that other checkpointers lack. */
+interface Recorder {
+  readonly recordsToolCalls: boolean;
+  throwIfSuspended(): void;
 }
 
 interface Call {
@@ -38,22 +49,43 @@ interface Recorded {
 /** The task of a failed call returns this, and is stored as failed. An error would fail the graph, not only its node. */
 export const FAILED_CALL: Recorded = {};
 
-/** The CommonJS and ES module builds have separate classes. The second cannot be imported everywhere, as under Jest. */
-export const toolNodesHooked = Promise.allSettled([prebuilt, importModule('@langchain/langgraph/prebuilt')]).then(
-  (builds) => {
-    const classes = builds.flatMap((build) => (build.status === 'fulfilled' ? Object(build.value).ToolNode : []));
-    for (const { prototype } of new Set(classes)) hook(prototype);
-  },
-);
+const hooked = new WeakSet<object>();
 
-function hook(prototype: Tools): void {
+export const toolNodesHooked = Promise.all([
+  hookBuilds('@langchain/langgraph/prebuilt', 'ToolNode', ToolNode, hookTools),
+  hookBuilds('@langchain/langgraph', 'CompiledStateGraph', CompiledStateGraph, hookAgents),
+]);
+
+/** The CommonJS and ES module builds have separate classes. The second cannot be imported everywhere, as under Jest. */
+async function hookBuilds<T>(module: string, name: string, own: object, hook: (prototype: T) => void): Promise<void> {
+  const [imported] = await Promise.allSettled([importModule(module)]);
+  const other = imported.status === 'fulfilled' ? Object(imported.value)[name] : own;
+  for (const { prototype } of new Set([own, other])) hook(prototype);
+}
+
+/** LangChain's createAgent() has its own ToolNode, and does not export it. The graph of an agent reveals the class. */
+function hookAgents(prototype: AgentGraph): void {
+  const { stream } = prototype;
+  prototype.stream = function (...given) {
+    const tools = Object(this.nodes.tools?.bound);
+    if ('runTool' in tools && 'wrapToolCall' in tools) hookTools(Object.getPrototypeOf(tools));
+    return stream.apply(this, given);
+  };
+}
+
+function hookTools(prototype: Tools): void {
+  if (hooked.has(prototype.run)) return;
   const { run } = prototype;
   prototype.run = function (input, config) {
-    if (hostOf(config)?.recordsToolCalls?.() !== true) return run.call(this, input, config);
+    // Unlike the RunControl, the AttemptSaver also reaches a graph that a tool invokes.
+    const saver: Recorder | undefined = config.configurable?.__pregel_checkpointer;
+    if (saver?.recordsToolCalls !== true) return run.call(this, input, config);
     const calls: Call[] = [];
     let made: Promise<void> | undefined;
     const runTool: Tools['runTool'] = async (given, _config, state) => {
-      const call: Call = { digest: digestOf(given), make: (own) => this.runTool(given, own, state) };
+      // The node would pass the suspension of a waiting tool to the model, as the result of its call.
+      const make = (own: Config) => this.runTool(given, own, state).finally(() => saver.throwIfSuspended());
+      const call: Call = { digest: digestOf(given), make };
       calls.push(call);
       // The node begins all its calls before it awaits one.
       await Promise.resolve();
@@ -64,6 +96,7 @@ function hook(prototype: Tools): void {
     };
     return run.call(Object.assign(Object.create(this), { runTool }), input, config);
   };
+  hooked.add(prototype.run);
 }
 
 /** LangGraph finds a task by its number. A call that finds the record of another gets a new task in the next round. */

@@ -3,7 +3,7 @@
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, type BaseMessage } from '@langchain/core/messages';
 import { tool } from '@langchain/core/tools';
-import { Command, getConfig, type Interrupt, MemorySaver } from '@langchain/langgraph';
+import { Command, entrypoint, getConfig, type Interrupt, MemorySaver } from '@langchain/langgraph';
 import fc from 'fast-check';
 import {
   type AgentMiddleware,
@@ -28,6 +28,7 @@ const MIDDLEWARE: Record<string, (effects: string[]) => unknown> = {
   'model limit': () => modelCallLimitMiddleware({ runLimit: 2, exitBehavior: 'end' }),
   'tool limit': () => toolCallLimitMiddleware({ runLimit: 3 }),
   'tool retry': () => toolRetryMiddleware({ maxRetries: 1, initialDelayMs: 0, jitter: false }),
+  wrapper: () => createMiddleware({ name: 'Wrapper', wrapToolCall: (request, call) => call(request) }),
   audit: (effects) =>
     createMiddleware({
       name: 'Audit',
@@ -44,6 +45,8 @@ interface Program {
   readonly middleware: readonly string[];
   readonly review: 'batched' | 'per_call';
   readonly approves: boolean;
+  readonly version?: 'v1' | 'v2';
+  readonly invokedBy?: 'Muster' | 'a node' | 'a tool';
 }
 
 class Scripted extends BaseChatModel {
@@ -83,8 +86,8 @@ class Scripted extends BaseChatModel {
 
 function build(program: Program, effects: string[], needsReview = () => true) {
   const tools = TOOLS.map((name) => {
-    const act = async ({ id }: { id: string }) => {
-      if (name === 'waits') await contextOf(getConfig())?.approval(`wait ${id}`);
+    const act = async ({ id }: { id: string }, runtime: object) => {
+      if (name === 'waits') await contextOf(runtime)?.approval(`wait ${id}`);
       effects.push(`${name} ${id}`);
       if (name === 'breaks') throw new Error('declined');
       return id;
@@ -96,7 +99,15 @@ function build(program: Program, effects: string[], needsReview = () => true) {
     interruptMode: program.review,
   });
   const middleware = [review, ...program.middleware.map((name) => MIDDLEWARE[name]!(effects))] as AgentMiddleware[];
-  return createAgent({ model: new Scripted(program.rounds, effects), tools, middleware });
+  const model = new Scripted(program.rounds, effects);
+  const agent = createAgent({ model, tools, middleware, version: program.version ?? 'v2' });
+  const invoke = () => agent.invoke(INPUT);
+  const graphs = {
+    Muster: agent,
+    'a node': entrypoint('main', invoke),
+    'a tool': entrypoint('main', () => tool(invoke, { name: 'delegate' }).invoke('')),
+  };
+  return graphs[program.invokedBy ?? 'Muster'] as typeof agent;
 }
 
 /** The state as JSON, without the random ids of messages. */
@@ -153,15 +164,48 @@ const refuse: Review = ({ client }, id, key) => client.refuse(id, { key, reason:
 const finishes = ({ rounds, review, middleware }: Program): boolean =>
   review === 'batched' || middleware.includes('tool retry') || !rounds.flat().includes('breaks');
 
+/** LangChain refuses the other combination. */
+const isValid = ({ version, review }: Program): boolean => version === 'v2' || review === 'batched';
+
+it.each(['Muster', 'a node'] as const)(
+  'version v1, invoked by %s, repeats no call beside a wait',
+  async (invokedBy) => {
+    const rounds = [['works', 'waits', 'breaks']];
+    const program: Program = { rounds, middleware: [], review: 'batched', approves: true, version: 'v1', invokedBy };
+    expect(await runOnMuster(program, approve)).toEqual(await runAlone(program));
+  },
+  60_000,
+);
+
+it.each(['Muster', 'a tool'] as const)(
+  'version v1, invoked by %s, repeats no call beside a failure',
+  async (invokedBy) => {
+    const rounds = [['works', 'breaks']];
+    const program: Program = {
+      rounds,
+      middleware: ['wrapper'],
+      review: 'batched',
+      approves: true,
+      version: 'v1',
+      invokedBy,
+    };
+    const { effects } = await runOnMuster(program, approve);
+    expect(effects.filter((effect) => effect.startsWith('breaks')).length).toBeGreaterThan(1);
+    expect(effects.filter((effect) => effect.startsWith('works'))).toHaveLength(1);
+  },
+  60_000,
+);
+
 it('equals LangChain for generated agents', async () => {
   const calls = fc.array(fc.constantFrom(...TOOLS), { minLength: 1, maxLength: 3 });
   const programs: fc.Arbitrary<Program> = fc.record({
     rounds: fc.array(calls, { minLength: 1, maxLength: 3 }),
-    middleware: fc.shuffledSubarray(Object.keys(MIDDLEWARE)),
+    middleware: fc.shuffledSubarray(Object.keys(MIDDLEWARE).filter((name) => name !== 'wrapper')),
     review: fc.constantFrom('batched', 'per_call'),
     approves: fc.boolean(),
+    version: fc.constantFrom('v1', 'v2'),
   });
-  const property = fc.asyncProperty(programs.filter(finishes), async (program) => {
+  const property = fc.asyncProperty(programs.filter(isValid).filter(finishes), async (program) => {
     expect(await runOnMuster(program, program.approves ? approve : refuse)).toEqual(await runAlone(program));
   });
   await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });

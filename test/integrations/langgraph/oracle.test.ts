@@ -64,8 +64,8 @@ class Outside {
   readonly #failed = new Set<string>();
 
   /** The effect follows the failure or wait, because LangGraph restarts such a node. */
-  async act(kind: Kind, name: string): Promise<string> {
-    const context = contextOf(getConfig());
+  async act(kind: Kind, name: string, config: object = getConfig()): Promise<string> {
+    const context = contextOf(config);
     if (kind === 'fails' && context && !this.#failed.has(name)) {
       this.#failed.add(name);
       throw new Error(`${name} is unavailable`);
@@ -108,7 +108,7 @@ function addStep(builder: Builder, step: Step, outside: Outside, names: Record<'
     return add(step.shape === 'subgraph' ? inner : () => inner.invoke({}));
   }
   const { kinds } = step;
-  const act = (i: number) => outside.act(kinds[i]!, `${name}-${i}`);
+  const act = (i: number, config?: object) => outside.act(kinds[i]!, `${name}-${i}`, config);
   const logs = async (i: number) => ({ log: [await act(i)] });
   switch (step.shape) {
     case 'parallel':
@@ -144,12 +144,12 @@ async function gather(subgraphs: readonly Promise<{ log: string[] }>[]) {
 }
 
 /** LangGraph alone mixes up the questions of parallel calls, so there each call gets a task. */
-async function callTools(kinds: readonly Kind[], act: (i: number) => Promise<string>) {
+async function callTools(kinds: readonly Kind[], act: (i: number, config?: object) => Promise<string>) {
   const { secret } = getCurrentTaskInput<typeof State.State>();
   if (contextOf(getConfig()) === undefined)
     return { log: await Promise.all(kinds.map(async (_, i) => `${await task('act', act)(i)} ${secret}`)) };
-  const call = async ({ i }: { i: number }) =>
-    new Command({ update: { log: [`${await act(i)} ${getCurrentTaskInput<typeof State.State>().secret}`] } });
+  const call = async ({ i }: { i: number }, config: object) =>
+    new Command({ update: { log: [`${await act(i, config)} ${getCurrentTaskInput<typeof State.State>().secret}`] } });
   const acts = tool(call, { name: 'act', schema: z.object({ i: z.number() }) });
   const tool_calls = kinds.map((_, i) => ({ id: `${i}`, name: 'act', args: { i } }));
   return new ToolNode([acts], { handleToolErrors: false }).invoke([new AIMessage({ content: '', tool_calls })]);

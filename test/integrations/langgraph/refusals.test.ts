@@ -86,3 +86,35 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
     expect([await errorOf(submitted), payments, runs]).toEqual(['GRAPH_CHANGED', 0, 2]);
   });
 });
+
+describe('a deployment before the refusal', () => {
+  async function refusedAfterDeployment(before: Graph, after: () => Graph, defaults = '0.3') {
+    payments = 0;
+    stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
+    const first = await stage.start(graphCapability('desk', before));
+    const submitted = await stage.client.submit('desk', {});
+    await stage.untilSuspended(submitted);
+    await first.stop();
+    const second = await stage.start(graphCapability('desk', after()));
+    await refuse(submitted, 'Pay?');
+    const error = await errorOf(submitted);
+    await second.stop();
+    return { submitted, error };
+  }
+
+  const asking = parallel({ refund: () => void (confirm('Pay?') && pay()) });
+
+  it('does not run another function in place of the node, and continues after a rollback', async () => {
+    const { submitted, error } = await refusedAfterDeployment(asking, () => parallel({ refund: () => void pay() }));
+    expect([error, payments]).toEqual(['GRAPH_CHANGED', 0]);
+    await stage.start(graphCapability('desk', asking));
+    await stage.replay(submitted);
+    expect([await stage.client.result(submitted), payments]).toEqual([{ log: [] }, 0]);
+  });
+
+  it('with defaults 0.2, delivers it to changed code', async () => {
+    const changed = () => parallel({ refund: () => ({ log: [String(confirm('Pay?'))] }) });
+    const { submitted } = await refusedAfterDeployment(asking, changed, '0.2');
+    expect(await stage.client.result(submitted)).toEqual({ log: ['false'] });
+  });
+});

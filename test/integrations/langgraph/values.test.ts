@@ -1,6 +1,6 @@
 // A value of the state is the same after a retry, and reaches the caller of the task.
 import { ToolMessage } from '@langchain/core/messages';
-import { Annotation, entrypoint, Send, START, StateGraph } from '@langchain/langgraph';
+import { Annotation, Command, entrypoint, interrupt, MemorySaver, Send, START, StateGraph } from '@langchain/langgraph';
 import fc from 'fast-check';
 import { z } from 'zod';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
@@ -55,4 +55,24 @@ it.each([
   await stage.start(graphCapability('graph', graph, options));
   const result = await stage.client.result(await stage.client.submit('graph', {}));
   expect(result).toEqual({ stock: [[1, ['a']]], best: 'Infinity' });
+});
+
+it("an instance of a class resumes as it does with LangGraph's own checkpointer", async () => {
+  class Money {
+    cents = 5;
+  }
+  const graph = new StateGraph(Annotation.Root({ price: Annotation<Money>(), isMoney: Annotation<boolean>() }))
+    .addNode('write', () => ({ price: new Money() }))
+    .addNode('read', ({ price }) => ({ isMoney: interrupt('Continue?') === 'yes' && price instanceof Money }))
+    .addEdge(START, 'write')
+    .addEdge('write', 'read');
+  const alone = graph.compile({ checkpointer: new MemorySaver() });
+  const thread = { configurable: { thread_id: '1' } };
+  await alone.invoke({}, thread);
+  const expected = await alone.invoke(new Command({ resume: 'yes' }), thread);
+  stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+  await stage.start(graphCapability('graph', graph.compile()));
+  const task = await stage.client.submit('graph', {});
+  await stage.answer(task, 'Continue?', 'yes');
+  expect([await stage.client.result(task), expected.isMoney]).toEqual([expected, false]);
 });
