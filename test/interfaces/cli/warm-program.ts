@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { main as Main } from '../../../src/interfaces/cli/main.js';
 
 /** From the sources, or from the built module that this process was started with. */
-const { main } = require(process.argv[2] ?? '../../src/interfaces/cli/main.js') as { main: typeof Main };
+const { main } = require(process.argv[2] ?? '../../../src/interfaces/cli/main.js') as { main: typeof Main };
 
 export interface Order {
   readonly words: readonly string[];
