@@ -1,4 +1,4 @@
-// How a Redis store reports that a script has refused to change an archived tree (lua/marks.lua).
+// How a Redis store reports that a script has refused to change an archived tree (marks.lua).
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { Archived } from './errors.js';
 

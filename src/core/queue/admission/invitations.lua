@@ -13,7 +13,7 @@ local RESCUE_HOLD_MS = 4000
 -- The invitations per route are twice the agents' slots, within these bounds. Later tasks stay in the wait queue, where
 -- another tenant's task can overtake them.
 local MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW = 4, 16, 64
--- The bounds of the interval at which a manager checks old invitations: see earlier-versions.lua.
+-- The bounds of the interval at which a manager checks old invitations: see mixed-fleet.lua.
 local MIN_RECHECK_MS, MAX_RECHECK_MS = 1000, 60000
 -- How many agents are read of a capability that has more than MAX_WINDOW.
 local OFFER_SAMPLE = 8

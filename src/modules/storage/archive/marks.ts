@@ -1,4 +1,4 @@
-// Reads and maintains the marks of archived runs in one partition of Redis. See lua/marks.lua.
+// Reads and maintains the marks of archived runs in one partition of Redis. See core/ports/archive/marks.lua.
 
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../../app/catalog.js';

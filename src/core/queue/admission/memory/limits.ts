@@ -92,7 +92,7 @@ function waitingAt(model: TaskModel, key: string, id: string): TaskRecord | unde
   return record?.state === 'limited' && queueOf(record) === key ? record : undefined;
 }
 
-/** Returns the next task to the main line, if nothing but a check can admit it: see earlier-versions.lua. */
+/** Returns the next task to the main line, if nothing but a check can admit it: see mixed-fleet.lua. */
 function showNextToManagers(model: TaskModel, key: string, passed: ReadonlySet<string>): void {
   const { classes } = limitOf(model, key);
   if (model.invitations.has(key) || classes.some(({ lines }) => lines.has(MAIN_LINE))) return;

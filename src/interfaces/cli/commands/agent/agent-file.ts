@@ -59,7 +59,7 @@ function throwUncaught(error: Error): Promise<never> {
 
 /** Whether a stack frame is from user code rather than from Node or Muster. */
 const isUserCode = (line: string): boolean =>
-  !/node:internal|[\\/](dist|src)[\\/]cli[\\/](commands[\\/]agent[\\/])?(agent-|report-imports)/.test(line);
+  !/node:internal|[\\/]interfaces[\\/]cli[\\/](commands[\\/]agent[\\/])?(agent-|report-imports)/.test(line);
 const hasPosition = ({ stack = '' }: Error): boolean =>
   stack.split('\n').some((line) => isUserCode(line) && /:\d+/.test(line));
 
