@@ -1,4 +1,4 @@
-"""The process in which `muster workflow check` runs a Python file; see src/interfaces/cli/commands/workflow/python-check.ts."""
+"""The process in which `muster workflow check` runs a Python file; see python-check.ts in the CLI."""
 
 import importlib
 import importlib.util
