@@ -1,8 +1,11 @@
 """A time limit of asyncio around a handler's waits takes one branch, and the same one as without suspensions."""
 
 import asyncio
+import itertools
 import random
+from collections import defaultdict
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any
 
 import anyio
@@ -124,3 +127,73 @@ def test_a_limit_around_once_takes_one_branch(muster_world: World, level: Any, f
     muster_world.result(muster_world.client.submit("order"))
     is_retried = then == "raises" or (then, level) == ("refunds and raises", "0.2")
     assert effects == ["refunded"] * (then != "raises") + ["shipped"] * is_retried
+
+
+@pytest.mark.parametrize("level", ["0.2", "0.3"])
+def test_generated_limits_that_begin_during_once(muster_world: World, level: Any) -> None:
+    """The handler starts a shipment, and waits for it `polls` times. The carrier responds after `delay` of these."""
+    agent = Agent("shop", defaults=level, concurrency=20)
+    branches: defaultdict[str, list[str]] = defaultdict(list)
+    calls: list[str] = []
+
+    @agent.capability
+    async def order(form: str, polls: int, delay: int, cancels: bool, context: Context) -> None:
+        has_begun, responds = asyncio.Event(), asyncio.Event()
+        is_replay = context.id in branches
+
+        async def ship() -> None:
+            calls.append(context.id)
+            has_begun.set()
+            if not is_replay:
+                await responds.wait()
+
+        async def shipment() -> None:
+            await (shipping if cancels else asyncio.shield(shipping))
+
+        shipping = asyncio.create_task(context.once("ship", ship))
+        await context.once("invoice", has_begun.wait)
+        await context.client.task(context.id)
+        branch = "refunded"
+        for poll in range(polls):
+            if poll == delay:
+                responds.set()
+            with suppress(TimeoutError):
+                await limited(form, HOUR if is_replay or poll == delay else 0.05, shipment, context)
+                branch = f"shipped in poll {poll}"
+                break
+            await context.once(f"apologize {poll}", str)
+        branches[context.id].append(branch)
+        responds.set()
+        await asyncio.wait([shipping])
+        await context.sleep("survey", HOUR)
+        await context.sleep("reminder", HOUR)
+
+    muster_world.start(agent)
+    draw = random.Random(1)
+    expected = {}
+    for form, cancels in itertools.product(["wait_for", "anyio", "race"], [True, False, False]):
+        polls, delay = (1, 1) if cancels else (draw.randint(1, 3), draw.randint(0, 3))
+        task = muster_world.client.submit("order", {"form": form, "polls": polls, "delay": delay, "cancels": cancels})
+        expected[task] = [f"shipped in poll {delay}" if delay < polls else "refunded"] * 3
+    for task in expected:
+        muster_world.result(task)
+    assert dict(branches) == expected
+    assert sorted(calls) == sorted(expected)
+
+
+def test_a_replay_without_the_expired_limit_continues(muster_world: World) -> None:
+    agent = Agent("shop", defaults="0.3")
+    responds = asyncio.Event()
+
+    @agent.capability
+    async def order(context: Context) -> bool:
+        shipping = asyncio.create_task(context.once("ship", responds.wait))
+        if not responds.is_set():
+            await asyncio.wait([shipping], timeout=0.05)
+            responds.set()
+        shipped = await shipping
+        await context.sleep("survey", HOUR)
+        return shipped
+
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("order")) is True

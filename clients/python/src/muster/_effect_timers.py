@@ -9,12 +9,13 @@ from __future__ import annotations
 import asyncio
 import zlib
 from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from ._handler_timers import HandlerTimers
-from ._loop import unobserved
+from ._expiries import Expiries
+from ._handler_timers import PATIENCE, HandlerTimers
+from ._loop import pause, unobserved
 from ._timers import Timer
 from ._transport import log
 from .errors import BudgetSpent
@@ -38,7 +39,9 @@ class EffectTimers(HandlerTimers):
     def __init__(self, steps: Steps) -> None:
         super().__init__(steps)
         self._limits: dict[Timer, _Limit] = {}
-        self._unsaved: dict[str, list[str]] = {}
+        self._unsaved: dict[str, list[Any]] = {}
+        self._expiries = Expiries(self._ordinary, self._unsaved)
+        self._loading: asyncio.Task[None] | None = None
         self._deferrals = 0
         self._searches = 0
         self._overdue: set[Timer] = set()
@@ -46,17 +49,9 @@ class EffectTimers(HandlerTimers):
     @asynccontextmanager
     async def around(self, effect: str) -> AsyncIterator[None]:
         """For a call of once(). If a limit has interrupted that call before, it expires ahead of the block."""
-        limits = await self._find_limits(effect)
-        with self.deferred():
-            await self.save()
-            for limit in limits.values():
-                await asyncio.shield(limit.expires_after)
-        self._repeat_expiries(limits)
-        for limit in limits.values():
-            if (in_time := limit.expires_after.result()) is not None and effect not in in_time:
-                await limit.ended.wait()
-                await self._let_code_react()
-        yield
+        with self._expiries.running(effect) if self._steps.is_replayed else nullcontext():
+            limits = await self._begin_effect(effect)
+            yield
         for limit in limits.values():
             limit.finished.add(effect)
         self._repeat_expiries(limits)
@@ -77,6 +72,9 @@ class EffectTimers(HandlerTimers):
             await self._let_code_react()
 
     async def save(self) -> None:
+        if self._loading is not None:
+            await asyncio.shield(self._loading)
+        self._expiries.flush()
         while self._unsaved:
             key = next(iter(self._unsaved))
             await self._steps.call("once", {"key": key, "output": self._unsaved[key]})
@@ -87,6 +85,24 @@ class EffectTimers(HandlerTimers):
         self._overdue.discard(timer)
         if limit := self._limits.pop(timer, None):
             limit.ended.set()
+
+    async def _begin_effect(self, effect: str) -> dict[Timer, _Limit]:
+        steps = self._steps
+        # The first attempt has nothing to repeat.
+        if self._loading is None and steps.is_replayed and steps.attempt.token > 1:
+            self._loading = steps.spawn(self._expiries.load(self._read))
+        limits = await self._find_limits(effect)
+        with self.deferred():
+            await self.save()
+            for limit in limits.values():
+                await asyncio.shield(limit.expires_after)
+        self._repeat_expiries(limits)
+        for limit in limits.values():
+            if (in_time := limit.expires_after.result()) is not None and effect not in in_time:
+                await limit.ended.wait()
+                await self._let_code_react()
+        await self._await_expiries(effect)
+        return limits
 
     async def _find_limits(self, effect: str) -> dict[Timer, _Limit]:
         """A sleep that races the effect may not have begun yet, and must not end before it is found."""
@@ -103,15 +119,19 @@ class EffectTimers(HandlerTimers):
         if timer not in self._limits:
             steps.counts[_Limit, effect] += 1
             key = f"time limit {steps.counts[_Limit, effect]} of {effect[:40]} {zlib.crc32(effect.encode()):08x}"
-            self._limits[timer] = _Limit(key, steps.spawn(self._read(key)))
+            self._limits[timer] = _Limit(key, steps.spawn(self._read_limit(key)))
         return self._limits[timer]
 
-    async def _read(self, key: str) -> set[str] | None:
+    async def _read_limit(self, key: str) -> set[str] | None:
+        finished = await self._read(key)
+        return None if finished is None else set(finished)
+
+    async def _read(self, key: str) -> list[Any] | None:
         # The API checks the budget only if it has no record.
         with suppress(BudgetSpent):
             found = await self._steps.call("once", {"key": key, "is_alone": False})
             if "output" in found and await self._is_binding(key):
-                return set(found["output"])
+                return list(found["output"])
         return None
 
     async def _is_binding(self, key: str) -> bool:
@@ -128,12 +148,27 @@ class EffectTimers(HandlerTimers):
     def _repeat_expiries(self, limits: dict[Timer, _Limit]) -> None:
         for timer, limit in limits.items():
             if limit.finished == limit.expires_after.result() and not limit.ended.is_set():
-                super()._fire(timer)
+                self._expire(timer)
+
+    async def _await_expiries(self, effect: str) -> None:
+        """If the handler waits for the effect without that limit, its code is assumed to have changed."""
+        expiries = self._expiries
+        waited = 0.0
+        while expiry := expiries.ahead_of(effect):
+            timer = expiries.timer_of(expiry)
+            if timer is not None and timer.step is None and expiries.is_due(expiry, timer):
+                self._expire(timer)
+            elif waited < PATIENCE:
+                waited = waited + _POLL if timer is None and expiries.blocks_handler(effect) else 0
+                await pause(_POLL)
+            else:
+                expiries.discard(expiry)
+            await self._let_code_react()
 
     def _on_time(self, timer: Timer) -> None:
         if self._searches:
             timer.handle = self._loop.call_later(0, self._on_time, timer)
-        elif self._deferrals and timer in self._limits:
+        elif self._deferrals and (timer in self._limits or self._expiries.interrupted_by(timer)):
             self._overdue.add(timer)
             timer.handle = self._loop.call_later(_POLL, self._on_time, timer)
         else:
@@ -142,6 +177,11 @@ class EffectTimers(HandlerTimers):
     def _fire(self, timer: Timer) -> None:
         if timer.step is None and (limit := self._limits.get(timer)):
             self._unsaved[limit.key] = sorted(limit.finished)
+        self._expire(timer)
+
+    def _expire(self, timer: Timer) -> None:
+        limit = self._limits.get(timer)
+        self._expiries.on_expired(timer, limit.key if limit else None, limit.finished if limit else ())
         super()._fire(timer)
 
     async def _let_code_react(self) -> None:

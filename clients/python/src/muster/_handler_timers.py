@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _MAX_PER_STEP = 50
 """A loop that polls during a long wait must not fill the history."""
-_PATIENCE = 10
+PATIENCE = 10
 _LIMITING_MODULES = ("asyncio.tasks", "asyncio.timeouts", "anyio.")
 
 _enclosing: contextvars.ContextVar[tuple[Timer, ...]] = contextvars.ContextVar("muster.limits", default=())
@@ -56,9 +56,9 @@ class HandlerTimers(Timers):
         if not (self._ordinary and self._steps.is_running):
             return
         steps = [step for step in self._steps.open_steps if step.command["name"] not in self._expired]
-        exposed = [(step, _interrupters_of(step.completion, step.variables)) for step in steps]
+        exposed = [(step, interrupters_of(step.completion, step.variables)) for step in steps]
         for timer in list(self._ordinary):
-            ended = _ended_by(timer)
+            ended = ended_by(timer)
             rival = next((step for step, interrupters in exposed if not interrupters.isdisjoint(ended)), None)
             if timer.step is None:
                 if rival is not None:
@@ -74,7 +74,7 @@ class HandlerTimers(Timers):
         if step in self._expired or not step.startswith(LIMIT):
             return 0
         return (
-            _PATIENCE if any(step.endswith(_suffix_of(each.command["name"])) for each in self._steps.open_steps) else 0
+            PATIENCE if any(step.endswith(_suffix_of(each.command["name"])) for each in self._steps.open_steps) else 0
         )
 
     def to_restart(self, thrown: Sequence[BaseException]) -> list[str]:
@@ -97,8 +97,8 @@ class HandlerTimers(Timers):
         task = asyncio.current_task()
         if task is None or not self._steps.is_replayed:
             return []
-        interrupters = _interrupters_of(task, contextvars.copy_context())
-        return [timer for timer in self._ordinary if not interrupters.isdisjoint(_ended_by(timer))]
+        interrupters = interrupters_of(task, contextvars.copy_context())
+        return [timer for timer in self._ordinary if not interrupters.isdisjoint(ended_by(timer))]
 
     def _begin_beside(self, timer: Timer, rival: str) -> None:
         counts = self._steps.counts
@@ -129,21 +129,23 @@ def _is_limit(timer: Timer) -> bool:
     return (getattr(timer.callback, "__module__", None) or "").startswith(_LIMITING_MODULES)
 
 
-def _ended_by(timer: Timer) -> Sequence[object]:
+def ended_by(timer: Timer) -> Sequence[object]:
     """The time limit, tasks and futures whose wait ends when the timer fires."""
     if _is_limit(timer):
         return [timer, timer.task]
     if timer.is_sleep:
-        return [waiter for waiter, is_race in _waiters_of(timer.args[0]).items() if is_race]
+        return [waiter for waiter, is_race in waiters_of(timer.args[0]).items() if is_race]
     return _futures_in(timer.callback)
 
 
-def _interrupters_of(work: asyncio.Future[Any], variables: contextvars.Context) -> set[object]:
-    """The time limits around some work, and the tasks and futures that wait for it."""
-    return {*variables.get(_enclosing, ()), *_waiters_of(work)}
+def interrupters_of(work: asyncio.Future[Any], variables: contextvars.Context) -> set[object]:
+    """The tasks and futures that wait for some work, and the time limits around it or around them."""
+    waiters = waiters_of(work)
+    contexts = [variables, *(context for each in (work, *waiters) for _, context in each._callbacks or ())]
+    return {*waiters, *(limit for context in contexts for limit in context.get(_enclosing, ()))}
 
 
-def _waiters_of(future: asyncio.Future[Any]) -> dict[asyncio.Future[Any], bool]:
+def waiters_of(future: asyncio.Future[Any]) -> dict[asyncio.Future[Any], bool]:
     """The futures and tasks that wait for it, also indirectly, and whether each does so in asyncio.wait()."""
     found: dict[asyncio.Future[Any], bool] = {}
     pending = [future]
