@@ -3,8 +3,12 @@
 //   'model 2'   'model 2.3'                   the first and the third call of conversation 2
 //   'tool search 2.3/1'   'approve …'         the first tool call of that answer, and its approval
 import type { Amounts } from '../../../core/queue/budgets/contract.js';
-import { BOOKKEEPING, MODEL, TOOL } from '../../../core/runtime/workflows/release-0.2/implied-role.js';
 import type { CallOutcome, ChoiceReason } from '../models/contract.js';
+
+const MODEL = /^model (.*?\d+)(?:\.(\d+))?$/;
+/** A plain handler records a subtask with the prefix '#task:'. */
+const TOOL = /^(?:#task:)?(tool|approve) \S+ (.*?\d+)(?:\.(\d+))?\/(\d+)$/;
+const BOOKKEEPING = /^(abort|answer|ask|check|input\d*|policy|report) .*\d\/\d+$/;
 
 export interface Round {
   readonly conversation: string;
