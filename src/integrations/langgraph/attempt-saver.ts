@@ -11,7 +11,6 @@ import {
   SCHEDULED,
 } from '@langchain/langgraph-checkpoint';
 import { untilStored } from '../../base/async/retry-call.js';
-import { errorRecord } from '../../base/errors/record.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { Takeover } from './defaults-0.2/takeovers.js';
@@ -56,6 +55,8 @@ export class AttemptSaver extends MusterSaver {
   #openCalls = 0;
   /** The ids of the nodes that have begun, and whose writes have not arrived. */
   readonly #begun = new Set<string>();
+  /** The ids of nodes. See onCallFailed(). */
+  readonly #interrupted = new Set<string>();
   /** Add it to the callbacks of the graph. */
   readonly observer = {
     name: 'MusterSaverObserver',
@@ -95,9 +96,13 @@ export class AttemptSaver extends MusterSaver {
     return this.#context.client.marks.defaults.nodesOutlastFailure && this.#context.calls.node !== undefined;
   }
 
-  throwIfSuspended(): void {
-    const { signal } = this.#context;
-    if (signal.aborted && errorRecord(signal.reason).code === 'SUSPENDED') throw signal.reason;
+  /**
+   * A wait or a tool of this node has failed. If the attempt has ended, the node may turn that into a result, as a
+   * ToolNode does with every error. Neither its result nor those of the nodes around it are stored then.
+   */
+  onCallFailed(namespace: string | undefined): void {
+    if (!this.#context.signal.aborted) return;
+    for (const node of namespace?.split('|') ?? []) this.#interrupted.add(taskIdOf(node));
   }
 
   async note(key: string, value: unknown): Promise<void> {
@@ -128,6 +133,8 @@ export class AttemptSaver extends MusterSaver {
   override async put(
     ...[config, checkpoint, metadata, versions]: Parameters<MusterSaver['put']>
   ): ReturnType<MusterSaver['put']> {
+    // A graph that a node invokes without its config lacks the signal, and would outlive the attempt.
+    if (namespaceOf(config) !== '') this.#context.signal.throwIfAborted();
     const { recursionLimit } = config;
     const counted = this.limits ? this.limits.counted(namespaceOf(config), metadata, recursionLimit) : metadata;
     const parent = this.#toStored(config);
@@ -154,6 +161,7 @@ export class AttemptSaver extends MusterSaver {
     // After a failure, LangGraph reports the nodes that maxConcurrency has delayed as finished.
     if (!this.#begun.delete(taskId) && has(NO_WRITES)) return;
     const end = has(ERROR) ? 'failed' : has(INTERRUPT) ? 'interrupted' : 'completed';
+    if (end === 'completed' && this.#interrupted.has(taskId)) return;
     if (end === 'failed') this.failed.add(taskId);
     else this.failed.delete(taskId);
     await this.#asks.onNodeEnd(taskId, end);

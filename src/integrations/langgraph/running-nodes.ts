@@ -59,7 +59,11 @@ export class RunningNodes extends BaseCallbackHandler {
     const node = this.#byNamespace.get(callingNode());
     if (node === undefined) return;
     node.waits += 1;
-    void Promise.allSettled([wait]).then(() => (node.waits -= 1));
+    void wait.catch(() => this.#saver.onCallFailed(node.namespace)).then(() => (node.waits -= 1));
+  }
+
+  override handleToolError(): void {
+    this.#saver.onCallFailed(callingNode());
   }
 
   override handleChainStart(...start: ChainStart): void {

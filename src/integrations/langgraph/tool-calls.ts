@@ -29,7 +29,6 @@ interface AgentGraph {
 /** The part of AttemptSaver that other checkpointers lack. */
 interface Recorder {
   readonly recordsToolCalls: boolean;
-  throwIfSuspended(): void;
 }
 
 interface Call {
@@ -83,9 +82,7 @@ function hookTools(prototype: Tools): void {
     const calls: Call[] = [];
     let made: Promise<void> | undefined;
     const runTool: Tools['runTool'] = async (given, _config, state) => {
-      // The node would pass the suspension of a waiting tool to the model, as the result of its call.
-      const make = (own: Config) => this.runTool(given, own, state).finally(() => saver.throwIfSuspended());
-      const call: Call = { digest: digestOf(given), make };
+      const call: Call = { digest: digestOf(given), make: (own) => this.runTool(given, own, state) };
       calls.push(call);
       // The node begins all its calls before it awaits one.
       await Promise.resolve();
