@@ -17,6 +17,7 @@ import pydantic
 import pydantic_ai
 import pytest
 from pydantic_ai import ModelRetry, RunContext
+from pydantic_ai.capabilities import AbstractCapability, durable_operation
 from pydantic_ai.messages import ModelMessage, ModelResponse, TextPart, ToolCallPart
 from pydantic_ai.models.function import AgentInfo, FunctionModel
 from pydantic_ai.tools import DeferredToolRequests, DeferredToolResults
@@ -237,6 +238,37 @@ def outcome_of(world: World, workflow: Any, level: Any = "0.2") -> Any:
         return world.result(task)
     except TaskFailed as error:
         return str(error)
+
+
+@pytest.mark.parametrize("key", [None, "clerk"])
+def test_the_durable_operation_of_a_hook_runs_once(muster_world: World, key: str | None) -> None:
+    lines: list[str] = []
+
+    class Audit(AbstractCapability[Any]):
+        id = "audit"
+
+        @durable_operation("write")
+        async def write(self, ctx: RunContext[Any], line: str) -> None:
+            lines.append(line)
+
+        async def before_run(self, ctx: RunContext[Any]) -> None:
+            await self.write(ctx, "began")
+
+        async def after_tool_execute(self, ctx: RunContext[Any], *, call: Any, result: Any, **_: Any) -> Any:
+            await self.write(ctx, call.tool_name)
+            return result
+
+        async def after_run(self, ctx: RunContext[Any], *, result: Any) -> Any:
+            await self.write(ctx, "ended")
+            return result
+
+    async def work(flow: Flow) -> None:
+        tools = [pydantic_ai.Tool(lambda: 1, name=name, requires_approval=name == "pay") for name in ("add", "pay")]
+        model = following([[("add", {})], [("pay", {})]])
+        await pydantic_ai.Agent(model, tools=tools, capabilities=[Audit(), MusterDurability(key=key)]).run("Buy.")
+        await flow.approve("ship")
+
+    assert (outcome_of(muster_world, work, "0.3"), lines) == (None, ["began", "add", "pay", "ended"])
 
 
 @pytest.mark.parametrize("changes_deps", [False, True])
