@@ -97,7 +97,7 @@ def test_a_refusal_ends_the_task_and_nothing_runs_until_it_is_approved(muster_wo
         task = refused_below_new_limit(muster_world, limits)
         assert (error_of(muster_world, task), did) == ("QUESTION_REFUSED", [])
         muster_world.client.retry(task)
-        muster_world.client.refuse(task, "No", key=key_of(muster_world, "Mail?"))
+        muster_world.client.approve(task, data=False, key=key_of(muster_world, "Mail?"))
         muster_world.client.refuse(task, "Fraud", key=key_of(muster_world, "Pay?"))
         assert (error_of(muster_world, task), did) == ("QUESTION_REFUSED", [])
         muster_world.client.retry(task)
@@ -132,7 +132,8 @@ def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: 
 
 
 @pytest.mark.parametrize("approved", ["ann", "bob", None])
-def test_a_refusal_is_guarded_beside_another_decision(muster_world: World, approved: str | None) -> None:
+@pytest.mark.parametrize(("level", "refuses"), [("0.2", True), ("0.3", True), ("0.3", False)])
+def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, level: str, refuses: bool) -> None:
     limits = [50]
 
     def refund(state: Any) -> None:
@@ -141,26 +142,29 @@ def test_a_refusal_is_guarded_beside_another_decision(muster_world: World, appro
             sync_task_context().once(who, lambda: did.append(who))
 
     graph = parallel(ann=refund, bob=refund)
-    with deployed(graph, "0.3"):
+    with deployed(graph, level):
         muster_world.approval(task := muster_world.client.submit("graph", {"log": []}))
     limits.append(100)
     for each in muster_world.client.approvals():
-        if each.question == approved:
-            muster_world.client.approve(task, key=each.key)
+        if each.question == approved or not refuses:
+            muster_world.client.approve(task, key=each.key, data=each.question == approved)
         else:
             muster_world.client.refuse(task, "Fraud", key=each.key)
-    with deployed(graph, "0.3"):
-        assert error_of(muster_world, task) == "GRAPH_CHANGED"
+    with deployed(graph, level):
+        assert error_of(muster_world, task) == ("QUESTION_REFUSED" if refuses and level == "0.3" else "GRAPH_CHANGED")
     assert set(did) <= {approved}
 
 
-def test_a_schema_that_allows_anything_expects_no_refusal(muster_world: World) -> None:
+@pytest.mark.parametrize("schema", [bool, int | bool, {"description": "yes or no"}])
+def test_a_refusal_does_not_resume_its_node(muster_world: World, schema: Any) -> None:
+    limits = [50]
+
     def refund(state: Any) -> None:
-        if interrupt("Pay?", response_schema={"description": "yes or no"}) != "no":
+        if max(limits) >= 80 or interrupt("Pay?", response_schema=schema):
             pay()
 
     with deployed(parallel(refund=refund), "0.3"):
-        assert (error_of(muster_world, refused_below_new_limit(muster_world, [])), did) == ("QUESTION_REFUSED", [])
+        assert (error_of(muster_world, refused_below_new_limit(muster_world, limits)), did) == ("QUESTION_REFUSED", [])
 
 
 @pytest.mark.parametrize("stop", ["asks", "fails"])

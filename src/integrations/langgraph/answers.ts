@@ -42,12 +42,9 @@ export function answerOf(question: Interrupt, decision: Decision): Answer {
   return fitting < 0 ? { problem: problemsOf(candidates[0]).join('; ') } : { value: candidates[fitting] };
 }
 
-/** Whether the question declares an answer that means no. A schema that allows any type declares nothing. */
-export function expectsRefusal(question: Interrupt): boolean {
-  const problemsOf = compileSchema(JSON.stringify(jsonSchemaOf(question) ?? {}));
-  const allows = (value: unknown) => problemsOf(value).length === 0;
-  return isReview(question) ? allows({ type: 'reject' }) : allows(false) && ![null, 0, '', []].every(allows);
-}
+/** Whether a refusal may resume the node. It could skip its question, and only a tool call can then be stopped. */
+export const expectsRefusal = (question: Interrupt): boolean =>
+  isReview(question) && compileSchema(JSON.stringify(jsonSchemaOf(question) ?? {}))({ type: 'reject' }).length === 0;
 
 /** Whether an answer forbids what was proposed. The data or note of an approval can. */
 export const declines = (question: Interrupt, answer: unknown): boolean =>

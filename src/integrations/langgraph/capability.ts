@@ -38,7 +38,7 @@ export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> exten
  * of it that the `output` schema names.
  *
  * interrupt() waits for a person without holding a slot. It returns the approver's data or note, true if there is
- * neither, or false after a refusal. With defaults 0.3, a refusal ends the task unless `responseSchema` allows false.
+ * neither, or false after a refusal. With defaults 0.3, a refusal ends the task instead.
  * The graph may be compiled with or without a checkpointer: each task gets a MusterSaver.
  */
 export function graphCapability<

@@ -1,4 +1,4 @@
-// Stops a node that skips a refused question, because its code or its data has changed.
+// Stops a node that skips a question which was answered with no, because its code or its data has changed.
 //
 // Invariant: until a node has reached that question again, it begins only the effects that it had begun before it
 // asked, and no node follows it. Its plain code cannot be stopped, so with defaults 0.3 the node does not start at all

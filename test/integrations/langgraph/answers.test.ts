@@ -1,5 +1,5 @@
 // The keys of questions, which people read in lists and type in a shell.
-import { answerOf, expectsRefusal, keyOf } from '../../../src/integrations/langgraph/answers.js';
+import { answerOf, keyOf } from '../../../src/integrations/langgraph/answers.js';
 
 const id = 'ec01367a0123456789abcdef01234567';
 
@@ -22,13 +22,4 @@ it.each([
 ])('the answer to a review of tool calls after %j', (decision, decisions) => {
   const value = { actionRequests: [{ name: 'pay' }], reviewConfigs: [{ actionName: 'pay' }] };
   expect(answerOf({ id, value }, decision as never)).toEqual({ value: { decisions } });
-});
-
-it.each([
-  [{ type: 'boolean' }, true],
-  [{ anyOf: [{ type: 'string' }, { const: false }] }, true],
-  [{ type: 'string' }, false],
-  [{ description: 'yes or no' }, false],
-])('a question with the schema %j expects a refusal: %s', (response_schema, expected) => {
-  expect(expectsRefusal({ id, value: 'Pay?', response_schema } as never)).toBe(expected);
 });

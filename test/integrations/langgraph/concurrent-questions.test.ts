@@ -90,8 +90,7 @@ const PICKS: Person['picks'][] = [(keys) => keys, (keys) => keys.slice(0, 1), (k
 const PEOPLE = [true, false].flatMap((awaitsSuspension) => PICKS.map((picks): Person => ({ awaitsSuspension, picks })));
 
 async function decideUntilEnd({ client }: Stage, id: string, { awaitsSuspension, picks }: Person) {
-  const decide = (key: string) =>
-    key.startsWith('Pay ann?') ? client.approve(id, { key }) : client.refuse(id, { key, reason: 'no' });
+  const decide = (key: string) => client.approve(id, { key, data: key.startsWith('Pay ann?') });
   for (;;) {
     await nextTurn();
     const found = (await client.task(id))!;

@@ -81,13 +81,13 @@ it.each([
   expect(await stage.client.result(submitted)).toEqual({ log: ['5'] });
 });
 
-it('a refusal that has failed its node holds until the node asks again', async () => {
+it('the answer false, which has failed its node, holds until the node asks again', async () => {
   let payments = 0;
   const pay = () => void ++payments;
   const confirm = () => interrupt('Pay?', { responseSchema: z.boolean() });
   const asking = parallel({ refund: () => (confirm() ? pay() : Promise.reject(new Error('refused'))) });
   const { running, submitted } = await submit(asking);
-  await stage.client.refuse(submitted.id, { key: await stage.asked(submitted, 'Pay?'), reason: 'Fraud' });
+  await stage.answer(submitted, 'Pay?', 'false');
   expect((await errorOf(submitted))?.message).toBe('refused');
   await running.stop();
   const changed = await stage.start(graphCapability('desk', parallel({ refund: pay })));

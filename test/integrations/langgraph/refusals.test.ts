@@ -18,7 +18,11 @@ const errorOf = async ({ id }: { id: string }) => (await stage.client.outcome(id
 const refuse = async (submitted: { id: string }, question: string) =>
   stage.client.refuse(submitted.id, { key: await stage.asked(submitted, question), reason: 'Fraud' });
 
-async function refusedAfterChange(defaults: string, graph: Graph) {
+const answerNo = (submitted: { id: string }, question: string) => stage.answer(submitted as never, question, 'false');
+/** With defaults 0.3, only an answer reaches a node. */
+const sayNoAt = (defaults: string) => (defaults === '0.2' ? refuse : answerNo);
+
+async function refusedAfterChange(defaults: string, graph: Graph, decide = sayNoAt(defaults)) {
   payments = 0;
   needsApproval = true;
   stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
@@ -26,7 +30,7 @@ async function refusedAfterChange(defaults: string, graph: Graph) {
   const submitted = await stage.client.submit('desk', {});
   await stage.untilSuspended(submitted);
   needsApproval = false;
-  await refuse(submitted, 'Pay?');
+  await decide(submitted, 'Pay?');
   return submitted;
 }
 
@@ -38,16 +42,26 @@ it.each([false, true])('ends the task, and nothing runs until it is approved (su
     },
     mail: () => ({ log: [String(confirm('Mail?'))] }),
   });
-  const submitted = await refusedAfterChange('0.3', isNested ? parallel({ graph }) : graph);
+  const submitted = await refusedAfterChange('0.3', isNested ? parallel({ graph }) : graph, refuse);
   expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
   await stage.replay(submitted);
-  await refuse(submitted, 'Mail?');
+  await answerNo(submitted, 'Mail?');
   await stage.untilSuspended(submitted);
   await refuse(submitted, 'Pay?');
   expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
   await stage.replay(submitted);
   await stage.answer(submitted, 'Pay?', 'yes');
   expect([await stage.client.result(submitted), payments]).toEqual([{ log: ['false'] }, 1]);
+});
+
+it.each<[string, z.ZodType]>([
+  ['a boolean', z.boolean()],
+  ['a number or false', z.number().or(z.literal(false))],
+  ['anything', z.unknown()],
+])('a refusal does not resume a node that expects %s', async (_, responseSchema) => {
+  const refund = () => void ((!needsApproval || interrupt('Pay?', { responseSchema })) && pay());
+  const submitted = await refusedAfterChange('0.3', parallel({ refund }), refuse);
+  expect([await errorOf(submitted), payments]).toEqual(['QUESTION_REFUSED', 0]);
 });
 
 describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
@@ -87,7 +101,7 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
   });
 });
 
-describe('a deployment before the refusal', () => {
+describe('a deployment before the answer false', () => {
   async function refusedAfterDeployment(before: Graph, after: () => Graph, defaults = '0.3') {
     payments = 0;
     stage = await Stage.open({ MUSTER_DEFAULTS: defaults });
@@ -96,7 +110,7 @@ describe('a deployment before the refusal', () => {
     await stage.untilSuspended(submitted);
     await first.stop();
     const second = await stage.start(graphCapability('desk', after()));
-    await refuse(submitted, 'Pay?');
+    await sayNoAt(defaults)(submitted, 'Pay?');
     const error = await errorOf(submitted);
     await second.stop();
     return { submitted, error };

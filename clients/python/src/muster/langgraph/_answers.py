@@ -71,13 +71,10 @@ def answer_of(question: Interrupt, decision: Mapping[str, Any]) -> Any:
 
 
 def expects_refusal(question: Interrupt) -> bool:
-    """Whether the question declares an answer that means no."""
+    """Whether a refusal may resume the node. It could skip its question, and only a tool call can then be stopped."""
     if _is_tool_batch(question.value):
         return all("reject" in review["allowed_decisions"] for review in question.value["review_configs"])
-    schema = question.response_schema
-    # A schema that allows any type declares nothing.
-    declares_false = isinstance(schema, dict) and _allows_false(schema, default_type="")
-    return declares_false or _is_tool_approval(question.value)
+    return _is_tool_approval(question.value)
 
 
 def is_about_tools(question: Interrupt) -> bool:
@@ -92,6 +89,11 @@ def is_consent(question: Interrupt, answer: Any) -> bool:
     return all(verdict.get("type") == "approve" for verdict in verdicts)
 
 
+def declines(question: Interrupt, answer: Any) -> bool:
+    """Whether an answer forbids what was proposed. The data or note of an approval can."""
+    return not is_consent(question, answer) if is_about_tools(question) else answer is False
+
+
 def _is_tool_batch(value: object) -> bool:
     return isinstance(value, dict) and value.keys() == {"action_requests", "review_configs"}
 
@@ -102,12 +104,12 @@ def _note_type_of(question: Interrupt) -> type | None:
     return _NOTE_TYPES.get(str(schema.get("type"))) if isinstance(schema, dict) and is_plain else None
 
 
-def _allows_false(schema: Mapping[str, Any], default_type: str = "boolean") -> bool:
+def _allows_false(schema: Mapping[str, Any]) -> bool:
     if options := schema.get("anyOf") or schema.get("oneOf"):
-        return any(_allows_false(option, default_type) for option in options)
+        return any(_allows_false(option) for option in options)
     if "const" in schema or "enum" in schema:
         return any(value is False for value in schema.get("enum") or [schema["const"]])
-    return "$ref" not in schema and "boolean" in schema.get("type", default_type)
+    return "$ref" not in schema and "boolean" in schema.get("type", "boolean")
 
 
 def _is_tool_approval(value: object) -> bool:

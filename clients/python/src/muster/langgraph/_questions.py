@@ -21,6 +21,7 @@ from ._answers import (
     Misfit,
     answer_of,
     data_schema_of,
+    declines,
     digest_of,
     expects_refusal,
     is_about_tools,
@@ -158,7 +159,8 @@ class Questions:
             reason = decision.get("comment") or decision["outcome"]
             raise NonRetryable(
                 f"The question '{key_of(question)}' was not approved ({reason}), so its node was not resumed. Next: "
-                "replay the task to ask again. To handle a refusal in the node, pass response_schema=bool.",
+                "replay the task to ask again. To continue the graph with the answer no, approve that question with "
+                "the data false.",
                 code="QUESTION_REFUSED",
             )
 
@@ -190,9 +192,9 @@ class Questions:
             await self._ask_again(question, problem)
             return
         # LangGraph's error for an invalid answer does not name the question, so it validates one at a time.
-        # Refusals come first and are never held back: their nodes run too, and Delivery must guard them.
+        # A no is never held back: its node runs too, and Delivery must guard it.
         if question.response_schema is not None:
-            if self._validated and decision["outcome"] == "approved":
+            if self._validated and not declines(question, answer):
                 return
             self._validated.append(question)
         self._given[question.id] = answer
