@@ -11,7 +11,7 @@ from .._steps import Json, Steps
 from ..errors import InvalidInput, MusterError
 from . import _exact
 from ._changed_deps import ChangedDeps
-from ._guessing import guess
+from ._defaults_0_2 import guess
 from ._history import History, prompt_changed
 from ._messages import digest_of, shown
 from ._records import Past, Records, Start, twin_step
