@@ -1,4 +1,4 @@
-// Builds dist/: tsc emits CommonJS, the Lua scripts become a module, and esbuild bundles the dashboard.
+// Builds dist/: tsc emits CommonJS, Lua scripts and patterns become modules, and esbuild bundles the dashboard.
 // Arguments such as `--sourceMap` go to tsc.
 // The build is written to another folder and then swapped in, so a running program never sees a partial build.
 // Type checking takes three times as long as the rest, so it is left to `npm run typecheck` and `npm test`.
@@ -28,6 +28,7 @@ try {
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
   execFileSync(process.execPath, [tsc, ...options, ...process.argv.slice(2)], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
+  embedPatterns(join(fresh, 'modules/automation/patterns/texts.js'));
   declareForEsModules(join(fresh, 'integrations/langgraph'));
   copyFileSync(join(src, 'interfaces/local/install-packages.sh'), join(fresh, 'interfaces/local/install-packages.sh'));
   buildDashboard(join(fresh, 'interfaces/dashboard'));
@@ -44,7 +45,14 @@ function forwardPrograms() {
   mkdirSync(join(fresh, 'cli'));
   for (const name of ['api', 'manager', 'reference-agent'])
     writeFileSync(join(fresh, `cli/${name}.js`), `require('../interfaces/cli/${name}.js');\n`);
-  writeFileSync(join(fresh, 'cli/main.js'), "void require('../interfaces/cli/main.js').main();\n");
+  writeFileSync(
+    join(fresh, 'cli/main.js'),
+    "module.exports = require('../interfaces/cli/main.js');\nif (require.main === module) void module.exports.main();\n",
+  );
+}
+
+function embedPatterns(file) {
+  writeFileSync(file, `exports.PATTERN_TEXTS = ${JSON.stringify(require(file).PATTERN_TEXTS, null, 2)};\n`);
 }
 
 /**

@@ -45,7 +45,8 @@ function npmCi() {
 /** Builds dist/ if a source is newer than the last build that succeeded. Returns the exit code. */
 function build({ always = false } = {}) {
   const stamp = join(root, 'dist/.built');
-  const newest = Math.max(newestIn(join(root, 'src')), modified(join(root, 'tsconfig.build.json')));
+  const sources = ['src', 'patterns'].map((folder) => newestIn(join(root, folder)));
+  const newest = Math.max(...sources, modified(join(root, 'tsconfig.build.json')));
   if (!always && modified(stamp) > newest) return 0;
   say('Build: compiling src/ to dist/');
   const code = saying('Build: compiling', () => run(process.execPath, [join(root, 'scripts/build.cjs')]));
