@@ -65,7 +65,7 @@ it('names the open approval of a running task, also on its ancestors, and never 
   }
 
   const refused = await run('task', 'refuse', task, '--key', 'call 1', '--reason', 'no');
-  expect(refused.out).toBe(`${task} refused; the task continues without the approval\n`);
+  expect(refused.out).toBe(`${task} refused; the task resumes to handle the refusal\n`);
   expect((await run('task', 'why', id)).out).not.toContain('approval');
   release();
   expect(await w.client.result(id)).toBe(false);

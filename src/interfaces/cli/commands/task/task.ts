@@ -299,7 +299,7 @@ export async function taskRefuse(output: Output, [word]: Args, options: Options)
   return withClient(async (client) => {
     const answer = await perform(refuseTask, cliCaller(client), checked(refuseTask, given, 'The refusal'));
     if (!answer.refused) return reportUnanswered(output, client, answer);
-    const next = isFinal(answer.status) ? `has ended (${stateName(answer.status)})` : 'continues without the approval';
+    const next = isFinal(answer.status) ? `has ended (${stateName(answer.status)})` : 'resumes to handle the refusal';
     output.result(answer, () => `${answer.id} refused; the task ${next}`);
     return EXITS.ok.code;
   });
