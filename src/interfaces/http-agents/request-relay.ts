@@ -1,5 +1,5 @@
 // Passes requests from the broker to an HTTP agent, and its responses back. It refuses the requests that an SDK agent
-// would refuse (../responder.ts), except for lack of capacity, which only the agent knows.
+// would refuse (core/runtime/agent/responder.ts), except for lack of capacity, which only the agent knows.
 
 import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
