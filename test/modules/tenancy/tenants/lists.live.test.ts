@@ -24,7 +24,7 @@ const offers = [
   capability('broken').handle(() => {
     throw new Error('it broke');
   }),
-  workflow('parent', (input, flow) => flow.context.subtask('child', 'leaf', {}, input as { tenant?: string })),
+  workflow('parent', (input, flow) => flow.context.subtask('child', 'leaf', {}, { tenant: Object(input).other })),
 ];
 
 /** A root, with the tenant of each task. */
@@ -61,7 +61,7 @@ async function generate(client: Client, chance: Chance): Promise<Work[]> {
       return { kind: 'run', id, own: { [id]: tenant, [added.id]: other } };
     },
     async (tenant, other) => {
-      const { id } = await client.submit('parent', { tenant: other }, { tenant, labels });
+      const { id } = await client.submit('parent', { other }, { tenant, labels });
       await client.result(id);
       const [child] = await client.tasks({ parent: id });
       return { kind: 'workflow', id, own: { [id]: tenant }, child: { id: child!.id, tenant: other ?? tenant } };

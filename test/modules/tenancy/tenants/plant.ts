@@ -171,7 +171,8 @@ export async function plantUnfinished(w: World, tenant: string): Promise<string>
   await client.submit('later', input, { ...options, notBefore: new Date(Date.now() + HOUR_MS) });
   const retried = await client.submit('fail', input, {
     ...options,
-    retry: { max_attempts: 3, base_ms: 600_000, cap_ms: 600_000 },
+    // The delay is drawn from zero upwards, and must outlast the test.
+    retry: { max_attempts: 3, base_ms: 86_400_000, cap_ms: 86_400_000 },
   });
   const running = await client.submit('block', input, options);
   const flow = await client.submit('flow', input, options);
