@@ -19,8 +19,8 @@ export class Channels<T> {
    */
   constructor(subscriber: Redis, read: (text: string) => readonly T[]) {
     this.#subscriber = subscriber;
-    // Each store that shares the connection adds one listener of each kind.
-    subscriber.setMaxListeners(subscriber.getMaxListeners() + 1);
+    // Each store that shares the connection adds one listener of each kind. 0 means unlimited.
+    if (subscriber.getMaxListeners() > 0) subscriber.setMaxListeners(subscriber.getMaxListeners() + 1);
     subscriber.on('message', (channel: string, text: string) => {
       const listeners = this.#listeners.get(channel);
       if (listeners === undefined) return;
