@@ -17,6 +17,7 @@ import { keyOf } from '../../../core/queue/dead-letters/store.js';
 import { ERASE_ACTION } from '../../../core/queue/journal/chain.js';
 import type { JournalEntry } from '../../../core/queue/journal/store.js';
 import { parseDeadLetterId } from '../../../core/queue/tasks/attempts/dead-letter.js';
+import { catchUp } from '../../../core/runtime/workflows/catch-up.js';
 
 const PAGE = 200;
 
@@ -111,11 +112,22 @@ export class LostChanges {
     const { workflows } = this.#instance.ports;
     for await (const { object, at, details } of this.#entries('letter.replay')) {
       const filter = parseDeadLetterId(object) ? { ids: [object] } : (details?.filter as LetterFilter | undefined);
-      for await (const { id, task } of filter === undefined ? [] : this.#selected(filter, at)) {
+      for await (const { id, task, root } of filter === undefined ? [] : this.#selected(filter, at)) {
+        if (task !== undefined) await this.#catchUp(task, root ?? task);
         const history = task === undefined ? undefined : await workflows.find(task);
-        // An earlier stage has repeated the replay of a workflow from its history.
+        // The replay of a workflow has been repeated from its history.
         if (history === undefined || history.isHidden) this.#doubt(id, 'a replay');
       }
+    }
+  }
+
+  /** The earlier stages do not see a tree that Redis still takes for archived. */
+  async #catchUp(task: string, root: string): Promise<void> {
+    const { archives, tasks, workflows } = this.#instance.ports;
+    for (const history of await workflows.findMany([...new Set([task, root])])) {
+      if ((await tasks.find(history.id))?.status !== 'dead') continue;
+      await archives![partitionOf(history.id)]!.restore(history.id);
+      await catchUp(this.#instance, history, 0);
     }
   }
 

@@ -97,6 +97,19 @@ describeWithPostgres('dead letters after a loss of Redis', () => {
     expect(paid).toEqual(['corrected', 'corrected']);
   });
 
+  it('of an archived workflow stay replayed, and the workflow keeps its result', async () => {
+    const task = await die('flow', 'bob');
+    expect(await archiveAll(w)).toBe(1);
+    const data = await takeSnapshot(w);
+    isBankOpen = true;
+    await letters.replay({ filter: {} });
+    await idle();
+    await lose(data);
+    expect(await w.client.task(task)).toMatchObject({ status: 'completed' });
+    expect(await letters.replay({ filter: {} })).toMatchObject({ redriven: 0 });
+    expect(paid).toEqual(['bob']);
+  });
+
   it('of a workflow that the recovery has restored can be replayed', async () => {
     const task = await die('flow', 'bob');
     await lose([]);
