@@ -85,9 +85,13 @@ describe.each([
     const before = JSON.stringify([await read(false), await read(true)]);
     await Promise.all([mergeAll(client), mergeAll(client)]);
     expect(JSON.stringify([await read(false), await read(true)]) === before).toBe(true);
-    const page = await client.instance.ports.output.read({ channel: 'chunks', id, partition: 0, after: 0, since: 0 });
-    expect(JSON.stringify(page)).toMatch(/"parts":\[\d+,\d+,\d+,\d/);
-    expect(JSON.stringify(page)).not.toContain('alone ’');
+    // The first page may have only the discarded chunks of a failed try.
+    const pageAfter = (after: number) =>
+      client.instance.ports.output.read({ channel: 'chunks', id, partition: 0, after, since: 0 }).then(Object);
+    const pages = [await pageAfter(0)];
+    while (pages.at(-1).more) pages.push(await pageAfter(pages.at(-1).next));
+    expect(JSON.stringify(pages)).toMatch(/"parts":\[\d+,\d+,\d+,\d/);
+    expect(JSON.stringify(pages)).not.toContain('alone ’');
   });
 });
 
