@@ -63,8 +63,8 @@ export class Operator {
   }
 
   /** Does nothing if the question is no longer open. */
-  async decide({ task, key, question }: Question, isApproved: boolean): Promise<void> {
-    const body = { key, question, ...(!isApproved && { reason: 'Not eligible.' }) };
+  async decide({ task, key, question }: Question, isApproved: boolean, data?: boolean): Promise<void> {
+    const body = { key, question, data, ...(!isApproved && { reason: 'Not eligible.' }) };
     await callApi(`${this.#api}/tasks/${task}/${isApproved ? 'approve' : 'refuse'}`, body).catch(
       ignoring('TASK_NOT_FOUND'),
     );

@@ -191,7 +191,8 @@ export class Trial {
       const isApproved = isTarget || this.#approvesOther;
       if (isTarget) await this.#reachApproval(open.find(({ id }) => id === task.root) ?? task);
       this.evidence.push({ kind: 'decision', question: asked.question, isApproved });
-      await this.operator.decide(asked, isApproved);
+      if (this.#way.takesAnswers) await this.operator.decide(asked, true, isApproved);
+      else await this.operator.decide(asked, isApproved);
       if (isTarget) await this.timeline.reach('approved');
     }
   }

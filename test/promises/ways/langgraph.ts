@@ -76,5 +76,6 @@ const build = (setup: Setup) =>
 
 export const graph: Way = {
   agent: offering((setup) => [graphCapability('desk', build(setup), { retry: RETRY, config: { recursionLimit: 60 } })]),
+  takesAnswers: true,
   answer: ({ messages }: typeof State.State) => messages.at(-1)!.content,
 };

@@ -30,6 +30,8 @@ export interface Way {
   readonly coordinator?: StartAgent;
   /** Whether a request sees the earlier ones, so that a customer who was not served can safely ask again. */
   readonly remembers?: boolean;
+  /** Whether the operator answers with true or false, because a refusal would end the task. */
+  readonly takesAnswers?: boolean;
   /** The task's input. Default: `{ request }`. `folder` is deleted after the trial. */
   input?(request: Request, folder: string): object;
   /** The answer in the task's result. Default: the result. */
