@@ -5,9 +5,9 @@ local function renew_lease(instance, lease_ms)
   local GIVEN_UP = 2
   local is_agent = redis.call('HEXISTS', PREFIX .. ':owners', instance) == 1
   local lease_end = lease_end_of(instance)
-  -- A request of an HTTP agent may still be waiting for a lock when the agent leaves the registry.
-  local has_left = lease_end > 0 and string.sub(instance, 1, 5) == 'http:'
-  if (is_agent or has_left) and lease_end <= GIVEN_UP then return false end
+  -- A request of an HTTP agent may still be waiting for a lock after the registry has removed the agent.
+  local is_http = string.sub(instance, 1, 5) == 'http:'
+  if (is_agent or is_http) and lease_end <= GIVEN_UP then return false end
   redis.call('ZADD', PREFIX .. ':instances', whole(now + lease_ms), instance)
   return true
 end

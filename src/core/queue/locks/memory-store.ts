@@ -224,8 +224,8 @@ export class MemoryLockWorld implements TaskLocks {
   renew(instance: string, leaseMs: number): boolean {
     const { leases, owners } = this.registry;
     const lease = leases.get(instance);
-    if (owners.has(instance) && (lease === undefined || lease.condemned !== undefined)) return false;
-    if (instance.startsWith(OVER_HTTP) && lease?.condemned !== undefined) return false;
+    const isAgent = owners.has(instance) || instance.startsWith(OVER_HTTP);
+    if (isAgent && (lease === undefined || lease.condemned !== undefined)) return false;
     leases.set(instance, { endsAt: this.now + leaseMs });
     return true;
   }

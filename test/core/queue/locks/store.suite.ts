@@ -182,7 +182,8 @@ export function testLockStore(make: () => Promise<LockStoreWorld>): void {
     });
 
     it('a waiting request does not revive an HTTP agent that has left the registry', async () => {
-      await world.store.poll('http:ann-aaaaaa', LEASE, []);
+      // Once its tasks are rescued, it has no lease at all.
+      expect(await world.store.poll('http:ann-aaaaaa', LEASE, [])).toMatchObject({ alive: false });
       await world.giveUp('http:ann-aaaaaa', 'lease_expired');
       expect(await world.store.poll('http:ann-aaaaaa', LEASE, [])).toMatchObject({ alive: false });
     });
