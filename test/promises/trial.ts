@@ -52,6 +52,7 @@ export class Trial {
   operator!: Operator;
   readonly #plan: Plan;
   readonly #way: Way;
+  readonly #rolledBackFor = new Set<string>();
   readonly #folder = mkdtempSync(join(tmpdir(), 'muster-promises-'));
   readonly #approvesOther: boolean;
   readonly #keys = new Map<Customer, string>();
@@ -171,6 +172,7 @@ export class Trial {
       this.installation.virtualTime?.hurry();
       const open = await this.operator.openTasks();
       await this.#answerQuestions(open);
+      await this.#rollBackForHeld(open);
       const isIdle = !this.timeline.isBusy() && open.length === 0 && (await this.#readReports());
       const hasProgressed = this.evidence.length > entries;
       entries = this.evidence.length;
@@ -194,6 +196,23 @@ export class Trial {
       if (this.#way.takesAnswers) await this.operator.decide(asked, true, isApproved);
       else await this.operator.decide(asked, isApproved);
       if (isTarget) await this.timeline.reach('approved');
+    }
+  }
+
+  /**
+   * A workflow that has paid under one release is held by the other, whose question names another account. The operator
+   * follows the advice of `why`, once per task. Any other hold stalls the trial.
+   */
+  async #rollBackForHeld(open: readonly Task[]): Promise<void> {
+    if (!this.#plan.disturbances.some(({ name }) => name === 'deploy')) return;
+    if (open.some(({ id }) => this.#rolledBackFor.has(id))) return;
+    for (const { id } of open.filter(({ status }) => status === 'retrying')) {
+      if (!/WORKFLOW_HELD.*asks another question/.test((await this.operator.why(id)).sentence)) continue;
+      const { supervisor } = this;
+      this.#rolledBackFor.add(id);
+      supervisor.setup = { ...supervisor.setup, release: supervisor.setup.release === 1 ? 2 : 1 };
+      await supervisor.stop();
+      return;
     }
   }
 
