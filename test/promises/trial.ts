@@ -29,6 +29,8 @@ import { TARGET, Timeline } from './timeline.js';
 import { WAYS } from './ways/index.js';
 import type { Request, TicketView, Way } from './ways/way.js';
 
+/** After Redis has lost writes, it grants no lock for this long. A turn of a Python graph needs one. */
+const HTTP_LEASE_MS = 90_000;
 const POLL_MS = 200;
 /** A phase has ended after this many polls that find nothing open and nothing new. */
 const QUIET_POLLS = 2;
@@ -165,6 +167,8 @@ export class Trial {
 
   /** Keeps an agent running and answers questions, until all work has ended or has stalled. */
   async #settle(): Promise<void> {
+    const isRewound = this.#plan.disturbances.some(({ name }) => name === 'redis-rewound');
+    const patienceMs = WITHIN_MS + (isRewound ? HTTP_LEASE_MS : 0);
     let entries = -1;
     let progressAt = 0;
     for (let quiet = 0; quiet < QUIET_POLLS && !this.#hasStalled; await delay(POLL_MS)) {
@@ -178,7 +182,7 @@ export class Trial {
       entries = this.evidence.length;
       quiet = isIdle && !hasProgressed ? quiet + 1 : 0;
       if (hasProgressed) progressAt = performance.now();
-      if (performance.now() - progressAt > WITHIN_MS || entries > MAX_ENTRIES) await this.#recordStall();
+      if (performance.now() - progressAt > patienceMs || entries > MAX_ENTRIES) await this.#recordStall();
     }
   }
 
