@@ -14,6 +14,7 @@ it.each([
   [22, 'kept for a paused task'],
   [45, "kept from the child of a lock's holder"],
   [49, "wasted while one agent's breaker deferred a task"],
+  [657860, "wasted before the store had opened an agent's breaker in place of a tenant's"],
 ])('uses the capacity that seed %i once %s', async (seed) => {
   expect(judge(await simulated(drawScenario(seed)))).toEqual([]);
 });

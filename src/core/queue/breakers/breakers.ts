@@ -249,11 +249,13 @@ export class Breakers {
       const { error } = circuit.counted;
       const { instance: by, random } = this.#deps;
       const why = { by, rules: circuit.deps.rules, random: random(), error };
-      const before = this.known.state(circuit.name);
-      this.known.presume(circuit.name, {
-        ...opened(before, this.known.now(), why),
-        version: before?.version ?? 0,
-      });
+      // Without its substitute, the agent would defer every task that it takes until the report is answered.
+      const substitute = this.#circuits.get(circuit.name)?.fleet?.substitute?.();
+      for (const name of [circuit.name, substitute]) {
+        if (name === undefined || this.known.isOpen(name)) continue;
+        const before = this.known.state(name);
+        this.known.presume(name, { ...opened(before, this.known.now(), why), version: before?.version ?? 0 });
+      }
     }
     this.#reporter.counted(failed);
   }
