@@ -143,6 +143,7 @@ const RARE = (
     ['handler', 'instructions', 3, false, 'cc', [0, 1]],
     ['workflow', 'reorderedCalls', 2, false, 'cc', [1, 2]],
     ['handler', 'removedCall', 3, false, 'cc', [1, 2]],
+    ['workflow', 'generatedDefault', 1, false, 'a', [1]],
     ['workflow', 'name', 13, false, 'cc', [0, 1]],
     ['workflow', 'name', 1, true, 'ca', [1, 1]],
     ['workflow', 'insertedStepAndQuestion', 1, true, 'cba', [1, 0, 3]],
@@ -211,6 +212,12 @@ it.each([
         if (keys === 'given') expect([...Object.keys(HARMLESS), 'question']).not.toContain(edit);
         if (guesses && !hasTwins && !maySkip) expect(Object.keys(HARMLESS)).not.toContain(edit);
         expect(edit).toBeDefined();
+        // Its request differs in every replay, so no rollback fits what it has recorded. Only the key in the error does.
+        if (edit === 'generatedDefault' && keys === 'none' && !guesses) {
+          expect([error?.message, paid, undone]).toEqual([expect.stringContaining('key'), [...new Set(paid)], []]);
+          await world.until(world.client.cancel(id));
+          return void (await stopAgents());
+        }
         deployed = program;
         await world.advance(HOUR / 6);
         await world.until(world.client.approve(id));
