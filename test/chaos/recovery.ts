@@ -26,12 +26,16 @@ async function ofAgent(w: World, how: 'SIGKILL' | 'SIGSTOP'): Promise<number> {
   return ms;
 }
 
-/** Kills a manager with a task in its outbox, and measures the time until another manager publishes the task. */
-async function ofManager(w: World): Promise<number> {
+/**
+ * Kills a manager while a task has no message, and measures the time until that task completes. Another manager
+ * publishes a task from the outbox. A task that Redis has assigned to an agent is found only by that agent's own check.
+ */
+async function ofManager(w: World, assigns: boolean): Promise<number> {
   const agent = await w.spawnAgent('worker');
   const [first, second] = await Promise.all([w.spawnManager(), w.spawnManager()]);
   const hurried = await w.connect('hurried');
   hurried.instance.dispatcher.dispatch = () => {};
+  Object.defineProperty(hurried.instance.dispatcher, 'assigns', { value: assigns });
   const { id } = await hurried.submit('work');
   const began = performance.now();
   await first.kill();
@@ -82,7 +86,13 @@ async function main(): Promise<void> {
   try {
     await measure('agent killed, until its task runs elsewhere', 2000, (w) => ofAgent(w, 'SIGKILL'));
     await measure('agent hung, until its task runs elsewhere', 20_000, (w) => ofAgent(w, 'SIGSTOP'));
-    await measure('manager killed, until another takes over', 5000, ofManager, false);
+    await measure('manager killed, until another takes over', 5000, (w) => ofManager(w, false), false);
+    await measure(
+      'manager killed and an assignment lost, until its task completes',
+      5000,
+      (w) => ofManager(w, true),
+      false,
+    );
     await measure('RabbitMQ killed and restarted, until a task completes', 10_000, (w) =>
       ofServer(w, servers, 'broker'),
     );
