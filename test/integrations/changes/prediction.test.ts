@@ -86,14 +86,14 @@ function codeOf(programs: readonly Node[][], ran: Map<string, string[]>, strict 
 }
 
 /** Ends the open waits of a workflow that `mayEnd` accepts, and returns their names. */
-async function answer(id: string, mayEnd: (name: string, question: string | undefined) => boolean): Promise<string[]> {
+async function answer(id: string, mayEnd: (name: string) => boolean): Promise<string[]> {
   const { workflows, instance } = world.client;
   const progress = await readProgress(instance.ports.workflows, (await instance.ports.workflows.find(id))!);
   const ended: string[] = [];
-  for (const { step, for: kind, asked } of (await workflows.getState(id))!.status === 'completed'
+  for (const { step, for: kind } of (await workflows.getState(id))!.status === 'completed'
     ? []
     : progress.waits.values()) {
-    if (!['event', 'approval'].includes(kind) || !mayEnd(step, asked?.question)) continue;
+    if (!['event', 'approval'].includes(kind) || !mayEnd(step)) continue;
     const isNew = await (kind === 'event' ? workflows.send(id, step) : world.client.approve(id, { key: step }));
     if (isNew) ended.push(step);
   }
@@ -118,7 +118,7 @@ it.each(seeds(1).flatMap((seed) => [false, true].map((strict) => [seed, strict] 
         if (round < programs[i]!.answers) await answer(id, (name) => name !== 'last');
     }
     const open = new Set<string>();
-    for (const id of ids) await answer(id, (name, question) => !open.add(`${id} ${name} ${question}`));
+    for (const id of ids) await answer(id, (name) => !open.add(`${id} ${name}`));
     await stopAgents();
     ran.clear();
     expect((await world.client.workflows.list()).flatMap(({ error }) => error ?? [])).toEqual([]);
@@ -148,12 +148,10 @@ it.each(seeds(1).flatMap((seed) => [false, true].map((strict) => [seed, strict] 
     });
     const { ports, taskCommands } = world.client.instance;
     for (const id of ids) taskCommands.release(await ports.tasks.wake(id));
-    // The check assumes that the waits which the new code begins will end.
+    // The check assumes that the waits which the new code begins will end. It stops at an open one, even if reworded.
     for (let isBusy = true; isBusy; ) {
       await world.advance(30_000);
-      const ended = await Promise.all(
-        ids.map((id) => answer(id, (name, question) => !open.has(`${id} ${name} ${question}`))),
-      );
+      const ended = await Promise.all(ids.map((id) => answer(id, (name) => !open.has(`${id} ${name}`))));
       isBusy = ended.flat().length > 0;
     }
     await world.until(deployed.stop());
