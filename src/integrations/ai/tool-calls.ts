@@ -45,6 +45,8 @@ export interface Pending extends Requested {
   readonly next: string;
   /** How far the SDK has taken it. The SDK does not ask for 'cleared' if its setting `toolApproval` decides. */
   readonly stages: Set<'parsed' | 'cleared'>;
+  /** The array with which the SDK has parsed it. Nothing else tells equal calls of concurrent loops apart. */
+  messages?: Caller['messages'];
   needsApproval?: boolean;
 }
 
@@ -186,6 +188,7 @@ export class ToolCalls {
       ({ part }) => part.toolName === name,
       ({ part }) => hasInput(part, input),
       ({ asked }) => asked === userTextDigest(messages),
+      (call) => call.messages === messages,
     );
   }
 
@@ -256,6 +259,7 @@ export class ToolCalls {
       ({ promptLength, turn }) =>
         exactDigest(this.corrections.applyTo(prompt.slice(0, promptLength))) === turn.prompt.all,
       ({ calls }) => calls.every(({ part }, i) => hasInput(part, sent[i]!.input)),
+      ({ calls }) => calls.every((call) => !this.#pending.has(call) && this.run(call.part.toolName, call).hasEnded),
     );
     if (open !== undefined) this.#open.delete(open);
     return open;

@@ -96,6 +96,7 @@ function wrap(steps: Steps, calls: ToolCalls, set: ToolSet, name: string, defini
     onInputAvailable(options: CallOptions & { readonly input: unknown }) {
       const call = calls.find(name, options.input, options, offer, 'parsed');
       call?.stages.add('parsed');
+      if (call !== undefined) call.messages = options.messages;
       const notify = () => (call && calls.run(name, call).hasEnded ? undefined : tool.onInputAvailable?.(options));
       const { needsApproval } = tool;
       const goesToPage = offer.isForPage && call?.pipe?.isLive && call.replacement === undefined;

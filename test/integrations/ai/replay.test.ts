@@ -34,6 +34,12 @@ const HOSTS = {
 const research = ({ question, results }: Asked): Reply =>
   results.length < 4 ? [1, 2].map((n) => ['look', { for: results.length + n }]) : `${question} -> ${results.join(' ')}`;
 
+/** Two loops make equal calls, and the second reaches its tools first. */
+const OVERTAKING = [
+  { defaults: '0.3', delays: [0, 700, 0, 0], interruptions: [1, 13] },
+  { defaults: '0.2', delays: [0, 0, 40, 700], interruptions: [9] },
+].map((plan) => [{ ...plan, host: 'workflow', loops: Array(2).fill({ question: 'a', streams: false }) }]) as never;
+
 it('gives every call its own result and repeats none, in any order of concurrent loops and interruptions', async () => {
   let runs = 0;
   const plan = fc.record({
@@ -96,7 +102,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
       expect(finished.filter((what) => what === 'tool')).toHaveLength(4 * loops.length);
       await stopAgents();
     }),
-    { numRuns: caseCount(25) },
+    { numRuns: caseCount(25), examples: OVERTAKING, endOnFailure: true },
   );
 });
 
