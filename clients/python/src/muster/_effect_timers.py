@@ -88,8 +88,7 @@ class EffectTimers(HandlerTimers):
 
     async def _begin_effect(self, effect: str) -> dict[Timer, _Limit]:
         steps = self._steps
-        # The first attempt has nothing to repeat.
-        if self._loading is None and steps.is_replayed and steps.attempt.token > 1:
+        if self._loading is None and steps.is_replayed:
             self._loading = steps.spawn(self._expiries.load(self._read))
         limits = await self._find_limits(effect)
         with self.deferred():
