@@ -41,11 +41,14 @@ const swc = [
   },
 ];
 
-const SEED = '<rootDir>/test/support/seed.cjs';
+const support = (...files) => files.map((file) => `<rootDir>/test/support/${file}`);
+/** Not `setupFiles`, which Jest always loads in its sandbox. */
+const SETUP = support('log-start.cjs', 'seed.cjs', 'level.cjs', 'context-storage.ts');
 
 const common = {
-  setupFiles: [SEED, '<rootDir>/test/support/omit-certificates.cjs'],
-  setupFilesAfterEnv: ['<rootDir>/test/support/log-start.cjs', '<rootDir>/test/support/context-storage.ts'],
+  setupFilesAfterEnv: [...SETUP, ...support('omit-certificates.cjs')],
+  testRunner: '<rootDir>/test/support/runner/index.cjs',
+  // The remaining options concern the files that run in the sandbox. The others are loaded by register.cjs.
   testEnvironment: '<rootDir>/test/support/environment.cjs',
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
@@ -75,13 +78,14 @@ const withServers = {
   globalSetup: '<rootDir>/test/support/global-setup.cjs',
   globalTeardown: '<rootDir>/test/support/global-teardown.cjs',
 };
-const withoutServers = { setupFiles: [...common.setupFiles, '<rootDir>/test/support/hide-servers.cjs'] };
+const withoutServers = { setupFilesAfterEnv: [...common.setupFilesAfterEnv, ...support('hide-servers.cjs')] };
 
 /** Runs the unit tests of muster/ai again with version 7 of the AI SDK, whose packages are ES modules. */
 const withAi7 = {
   ...withoutServers,
   moduleNameMapper: { ...common.moduleNameMapper, '^(zod/.*)\\.js$': '$1.cjs' },
   resolver: '<rootDir>/test/support/resolve-ai-7.cjs',
+  testEnvironmentOptions: { isolated: true },
   globals: { MUSTER_TEST_AI_VERSION: 7 },
   transformIgnorePatterns: common.transformIgnorePatterns.map(
     (pattern) => `^(?!.*/node_modules/(ai-7|@workflow/serde/)).*${pattern}`,
@@ -98,7 +102,7 @@ const project = (displayName, paths, excluded, options) => ({
 
 module.exports = {
   projects: [
-    project('extended', EXTENDED, [], { ...withServers, setupFiles: [SEED] }),
+    project('extended', EXTENDED, [], { ...withServers, setupFilesAfterEnv: SETUP }),
     project('smoke', SMOKE, [], withServers),
     project('integration', INTEGRATION, [...EXTENDED, ...SMOKE], withServers),
     project('unit', ['.'], [...EXTENDED, ...INTEGRATION], withoutServers),
@@ -116,7 +120,6 @@ module.exports = {
   testSequencer: '<rootDir>/test/support/sequencer.cjs',
   // After a connection has closed, timers of the Redis client run for up to five more seconds. What outlives this time is a leak.
   workerGracefulExitTimeout: 6000,
-  // A worker becomes slower with each file: Jest does not free all modules, and before Node 24 every new promise visits
-  // every AsyncLocalStorage that a library used in an earlier file. This limit replaces a worker after about ten files.
-  workerIdleMemoryLimit: '300MB',
+  // Jest does not free all modules of a file that ran in the sandbox.
+  workerIdleMemoryLimit: '1GB',
 };

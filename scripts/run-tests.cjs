@@ -7,11 +7,6 @@ const { stripVTControlCharacters } = require('node:util');
 const { root, run, say } = require('./prepare.cjs');
 
 const JEST = join(root, 'node_modules/jest/bin/jest.js');
-/**
- * Each test file loads its own copy of the code, which V8 optimizes again and soon discards. Inlining then costs more
- * CPU time than it saves. Jest's workers inherit the flag.
- */
-const V8_FLAGS = ['--no-turbo-inlining'];
 /** If more files fail, the cause is not a lack of CPU time. */
 const MAX_RERUN_FILES = 5;
 const MAX_REASON_CHARS = 300;
@@ -56,7 +51,7 @@ function runJest(args) {
   try {
     writeFileSync(startLog, '');
     const env = { ...process.env, MUSTER_TEST_START_LOG: startLog };
-    const code = run(process.execPath, [...V8_FLAGS, JEST, '--json', `--outputFile=${report}`, ...args], { env });
+    const code = run(process.execPath, [JEST, '--json', `--outputFile=${report}`, ...args], { env });
     // There is no report if Jest ended early. Its exit code may still be 0, as when a global hook never settles.
     const { testResults = [] } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : {};
     const starts = readFileSync(startLog, 'utf8').split('\n');

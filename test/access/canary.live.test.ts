@@ -1,5 +1,9 @@
-// Plants canary secrets in every input and searches every output for them: logs, events, traces, errors, the CLI and
-// HTTP. The SDK and HTTP API return a task's record unredacted.
+/**
+ * Plants canary secrets in every input and searches every output for them: logs, events, traces, errors, the CLI and
+ * HTTP. The SDK and HTTP API return a task's record unredacted.
+ *
+ * @isolated It registers a global tracer.
+ */
 import { spawn } from 'node:child_process';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';

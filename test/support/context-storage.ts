@@ -1,5 +1,5 @@
-// Each test file loads its own copy of the storage, which would slow every promise of the worker's later files.
-// environment.cjs disables it after the file.
+// Before Node 24, a storage that has been entered slows every promise of the process. environment.cjs disables it after
+// each file.
 import { contextStorage } from '../../src/base/async/context-variable.js';
 
 Object.assign(globalThis, { musterContextStorage: contextStorage });

@@ -1,4 +1,4 @@
-// Jest's environment for Node, with fast access to the common globals.
+// Jest's sandbox, with fast access to the common globals. runner/index.cjs uses it only for isolated files.
 const { runInContext } = require('node:vm');
 const { TestEnvironment } = require('jest-environment-node');
 
@@ -33,6 +33,11 @@ const CONSTANT_GLOBALS = [
 ];
 
 module.exports = class Environment extends TestEnvironment {
+  constructor(config, context) {
+    super(config, context);
+    this.isIsolated = 'isolated' in { ...config.projectConfig.testEnvironmentOptions, ...context.docblockPragmas };
+  }
+
   async setup() {
     await super.setup();
     // Every read of a property of the sandbox's global object calls into Node. A top-level constant hides the property.
@@ -41,7 +46,7 @@ module.exports = class Environment extends TestEnvironment {
 
   async teardown() {
     // Set by context-storage.ts.
-    this.global.musterContextStorage?.disable();
+    for (const scope of [this.global, globalThis]) scope.musterContextStorage?.disable();
     await super.teardown();
   }
 };

@@ -1,4 +1,8 @@
-// Content negotiation for scrapes: two formats of the same samples, of which only OpenMetrics has exemplars.
+/**
+ * Content negotiation for scrapes: two formats of the same samples, of which only OpenMetrics has exemplars.
+ *
+ * @isolated It registers a global tracer.
+ */
 import { context, propagation, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { AlwaysOffSampler, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';

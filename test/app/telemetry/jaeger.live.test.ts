@@ -1,5 +1,9 @@
-// The real Jaeger and OTLP exporters post to a local collector, and an independent Thrift reader decodes the spans. The
-// client and agent are separate processes, linked only by the traceparent.
+/**
+ * The real Jaeger and OTLP exporters post to a local collector, and an independent Thrift reader decodes the spans. The
+ * client and agent are separate processes, linked only by the traceparent.
+ *
+ * @isolated It registers a global tracer.
+ */
 import { spawn } from 'node:child_process';
 import path from 'node:path';
 import { startTracing } from '../../../src/app/telemetry/tracing-sdk.js';

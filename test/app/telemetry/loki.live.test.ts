@@ -1,4 +1,8 @@
-// Log lines as Loki receives them: a traced fleet writes to an HTTP server that records every push.
+/**
+ * Log lines as Loki receives them: a traced fleet writes to an HTTP server that records every push.
+ *
+ * @isolated It registers a global tracer.
+ */
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { NodeSDK } from '@opentelemetry/sdk-node';

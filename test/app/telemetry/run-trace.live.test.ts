@@ -1,5 +1,9 @@
-// The trace of a whole run from the real Jaeger exporters of a client, a manager and an agent, including an approval, a
-// retry, a death and a replay.
+/**
+ * The trace of a whole run from the real Jaeger exporters of a client, a manager and an agent, including an approval, a
+ * retry, a death and a replay.
+ *
+ * @isolated It registers a global tracer.
+ */
 
 import { traceIdOf } from '../../../src/base/telemetry/tracing.js';
 import { DeadLetters } from '../../../src/core/queue/dead-letters/dead-letters.js';

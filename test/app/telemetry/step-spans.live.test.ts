@@ -1,4 +1,8 @@
-// The spans of steps and the services of agents, as the real OTLP exporter sends them to a local collector.
+/**
+ * The spans of steps and the services of agents, as the real OTLP exporter sends them to a local collector.
+ *
+ * @isolated It registers a global tracer.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { agent } from '../../../src/app/agent/define.js';

@@ -1,4 +1,8 @@
-// What model calls reserve, and what they are charged.
+/**
+ * What model calls reserve, and what they are charged.
+ *
+ * @isolated It registers a global tracer.
+ */
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { embed, generateText, Output, streamText } from 'ai';

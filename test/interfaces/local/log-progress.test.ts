@@ -1,3 +1,4 @@
+/** @isolated It replaces the timers. */
 import { logProgress } from '../../../src/interfaces/local/log-progress.js';
 
 afterEach(() => jest.useRealTimers());

@@ -1,4 +1,8 @@
-/** If another program takes a chosen port before the server binds it, the start is retried once with other ports. */
+/**
+ * If another program takes a chosen port before the server binds it, the start is retried once with other ports.
+ *
+ * @isolated It replaces a module.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';

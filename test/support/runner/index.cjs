@@ -1,0 +1,99 @@
+// Jest's `testRunner`. Jest's sandbox loads the product again for every file, which costs more CPU time than most files'
+// tests. This runner gives jest-circus Node's own `require`, so that a worker loads src/ and packages once.
+//
+// The invariant: a file finds the process as the worker's first file did. Test modules are loaded again for each file,
+// and the environment, working directory and spies are restored after it. A file that changes anything else, such as
+// the global tracer or the timers, has `@isolated` in its first comment, and runs in the sandbox.
+const { join, sep } = require('node:path');
+const { default: runCircus } = require('jest-circus/runner');
+const { ModuleMocker } = require('jest-mock');
+const { mapFailure } = require('./source-positions.cjs');
+
+// Loaded before any file, so that its globals outlive the first one.
+require('@jest/expect');
+
+const SHARED_FOLDERS = [`${join(__dirname, '../../../src')}${sep}`, `${sep}node_modules${sep}`];
+/** Where jest-circus expects the runtime to store the argument of jest.setTimeout(). */
+const TEST_TIMEOUT = Symbol.for('TEST_TIMEOUT_SYMBOL');
+
+module.exports = async function runFile(globalConfig, config, environment, runtime, testPath, sendMessage) {
+  // Jest measures coverage only in its sandbox.
+  if (environment.isIsolated || globalConfig.collectCoverage)
+    return runCircus(globalConfig, config, environment, runtime, testPath, sendMessage);
+
+  require('../register.cjs');
+  const restore = rememberProcess();
+  const mocker = new ModuleMocker(globalThis);
+  const shared = sharedRuntime();
+  Object.assign(globalThis, { jest: jestObject(mocker), console: environment.global.console });
+  try {
+    const host = { global: globalThis, handleTestEvent: mapFailure };
+    return await runCircus(globalConfig, config, host, shared, testPath, sendMessage);
+  } finally {
+    mocker.restoreAllMocks();
+    shared.unload();
+    restore();
+  }
+};
+
+/** The part of Jest's runtime that jest-circus uses. unload() forgets the modules that belong to one file. */
+function sharedRuntime() {
+  const loadedBefore = new Set(Object.keys(require.cache));
+  let frameworkGlobals = [];
+  return {
+    /** The framework keeps a file's tests and listeners in globals, so each file gets a new copy of it. */
+    requireInternalModule(path) {
+      const before = new Set(Reflect.ownKeys(globalThis));
+      const framework = require(path);
+      delete require.cache[path];
+      frameworkGlobals = Reflect.ownKeys(globalThis).filter((key) => !before.has(key));
+      return framework;
+    },
+    requireModule: (path) => require(path),
+    unstable_shouldLoadAsEsm: () => false,
+    setGlobalsForRuntime() {},
+    enterTestCode() {},
+    leaveTestCode() {},
+    unload() {
+      for (const key of [...frameworkGlobals, TEST_TIMEOUT]) delete globalThis[key];
+      for (const path of Object.keys(require.cache))
+        if (!loadedBefore.has(path) && !SHARED_FOLDERS.some((folder) => path.includes(folder)))
+          delete require.cache[path];
+      // Node lists every module that this one has loaded, which would keep them in memory.
+      module.children.length = 0;
+    },
+  };
+}
+
+function jestObject(mocker) {
+  const methods = {
+    fn: mocker.fn.bind(mocker),
+    spyOn: mocker.spyOn.bind(mocker),
+    restoreAllMocks: mocker.restoreAllMocks.bind(mocker),
+    setTimeout: (ms) => Object.assign(globalThis, { [TEST_TIMEOUT]: ms }),
+  };
+  return new Proxy(methods, {
+    get(target, name) {
+      if (name in target || typeof name === 'symbol') return target[name];
+      throw new Error(`jest.${name} needs Jest's sandbox. Next: add @isolated to the file's first comment.`);
+    },
+  });
+}
+
+/** Returns a function that restores what tests commonly change. Until then, stack traces are those of plain Node. */
+function rememberProcess() {
+  const variables = { ...process.env };
+  const folder = process.cwd();
+  const { exitCode } = process;
+  const { console } = globalThis;
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  Object.assign(Error, { prepareStackTrace: undefined, stackTraceLimit: 10 });
+  return () => {
+    for (const name of Object.keys(process.env)) if (!(name in variables)) delete process.env[name];
+    Object.assign(process.env, variables);
+    process.chdir(folder);
+    process.exitCode = exitCode;
+    Object.assign(globalThis, { console });
+    Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+  };
+}
