@@ -91,11 +91,11 @@ export class RemoteCall {
     // Not abortable: without the response, the remote task could not be cancelled.
     const caller = { ...this.#caller, signal: undefined };
     let response: Task | Message | undefined;
-    let reservation: Reservation | undefined;
+    let reservation: Pick<Reservation, 'release'> | undefined;
     let accepted: Sent | undefined;
     try {
       const sent = await attempt.once(this.#key('sent'), async (): Promise<Sent> => {
-        reservation = price && (await attempt.reserve(price));
+        reservation = price && (await attempt.openBudget().hold(price));
         response = await this.#peer.send(caller, message, deadline_at === undefined ? undefined : { deadline_at });
         if ('id' in response && !(response.id.length > 0 && response.id.length <= 1000))
           throw refused(this.#peer.host, 'its task has no id of 1 to 1000 characters');

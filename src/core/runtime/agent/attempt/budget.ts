@@ -134,8 +134,13 @@ export class AttemptBudget {
       throw InvalidInput('The timeout of a reservation', `${timeoutMs} is not a number of ms`);
     const wanted = validate(amounts, given, 'The reservation');
     const terms = { needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } };
-    const { settle, release } = await this.#reserve(terms, options);
+    const { settle, release } = await this.#reserve(terms, { ...options, ifInterrupted: this.#deps.ifInterrupted });
     return { amounts: wanted, settle, release };
+  }
+
+  /** For a caller that charges the amount itself, in whichever attempt. An interruption charges no estimate. */
+  hold(wanted: Amounts): Promise<Pick<Reservation, 'release'>> {
+    return this.#reserve({ needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } }, {});
   }
 
   /** The caller must settle or release the reservation, even after the attempt has ended. */
@@ -146,9 +151,9 @@ export class AttemptBudget {
 
   async #reserve(
     { needed, most, estimate: given }: Omit<CallTerms, 'most'> & Partial<CallTerms>,
-    { timeoutMs }: ReserveOptions,
+    { timeoutMs, ifInterrupted }: ReserveOptions & Pick<AttemptBudgetDeps, 'ifInterrupted'>,
   ): Promise<CallReservation> {
-    const { instance, attempt, signal, ifInterrupted } = this.#deps;
+    const { instance, attempt, signal } = this.#deps;
     const { random, names, clock } = instance.ports;
     const estimate = { ...given, id: names.name(12), at: clock.now() };
     const id = `${attempt.id}:${attempt.token}:${estimate.id}`;
@@ -163,8 +168,8 @@ export class AttemptBudget {
     if ('granted' in answer) {
       if (this.#deps.isOver()) await this.#release([id]);
       this.#checkRunning();
-      if (most === undefined) this.#fixed.set(id, estimate);
-      else this.#stored.delete(id);
+      if (most !== undefined) this.#stored.delete(id);
+      else if (ifInterrupted !== undefined) this.#fixed.set(id, estimate);
       return this.#granted(id, estimate.id, answer.granted);
     }
     this.#stored.delete(id);
@@ -222,10 +227,10 @@ export class AttemptBudget {
 
   /** Call when the handler has returned. Never rejects: waiting tasks release whatever remains. */
   async releaseAll(wasInterrupted = false): Promise<void> {
-    const { instance, ifInterrupted } = this.#deps;
+    const { instance } = this.#deps;
     const ids = [...this.#stored];
     try {
-      if (wasInterrupted && ifInterrupted !== undefined)
+      if (wasInterrupted)
         for (const [settles, { id, at: _, used, ...spender }] of this.#fixed)
           await spend(instance, spender, used, { id, settles, isOpen: true, isEstimated: true });
       for (let from = 0; from < ids.length; from += RELEASE_BATCH_SIZE)
