@@ -1,14 +1,17 @@
 // Admission under random combinations of its features, on virtual time. MUSTER_TEST_SCENARIOS=500 runs more of them.
 import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
 import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
-import { testSeeds } from '../support/seeds.js';
+import { caseCount, testSeeds } from '../support/seeds.js';
 import { judge, type Rule } from './admission/judge.js';
 import { type Action, drawScenario, type Job, type Scenario } from './admission/scenario.js';
 import { simulated } from './admission/simulated.js';
 
-it.each(testSeeds(Number(process.env.MUSTER_TEST_SCENARIOS ?? 12)))('keeps every rule (seed %i)', async (seed) => {
-  expect(judge(await simulated(drawScenario(seed)))).toEqual([]);
-});
+it.each(testSeeds(Number(process.env.MUSTER_TEST_SCENARIOS ?? caseCount(12))))(
+  'keeps every rule (seed %i)',
+  async (seed) => {
+    expect(judge(await simulated(drawScenario(seed)))).toEqual([]);
+  },
+);
 
 it.each([
   [22, 'kept for a paused task'],

@@ -8,7 +8,7 @@ import type { Fault } from '../../src/interfaces/testing/simulation/faults.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import type { Entry, History } from '../../src/interfaces/testing/simulation/history.js';
 import { type SimulationPlan, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
-import { testSeeds } from '../support/seeds.js';
+import { caseCount, testSeeds } from '../support/seeds.js';
 
 const MOST = 3;
 const work = (self: Self) => [
@@ -75,7 +75,7 @@ function mostAtOnce({ entries }: History): number {
   return most;
 }
 
-it.each(testSeeds(5))('is never exceeded, and all its tasks end (seed %i)', async (seed) => {
+it.each(testSeeds(caseCount(5)))('is never exceeded, and all its tasks end (seed %i)', async (seed) => {
   const { violations, history } = await simulate(plan(seed));
   expect(violations).toEqual([]);
   expect(mostAtOnce(history)).toBe(MOST);

@@ -1,10 +1,10 @@
 // Locks under all simulator faults: two holders never overlap, except for a paused holder, whose token is then
 // rejected.
 import { simulate } from '../../src/interfaces/testing/simulation/simulate.js';
-import { testSeeds } from '../support/seeds.js';
+import { caseCount, testSeeds } from '../support/seeds.js';
 import { lockPlan, type Seen } from './lockers.js';
 
-const SEEDS = 75;
+const SEEDS = caseCount(75);
 /** Few seeds pause a holder at the right moment, and any new service changes which. */
 const MAX_SEEDS = 400;
 
@@ -20,7 +20,7 @@ it.each([
       const { violations } = await simulate(lockPlan(seed, seen, rewind));
       expect({ seed, collisions: seen.collisions, violations }).toEqual({ seed, collisions: [], violations: [] });
     }
-    expect(seen.held).toBeGreaterThan(250);
+    expect(seen.held).toBeGreaterThan((250 / 75) * SEEDS);
     expect(seen.refused).toBeGreaterThan(0);
   },
   120_000,

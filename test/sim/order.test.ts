@@ -6,7 +6,7 @@ import type { Fault } from '../../src/interfaces/testing/simulation/faults.js';
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import type { History } from '../../src/interfaces/testing/simulation/history.js';
 import { type SimulationPlan, simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
-import { testSeeds } from '../support/seeds.js';
+import { caseCount, testSeeds } from '../support/seeds.js';
 
 const KEYS = 4;
 const work = (self: Self) =>
@@ -74,7 +74,7 @@ function overtakers({ entries }: History): string[] {
   return found;
 }
 
-it.each(testSeeds(5))('no task overtakes another of its key, and all end (seed %i)', async (seed) => {
+it.each(testSeeds(caseCount(5)))('no task overtakes another of its key, and all end (seed %i)', async (seed) => {
   const { violations, history } = await simulate(plan(seed));
   expect(violations).toEqual([]);
   expect(overtakers(history)).toEqual([]);
@@ -91,7 +91,7 @@ it('the check detects a store that ignores order keys', async () => {
   expect(overtakers((await simulate(plan(1), tampering)).history)).not.toEqual([]);
 });
 
-it.each(testSeeds(3))('bursts are merged, and the last accepted input runs (seed %i)', async (seed) => {
+it.each(testSeeds(caseCount(3)))('bursts are merged, and the last accepted input runs (seed %i)', async (seed) => {
   const accepted: number[] = [];
   const ran: number[] = [];
   const index = () => [capability('index').handle((n) => void ran.push(n as number))];

@@ -6,10 +6,13 @@ export const seedOr = (fixed: number): number => Number(process.env.MUSTER_TEST_
 export const testSeeds = (count: number, first = 1): number[] =>
   Array.from({ length: count }, (_, i) => seedOr(first) + i);
 
-/**
- * The number of cases for an expensive random test: `full` with MUSTER_TEST_SEED, and otherwise the first third. The
- * fixed seed tries the same cases in every run, so the time is better spent on a fresh one.
- */
-export const caseCount = (full: number): number => (process.env.MUSTER_TEST_SEED ? full : Math.ceil(full / 3));
-
 export const IS_FULL_RUN = Boolean(process.env.MUSTER_TEST_SEED);
+
+/**
+ * The number of cases for an expensive random test: `full` in a full run, and otherwise the first fifth. The fixed seed
+ * tries the same cases in every run, so the time is better spent on a fresh one.
+ */
+export const caseCount = (full: number): number => (IS_FULL_RUN ? full : Math.ceil(full / 5));
+
+/** The rows of an expensive table whose rows repeat one check: all in a full run, and otherwise the first `count`. */
+export const sampleOf = <Row>(rows: readonly Row[], count = 1): Row[] => rows.slice(0, IS_FULL_RUN ? undefined : count);

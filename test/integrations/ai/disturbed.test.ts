@@ -10,6 +10,7 @@ import { contextOf, graphCapability } from 'muster/langgraph';
 import { ManualWorld } from 'muster/testing';
 import { z } from 'zod';
 import { Handoffs } from '../../../src/modules/collaboration/handoffs/client.js';
+import { caseCount } from '../../support/seeds.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 const KINDS = ['plain', 'broken', 'limited', 'guarded', 'subtask', 'declined', 'delegate'] as const;
@@ -170,6 +171,6 @@ it('ends with the undisturbed result, and pays for nothing twice', async () => {
       await check(plan, world);
       await world.close();
     }),
-    { numRuns: 12, examples: [[handsOffWhileAsking], [handsOffToGraph]], endOnFailure: true },
+    { numRuns: caseCount(12), examples: [[handsOffWhileAsking], [handsOffToGraph]], endOnFailure: true },
   );
 });

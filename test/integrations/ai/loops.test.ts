@@ -14,6 +14,7 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
+import { withBaseLevel } from '../../support/level.js';
 import { interrupt, scripted, toolOf } from './scripted.js';
 
 useManualWorld();
@@ -226,7 +227,8 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const id = await run(async (ai, context) => {
         const request = () => context.handOff(expert, { reason: 'money', ask: true, expiresMs: 10_000 });
         const tools = { transfer: toolOf(async () => (await request()).reason) };
-        return [await ask(ai, 'transfer', tools), await ask(ai, 'transfer', tools)];
+        const again = { model: ai.model(obedient(), { key: 'again' }), tools: ai.tools(tools), stopWhen };
+        return [await ask(ai, 'transfer', tools), (await generateText({ ...again, prompt: 'transfer' })).text];
       });
       expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
       expect(await result(id)).toEqual(['nobody answered in time', 'nobody answered in time']);
@@ -347,14 +349,16 @@ describe('a loop inside a step', () => {
     return started;
   }
 
-  it.each([10, HOUR])('repeats no call when the step is retried after %i ms', async (ms) => {
-    const save = jest.fn((text) => text).mockRejectedValueOnce(new Error('busy'));
-    const retry = { max_attempts: 2, base_ms: ms, cap_ms: ms };
-    const { id, model, pay } = await failsOnce((flow, loop) =>
-      flow.step('loops', async () => save([await loop(durable(flow)), await loop(durable(flow))]), { retry }),
-    );
-    expect(await outcome(id)).toMatchObject({ error: { message: 'no' } });
-    expect([model.calls.length, pay.mock.calls.length, save.mock.calls.length]).toEqual([4, 2, 2]);
+  withBaseLevel(() => {
+    it.each([10, HOUR])('repeats no call when the step is retried after %i ms', async (ms) => {
+      const save = jest.fn((text) => text).mockRejectedValueOnce(new Error('busy'));
+      const retry = { max_attempts: 2, base_ms: ms, cap_ms: ms };
+      const { id, model, pay } = await failsOnce((flow, loop) =>
+        flow.step('loops', async () => save([await loop(durable(flow)), await loop(durable(flow))]), { retry }),
+      );
+      expect(await outcome(id)).toMatchObject({ error: { message: 'no' } });
+      expect([model.calls.length, pay.mock.calls.length, save.mock.calls.length]).toEqual([4, 2, 2]);
+    });
   });
 
   it('continues an aborted loop in the retry of the step, without a second approval', async () => {
@@ -441,7 +445,7 @@ it.each(['workflow', 'handler'] as const)('keeps the calls of a workflow that a 
   });
   const expert = workflow('expert', async (_, flow) => {
     const ai = durable(flow);
-    const loop = { model: ai.model(model), tools: ai.tools({ pay: toolOf(pay) }), stopWhen, system };
+    const loop = { model: ai.model(model, { key: 'pay' }), tools: ai.tools({ pay: toolOf(pay) }), stopWhen, system };
     const { text } = await generateText({ ...loop, prompt: 'pay' });
     await flow.step(`book ${text}`, () => null, { undo });
     system = 'new';

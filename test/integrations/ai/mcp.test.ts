@@ -219,7 +219,10 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
 
   it('shares one connection between the loops of a workflow', async () => {
     const id = await submit(
-      support(async (context) => [await loop(['lookUp'])(context), await loop(['total'])(context)]),
+      support(async (context) => [
+        await loop(['lookUp'])(context),
+        await loop(['total'], { system: 'Add up.' })(context),
+      ]),
     );
     expect([await client.result(id), called(), connects]).toEqual([['Done.', 'Done.'], ['lookUp', 'total'], 1]);
   });

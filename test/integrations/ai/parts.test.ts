@@ -11,6 +11,7 @@ import {
   type UiChunk,
   type UiPart,
 } from '../../../src/core/queue/output/web/parts.js';
+import { caseCount } from '../../support/seeds.js';
 import { AI_VERSION } from './version.js';
 
 const plain = <T>(value: T): T => JSON.parse(JSON.stringify(value));
@@ -121,7 +122,7 @@ it('builds the message that the SDK builds, also on top of an earlier one', asyn
     expect(plain(messageOf(second, start))).toEqual(await built(second, start));
     expect(plain(start)).toEqual(copy);
   });
-  await fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: caseCount(150) });
 });
 
 it('turns a message into chunks from which the SDK builds it again', async () => {
@@ -129,7 +130,7 @@ it('turns a message into chunks from which the SDK builds it again', async () =>
     const message = plain(messageOf(chunks, { parts: [], metadata: {} }));
     expect(await built(chunksOf(message))).toEqual(message);
   });
-  await fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: caseCount(150) });
 });
 
 it('hides the same in parts as in chunks', () => {
@@ -140,7 +141,7 @@ it('hides the same in parts as in chunks', () => {
     if (hide.includes('tool-results')) expect(JSON.stringify(parts)).not.toMatch(/secret|so far|cited/);
     if (hide.includes('sub-agents')) expect(JSON.stringify(parts)).not.toMatch(/data-agent/);
   });
-  fc.assert(property, { numRuns: 300 });
+  fc.assert(property, { numRuns: caseCount(300) });
 });
 
 it('gives every open call a result that the SDK accepts', async () => {
@@ -153,5 +154,5 @@ it('gives every open call a result that the SDK accepts', async () => {
     for (const [i, part] of parts.entries()) if (!isOpen(part)) expect(closed[i]).toEqual(part);
     await validateUIMessages({ messages: [{ id: 'm', role: 'assistant', parts: plain(closed) }] });
   });
-  await fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: caseCount(100) });
 });

@@ -101,7 +101,10 @@ it('a call reserves the cost of its advisor, so that concurrent calls do not exc
   const tools = [{ ...advisor, args: { model: advice.model, maxUses: 1, maxTokens: 4000 } }];
   const request = { prompt: [{ role: 'user', content: [{ type: 'text', text: 'Hi' }] }], maxOutputTokens: 9, tools };
   const { error } = await fleet.run(
-    (ai) => Promise.all([1, 2, 3, 4].map(() => ai.model(anthropic('claude-haiku-4-5')).doGenerate(request as never))),
+    (ai) =>
+      Promise.all(
+        [1, 2, 3, 4].map((n) => ai.model(anthropic('claude-haiku-4-5'), { key: `${n}` }).doGenerate(request as never)),
+      ),
     { budget: { usd: 0.15 } },
   );
   expect([error?.code, bodies.length]).toEqual(['BUDGET_SPENT', 2]);

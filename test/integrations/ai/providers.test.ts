@@ -214,7 +214,7 @@ it('works with structured output and with ToolLoopAgent', async () => {
       (await generateObject({ ...asked, schema })).object,
       await streamText({ ...asked, output: Output.object({ schema }) }).output,
       (await looping.generate({ prompt: 'Find x' })).text,
-      await (await looping.stream({ prompt: 'Find x' })).text,
+      await (await looping.stream({ prompt: 'Find x again' })).text,
     ];
   });
   expect(await result()).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }, 'I found x today', 'I found x today']);

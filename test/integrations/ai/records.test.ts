@@ -25,12 +25,15 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
+import { withBaseLevel } from '../../support/level.js';
 import { scripted, toolOf } from './scripted.js';
 import { AI_VERSION } from './version.js';
 
 useManualWorld();
 
 const stopWhen = stepCountIs(10);
+/** A conversation needs a key to continue after its first request has changed. */
+const KEYED = { key: 'refund' };
 const refunder = () => scripted(({ results }) => (results.length === 0 ? [['refund', { usd: 5 }]] : results.join()));
 
 it('withdraws the approval of a call that a new schema rejects, and tells the model', async () => {
@@ -39,7 +42,7 @@ it('withdraws the approval of a call that a new schema rejects, and tells the mo
     workflow('support', async (_, flow) => {
       const ai = durable(flow);
       const tools = ai.tools({ refund: tool({ inputSchema, execute: () => ++paid }) }, { approve: ['refund'] });
-      const { text } = await generateText({ model: ai.model(refunder()), tools, stopWhen, prompt: 'go' });
+      const { text } = await generateText({ model: ai.model(refunder(), KEYED), tools, stopWhen, prompt: 'go' });
       return text;
     }),
   );
@@ -57,7 +60,7 @@ it('calls a tool with the generated value that its approver saw', async () => {
     workflow('support', async (_, flow) => {
       const ai = durable(flow);
       const tools = ai.tools({ refund: tool({ inputSchema, execute: ({ id }) => id }) }, { approve: ['refund'] });
-      return (await generateText({ model: ai.model(refunder()), tools, stopWhen, prompt: 'go' })).text;
+      return (await generateText({ model: ai.model(refunder(), KEYED), tools, stopWhen, prompt: 'go' })).text;
     }),
   );
   const id = await start('support');
@@ -122,43 +125,51 @@ it('replays a chat whose tool has changed its input and failed', async () => {
   expect(model.calls).toHaveLength(2);
 });
 
-it.each(['the same conversation', 'another prompt'])('runs a call once that a repair has asked in %s', async (how) => {
-  const model = scripted(({ question, results }) => {
-    if (question === 'letter' || results.includes('paid')) return `done ${question}`;
-    const isRepair = question === 'repair' || results.length > 0;
-    return [['refund', isRepair ? { usd: 5, currency: 'USD' } : { usd: '5' }, isRepair ? 'b' : 'a']];
-  });
-  let [inputSchema, paid]: [z.ZodObject, number] = [z.object({ usd: z.number() }), 0];
-  await offer(
-    workflow('support', async (_, flow) => {
-      const ai = durable(flow);
-      await generateText({
-        model: ai.model(model),
-        tools: ai.tools({ refund: tool({ inputSchema, execute: () => ++paid && 'paid' }) }),
-        stopWhen,
-        prompt: 'go',
-        async experimental_repairToolCall({ toolCall, messages }) {
-          const call = { toolCallId: toolCall.toolCallId, toolName: toolCall.toolName };
-          const again: ModelMessage[] = [
-            ...messages,
-            { role: 'assistant', content: [{ type: 'tool-call', ...call, input: toolCall.input }] },
-            { role: 'tool', content: [{ type: 'tool-result', ...call, output: { type: 'error-text', value: 'no' } }] },
-          ];
-          const { toolCalls } = await generateText({
-            model: ai.model(model),
-            tools: { refund: tool({ inputSchema }) },
-            messages: how === 'another prompt' ? [{ role: 'user', content: 'repair' }] : again,
-          });
-          return { ...toolCall, input: JSON.stringify(toolCalls[0]!.input) };
-        },
+withBaseLevel(() => {
+  it.each(['the same conversation', 'another prompt'])(
+    'runs a call once that a repair has asked in %s',
+    async (how) => {
+      const model = scripted(({ question, results }) => {
+        if (question === 'letter' || results.includes('paid')) return `done ${question}`;
+        const isRepair = question === 'repair' || results.length > 0;
+        return [['refund', isRepair ? { usd: 5, currency: 'USD' } : { usd: '5' }, isRepair ? 'b' : 'a']];
       });
-      await flow.sleep('replay', HOUR);
-      return (await generateText({ model: ai.model(model), prompt: 'letter' })).text;
-    }),
+      let [inputSchema, paid]: [z.ZodObject, number] = [z.object({ usd: z.number() }), 0];
+      await offer(
+        workflow('support', async (_, flow) => {
+          const ai = durable(flow);
+          await generateText({
+            model: ai.model(model),
+            tools: ai.tools({ refund: tool({ inputSchema, execute: () => ++paid && 'paid' }) }),
+            stopWhen,
+            prompt: 'go',
+            async experimental_repairToolCall({ toolCall, messages }) {
+              const call = { toolCallId: toolCall.toolCallId, toolName: toolCall.toolName };
+              const again: ModelMessage[] = [
+                ...messages,
+                { role: 'assistant', content: [{ type: 'tool-call', ...call, input: toolCall.input }] },
+                {
+                  role: 'tool',
+                  content: [{ type: 'tool-result', ...call, output: { type: 'error-text', value: 'no' } }],
+                },
+              ];
+              const { toolCalls } = await generateText({
+                model: ai.model(model),
+                tools: { refund: tool({ inputSchema }) },
+                messages: how === 'another prompt' ? [{ role: 'user', content: 'repair' }] : again,
+              });
+              return { ...toolCall, input: JSON.stringify(toolCalls[0]!.input) };
+            },
+          });
+          await flow.sleep('replay', HOUR);
+          return (await generateText({ model: ai.model(model), prompt: 'letter' })).text;
+        }),
+      );
+      const id = await start('support');
+      inputSchema = z.object({ usd: z.number(), currency: z.string() });
+      expect([await result(id), paid]).toEqual(['done letter', 1]);
+    },
   );
-  const id = await start('support');
-  inputSchema = z.object({ usd: z.number(), currency: z.string() });
-  expect([await result(id), paid]).toEqual(['done letter', 1]);
 });
 
 it.each(['0.2', '0.3'] as const)(
@@ -240,7 +251,7 @@ it('records the instructions whenever they change', async () => {
     workflow('support', async (_, flow) => {
       const ai = durable(flow);
       const tools = ai.tools({ refund: toolOf(() => 'paid', { needsApproval: ({ n }: { n: number }) => n === 1 }) });
-      await generateText({ model: ai.model(model), tools, stopWhen, system, prompt: 'go' });
+      await generateText({ model: ai.model(model, KEYED), tools, stopWhen, system, prompt: 'go' });
     }),
   );
   const id = await start('support');

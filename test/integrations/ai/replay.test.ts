@@ -15,6 +15,7 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
+import { withBaseLevel } from '../../support/level.js';
 import { caseCount } from '../../support/seeds.js';
 import { type Asked, interrupt, type Reply, scripted, toolOf } from './scripted.js';
 
@@ -196,8 +197,18 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       return { ...(await outcome(id)), calls: model.calls.length };
     }
 
-    it('continues with new instructions', async () => {
-      expect(await changed((n) => ({ system: `Day ${n}`, prompt: 'pay' }))).toMatchObject({ output: 'paid', calls: 2 });
+    withBaseLevel(() => {
+      it('continues with new instructions', async () => {
+        expect(await changed((n) => ({ system: `Day ${n}`, prompt: 'pay' }))).toMatchObject({
+          output: 'paid',
+          calls: 2,
+        });
+      });
+    });
+
+    it('continues with new instructions if it has a key', async () => {
+      const ended = await changed((n) => ({ system: `Day ${n}`, prompt: 'pay' }), { key: 'pay' });
+      expect(ended).toMatchObject({ output: 'paid', calls: 2 });
     });
 
     it('is deferred on other messages, without calling the model, until the code is restored', async () => {
@@ -205,9 +216,11 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       expect(ended).toMatchObject({ output: 'paid', calls: 2 });
     });
 
-    it(`continues on other messages with changedPrompt: 'reuse'`, async () => {
-      const ended = await changed((n) => ({ prompt: `pay ${n}` }), { changedPrompt: 'reuse' });
-      expect(ended).toMatchObject({ output: 'paid', calls: 2 });
+    withBaseLevel(() => {
+      it(`continues on other messages with changedPrompt: 'reuse'`, async () => {
+        const ended = await changed((n) => ({ prompt: `pay ${n}` }), { changedPrompt: 'reuse' });
+        expect(ended).toMatchObject({ output: 'paid', calls: 2 });
+      });
     });
   });
 });

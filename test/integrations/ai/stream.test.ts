@@ -239,7 +239,7 @@ describe('a replay after an approval', () => {
       ai.stream(() =>
         streamText({
           ...loop,
-          model: ai.model(model()),
+          model: ai.model(model(), { key: 'help' }),
           tools: { ...ai.tools({ pay, ...(!isDeployed && { lookUp }) }, { approve: ['pay'] }) },
           ...(isDeployed && { experimental_transform: masking }),
         }).toUIMessageStream({ sendReasoning: isDeployed }),

@@ -205,7 +205,7 @@ beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
   const agents = [
     await agent('new', [...WAYS, ...OTHERS], { defaults: '0.3' }).start(client),
-    await agent('old', AT_BASE_LEVEL).start(client),
+    await agent('old', AT_BASE_LEVEL, { defaults: '0.2' }).start(client),
   ];
   stop = () => Promise.all(agents.map((each) => each.stop()));
 });

@@ -5,10 +5,11 @@ import { readProgress } from '../../../src/core/runtime/workflows/read-progress.
 import { shownStep } from '../../../src/integrations/ai/history/model-steps.js';
 import { seeds } from '../../core/runtime/agent/equivalence/seeds.js';
 import { offer, stopAgents, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
+import { caseCount } from '../../support/seeds.js';
 
 useManualWorld();
 
-const PROGRAMS = 80;
+const PROGRAMS = caseCount(80);
 const KINDS = ['step', 'step', 'step', 'task', 'once', 'sleep', 'event', 'approval'] as const;
 
 interface Leaf {

@@ -7,9 +7,10 @@ import { generate } from '../../core/runtime/agent/equivalence/generate.js';
 import { programOffers, Recording } from '../../core/runtime/agent/equivalence/offers.js';
 import { seeds } from '../../core/runtime/agent/equivalence/seeds.js';
 import { type Fault, simulate, type Tamper } from '../../core/runtime/agent/equivalence/simulate.js';
+import { caseCount } from '../../support/seeds.js';
 
 it('accepts every state of random workflows, and runs none of their steps', async () => {
-  const subjects = seeds(12).map((seed) => ({
+  const subjects = seeds(caseCount(12)).map((seed) => ({
     seed,
     program: generate(seed, { runsAs: 'workflow', size: 8 }),
     recording: new Recording(),

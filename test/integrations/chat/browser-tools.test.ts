@@ -20,6 +20,7 @@ import {
 } from 'muster/testing';
 import { z } from 'zod';
 import { eventually } from '../../support/eventually.js';
+import { caseCount } from '../../support/seeds.js';
 import { type Handler, linesOf, openTab, stored, type TabOptions } from './tab.js';
 
 const closers: (() => unknown)[] = [];
@@ -122,7 +123,7 @@ it.each(['0.2', '0.3'] as const)('runs each call once with defaults %s, in any o
     expect(told).toEqual(calls.flatMap(({ name, call }) => (name === 'seat' ? call : [])));
     if (defaults === '0.3') expect(await client.tasks()).toHaveLength(1);
   });
-  await fc.assert(property.afterEach(closeAll), { numRuns: 8, endOnFailure: true });
+  await fc.assert(property.afterEach(closeAll), { numRuns: caseCount(8), endOnFailure: true });
 });
 
 it('waits without an agent, through a deployment and a reload', async () => {

@@ -5,6 +5,7 @@ import { type ChatHandlerOptions, chat, chatHandler } from 'muster/chat';
 import { checkWorkflows, ManualWorld, rehearseWorkflows, scriptedModel } from 'muster/testing';
 import { connect } from '../../../src/app/client/connect.js';
 import { eventually } from '../../support/eventually.js';
+import { withBaseLevel } from '../../support/level.js';
 import { LONG, type ShopOptions, shop } from './shop.js';
 import { linesOf, openTab, stored, type TabOptions } from './tab.js';
 
@@ -239,29 +240,31 @@ describe('approvals', () => {
     expect(effects).toEqual([]);
   });
 
-  it('are withdrawn if a deployment makes their call invalid', async () => {
-    const { tab, client, running, effects, handler } = await open();
-    const page = tab({ follows: false });
-    const answered = page.say('refund A1');
-    const approval = await page.asked();
-    await eventually(
-      () => client.task(approval.task),
-      (task) => task?.status === 'suspended',
-    );
-    await running.stop();
-    await page.transport.approve(approval);
-    const next = await shop({ needsReason: true }).agent('next').start(client);
-    closers.push(() => next.stop());
-    await answered;
-    for (const { messages } of [page.chat, await stored(handler)]) {
-      expect(linesOf(messages)[1]).toMatch(
-        /^One moment. \| tool-refund output-error \| data-approval withdrawn \| refund failed/,
+  withBaseLevel(() => {
+    it('are withdrawn if a deployment makes their call invalid', async () => {
+      const { tab, client, running, effects, handler } = await open();
+      const page = tab({ follows: false });
+      const answered = page.say('refund A1');
+      const approval = await page.asked();
+      await eventually(
+        () => client.task(approval.task),
+        (task) => task?.status === 'suspended',
       );
-      expect(messages[1]!.parts.find(({ type }) => type === 'tool-refund')).toMatchObject({
-        errorText: expect.stringContaining('reason'),
-      });
-    }
-    expect(effects).toEqual([]);
+      await running.stop();
+      await page.transport.approve(approval);
+      const next = await shop({ needsReason: true }).agent('next').start(client);
+      closers.push(() => next.stop());
+      await answered;
+      for (const { messages } of [page.chat, await stored(handler)]) {
+        expect(linesOf(messages)[1]).toMatch(
+          /^One moment. \| tool-refund output-error \| data-approval withdrawn \| refund failed/,
+        );
+        expect(messages[1]!.parts.find(({ type }) => type === 'tool-refund')).toMatchObject({
+          errorText: expect.stringContaining('reason'),
+        });
+      }
+      expect(effects).toEqual([]);
+    });
   });
 
   it('wait for the staff if the user may not decide', async () => {

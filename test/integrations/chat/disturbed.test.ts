@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { type Context, connect } from 'muster';
 import { chatHandler } from 'muster/chat';
+import { caseCount } from '../../support/seeds.js';
 import { interrupt } from '../ai/scripted.js';
 import { checkVisit, type Shop, visits } from './disturbances.js';
 import { shop } from './shop.js';
@@ -35,7 +36,7 @@ it('shows the stored conversation and repeats no tool, whatever users and operat
   let count = 0;
   try {
     const property = fc.asyncProperty(visits, (visit) => checkVisit(place, `c${++count}`, visit));
-    await fc.assert(property, { numRuns: Number(process.env.MUSTER_TEST_RUNS ?? 15), endOnFailure: true });
+    await fc.assert(property, { numRuns: Number(process.env.MUSTER_TEST_RUNS ?? caseCount(15)), endOnFailure: true });
   } finally {
     await running.stop();
     await client.close();

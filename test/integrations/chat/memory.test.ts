@@ -7,6 +7,7 @@ import { chatHandler } from 'muster/chat';
 import { Ancestry } from '../../../src/core/queue/tasks/replay/ancestry.js';
 import { findSupersededTask } from '../../../src/core/queue/tasks/replay/superseded.js';
 import { eventually } from '../../support/eventually.js';
+import { caseCount } from '../../support/seeds.js';
 import { agency, CARD, INTERNAL, type Moment, VERBS } from './agency.js';
 import { type Handler, linesOf, openTab, stored } from './tab.js';
 
@@ -131,5 +132,5 @@ it('remembers what happened, whatever ends a turn', async () => {
     const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_DRAIN_MS: 1 } });
     await checkRequests(client, 'trip', requests).finally(() => client.close());
   });
-  await fc.assert(property, { numRuns: Number(process.env.MUSTER_TEST_RUNS ?? 12), endOnFailure: true });
+  await fc.assert(property, { numRuns: Number(process.env.MUSTER_TEST_RUNS ?? caseCount(12)), endOnFailure: true });
 });

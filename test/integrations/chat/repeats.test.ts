@@ -7,6 +7,7 @@ import { durable } from 'muster/ai';
 import { type ChatTurn, chat, chatUser } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
+import { caseCount } from '../../support/seeds.js';
 import { withChat } from './manual.js';
 import { openTab } from './tab.js';
 
@@ -77,7 +78,7 @@ it.each(['0.2', '0.3'] as const)('runs the steps of a regenerated answer as defa
         .flat(),
     );
   });
-  await fc.assert(property, { numRuns: 6, endOnFailure: true, examples: [[[...KINDS], [...KINDS]]] });
+  await fc.assert(property, { numRuns: caseCount(6), endOnFailure: true, examples: [[[...KINDS], [...KINDS]]] });
 });
 
 it('tells a loop whose request has changed what its tool has already done', async () => {

@@ -5,6 +5,7 @@ import { workflow } from 'muster';
 import { chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
+import { sampleOf } from '../../support/seeds.js';
 import { withChat } from './manual.js';
 import { openTab, stored } from './tab.js';
 
@@ -51,7 +52,7 @@ it('says that a held turn is delayed, and shows the approval that was given', as
   });
 });
 
-it.each(['0.2', '0.3'] as const)(
+it.each(sampleOf(['0.3', '0.2'] as const))(
   "uses no slot, timeout or shutdown for an inline sub-agent's approval, with defaults %s",
   async (defaults) => {
     const effects: string[] = [];

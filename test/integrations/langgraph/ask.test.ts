@@ -6,6 +6,7 @@ import { agent } from '../../../src/app/agent/define.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
 import { ask, contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
+import { withBaseLevel } from '../../support/level.js';
 import { FAST_RETRY, parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -82,14 +83,11 @@ it('returns the results that a person saw, even if the input of the calls varies
 });
 
 it('matches results by input, not by the order of calls', async () => {
-  const topics = [
-    ['a', 'b', 'a'],
-    ['b', 'c', 'a', 'a'],
-  ];
+  let topics = ['a', 'b', 'a'];
   const graph = parallel({
     async node(_, runtime) {
       const log: string[] = [];
-      for (const topic of topics.shift()!) log.push(await ask(stage.client, draft, topic, runtime));
+      for (const topic of topics) log.push(await ask(stage.client, draft, topic, runtime));
       interrupt('Continue?');
       return { log };
     },
@@ -97,6 +95,7 @@ it('matches results by input, not by the order of calls', async () => {
   await stage.start(graphCapability('graph', graph), drafter);
   const task = await submit();
   await stage.untilSuspended(task);
+  topics = ['b', 'c', 'a', 'a'];
   await stage.answer(task, 'Continue?', 'yes');
   expect(await stage.client.result(task)).toEqual({ log: ['b 2', 'c 4', 'a 1', 'a 3'] });
 });
@@ -147,23 +146,25 @@ it('uses the result of a dead task that was replayed before the graph', async ()
   expect(calls).toHaveLength(2);
 });
 
-it('keeps the results of a node that was aborted by the failure of a parallel node', async () => {
-  const events = new EventEmitter();
-  let runs = 0;
-  const graph = parallel({
-    async innocent(_, runtime) {
-      const text = await ask(stage.client, draft, 'mail', runtime);
-      events.emit('asked');
-      if (runs === 1) await once(runtime.signal!, 'abort');
-      return { log: [text] };
-    },
-    async failing() {
-      if (++runs === 1) await once(events, 'asked').then(() => Promise.reject(new Error('busy')));
-      return {};
-    },
+withBaseLevel(() => {
+  it('keeps the results of a node that was aborted by the failure of a parallel node', async () => {
+    const events = new EventEmitter();
+    let runs = 0;
+    const graph = parallel({
+      async innocent(_, runtime) {
+        const text = await ask(stage.client, draft, 'mail', runtime);
+        events.emit('asked');
+        if (runs === 1) await once(runtime.signal!, 'abort');
+        return { log: [text] };
+      },
+      async failing() {
+        if (++runs === 1) await once(events, 'asked').then(() => Promise.reject(new Error('busy')));
+        return {};
+      },
+    });
+    await stage.start(graphCapability('graph', graph, FAST_RETRY), drafter);
+    expect(await stage.client.result(await submit())).toEqual({ log: ['mail 1'] });
   });
-  await stage.start(graphCapability('graph', graph, FAST_RETRY), drafter);
-  expect(await stage.client.result(await submit())).toEqual({ log: ['mail 1'] });
 });
 
 it('does not suspend the task while a node runs, although a task and a question are open', async () => {

@@ -4,6 +4,7 @@ import { entrypoint, interrupt, Send, START, StateGraph, task } from '@langchain
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
+import { withBaseLevel } from '../../support/level.js';
 import { parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -58,20 +59,22 @@ describe.each([
     expect(await result).toEqual({ log });
   });
 
-  it('tolerates the present time, but no number that resembles a time', async () => {
-    const version = (account: number) => () =>
-      ['Refund 5', `Close ${account}`].map((what) => `${what} at ${new Date().toISOString()}?`);
-    await deploy(version(2000000001));
-    const task = await stage.client.submit('desk', {});
-    await stage.untilSuspended(task);
-    await deploy(version(2000000001));
-    expect(await answerOpen(task, 'first')).toMatch(/^Refund 5 /);
-    await stage.untilSuspended(task);
-    await deploy(version(1900000002));
-    expect(await answerOpen(task, 'second')).toMatch(/^Close 2000000001 /);
-    expect(await answerOpen(task, 'third')).toMatch(/^Close 1900000002 /);
-    expect(await stage.client.result(task)).toEqual({
-      log: [expect.stringMatching(/^Refund 5 .* first$/), expect.stringMatching(/^Close 1900000002 .* third$/)],
+  withBaseLevel(() => {
+    it('tolerates the present time, but no number that resembles a time', async () => {
+      const version = (account: number) => () =>
+        ['Refund 5', `Close ${account}`].map((what) => `${what} at ${new Date().toISOString()}?`);
+      await deploy(version(2000000001));
+      const task = await stage.client.submit('desk', {});
+      await stage.untilSuspended(task);
+      await deploy(version(2000000001));
+      expect(await answerOpen(task, 'first')).toMatch(/^Refund 5 /);
+      await stage.untilSuspended(task);
+      await deploy(version(1900000002));
+      expect(await answerOpen(task, 'second')).toMatch(/^Close 2000000001 /);
+      expect(await answerOpen(task, 'third')).toMatch(/^Close 1900000002 /);
+      expect(await stage.client.result(task)).toEqual({
+        log: [expect.stringMatching(/^Refund 5 .* first$/), expect.stringMatching(/^Close 1900000002 .* third$/)],
+      });
     });
   });
 });
@@ -178,12 +181,14 @@ describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
   });
 });
 
-it('finishes in one process although each question states the time', async () => {
-  const body = () => ({ log: ['A', 'B'].map((what) => interrupt(`${what} at ${new Date().toISOString()}?`)) });
-  await stage.start(graphCapability('desk', parallel({ body })));
-  const task = await stage.client.submit('desk', {});
-  expect([await answerOpen(task, 'a'), await answerOpen(task, 'b')].map((text) => text[0])).toEqual(['A', 'B']);
-  expect(await stage.client.result(task)).toEqual({ log: ['a', 'b'] });
+withBaseLevel(() => {
+  it('finishes in one process although each question states the time', async () => {
+    const body = () => ({ log: ['A', 'B'].map((what) => interrupt(`${what} at ${new Date().toISOString()}?`)) });
+    await stage.start(graphCapability('desk', parallel({ body })));
+    const task = await stage.client.submit('desk', {});
+    expect([await answerOpen(task, 'a'), await answerOpen(task, 'b')].map((text) => text[0])).toEqual(['A', 'B']);
+    expect(await stage.client.result(task)).toEqual({ log: ['a', 'b'] });
+  });
 });
 
 const asks = () => ({ log: [interrupt('Pay?')] });

@@ -3,6 +3,7 @@ import { entrypoint, interrupt, NodeInterrupt, Send, START, StateGraph, task } f
 import { z } from 'zod';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
+import { withBaseLevel } from '../../support/level.js';
 import { FAST_RETRY, parallel, Stage, State } from './stage.js';
 
 jest.setTimeout(60_000);
@@ -29,30 +30,33 @@ describe.each([
   ['an entrypoint', (body: Body) => entrypoint('main', async () => body())],
   ['a task of an entrypoint', (body: Body) => entrypoint('main', () => task('body', body)())],
 ])('in %s', (_, graphOf) => {
-  // The node runs once up to each of its three questions, and once to the end.
+  // The node fails in its first run that has `answers` answers after `given` of the three questions were answered.
   it.each([
-    [2, 0],
+    [1, 0],
+    [1, 1],
     [2, 1],
+    [2, 2],
+    [3, 0],
     [3, 1],
-    [3, 2],
-    [4, 0],
-    [4, 1],
-    [4, 3],
-  ])('asks each question once if run %i fails after %i answers', async (failingRun, answers) => {
-    let runs = 0;
+    [3, 3],
+  ])('asks each question once if it fails with %i given and %i received answers', async (given, answers) => {
+    let answered = 0;
     let failures = 0;
     const graph = graphOf(() => {
-      runs += 1;
       const log: string[] = [];
       for (const question of ['A?', 'B?', 'C?', undefined]) {
-        if (runs === failingRun && log.length === answers) throw new Error(`failure ${++failures}`);
+        if (failures === 0 && answered === given && log.length === answers) throw new Error(`failure ${++failures}`);
         if (question !== undefined) log.push(`${question} ${interrupt(question)}`);
       }
       return { log };
     });
     await stage.start(graphCapability('graph', graph, FAST_RETRY));
     const submitted = await stage.client.submit('graph', { log: [] });
-    for (const note of ['a', 'b', 'c']) await stage.answer(submitted, `${note.toUpperCase()}?`, note);
+    for (const note of ['a', 'b', 'c']) {
+      await stage.asked(submitted, `${note.toUpperCase()}?`);
+      answered += 1;
+      await stage.answer(submitted, `${note.toUpperCase()}?`, note);
+    }
     expect(await stage.client.result(submitted)).toEqual({ log: ['A? a', 'B? b', 'C? c'] });
     expect(failures).toBe(1);
   });
@@ -131,26 +135,7 @@ describe('an answer', () => {
     return stage.client.submit('graph', { log: [] });
   }
 
-  it.each<[string, unknown, Given[], unknown]>([
-    ['is the data without a schema', undefined, [{ note: 'why', data: [1, [2]] }], [1, [2]]],
-    ['is the note without a schema, even if that is JSON', undefined, [{ note: '5' }], '5'],
-    ['is data that fits', amount, [{ data: { amount: 5 } }], { amount: 5 }],
-    ['is null', z.null(), [{ data: null }], null],
-    ['fits a recursive schema', tree, [{ note: '{"children":[1]}' }, { data: { children: [] } }], { children: [] }],
-    ['is a note that fits', z.string(), [{ note: '5' }], '5'],
-    ['is the JSON of a note', amount, [{ note: '{"amount":5}' }], { amount: 5 }],
-    ['is true for a boolean, whatever the note', z.boolean(), [{ note: 'looks good' }], true],
-    ['is false for a refusal that fits', amount.or(z.literal(false)), ['refusal'], false],
-    ['is requested again after a typo', z.enum(['eu', 'us']), [{ note: 'EU' }, {}, { note: 'eu' }], 'eu'],
-    [
-      'is requested again after a refusal that does not fit',
-      amount,
-      ['refusal', { note: '{"amount":1}' }],
-      { amount: 1 },
-    ],
-    ['is requested again after a failed refinement', even, [{ data: 1 }, { data: 3 }, { data: 4 }], 4],
-    ['is checked against a JSON Schema', { type: 'integer' }, [{ note: 'many' }, { note: '3' }], 3],
-  ])('%s', async (_, schema, answers, value) => {
+  async function receives(_: string, schema: unknown, answers: Given[], value: unknown) {
     const submitted = await start(schema);
     for (const given of answers) {
       await stage.asked(submitted, 'Well?');
@@ -160,6 +145,32 @@ describe('an answer', () => {
       expect(await answered).toBe(true);
     }
     expect(await stage.client.result(submitted)).toEqual({ log: [JSON.stringify(value)] });
+  }
+
+  it.each<[string, unknown, Given[], unknown]>([
+    ['is the data without a schema', undefined, [{ note: 'why', data: [1, [2]] }], [1, [2]]],
+    ['is the note without a schema, even if that is JSON', undefined, [{ note: '5' }], '5'],
+    ['is data that fits', amount, [{ data: { amount: 5 } }], { amount: 5 }],
+    ['is null', z.null(), [{ data: null }], null],
+    ['fits a recursive schema', tree, [{ note: '{"children":[1]}' }, { data: { children: [] } }], { children: [] }],
+    ['is a note that fits', z.string(), [{ note: '5' }], '5'],
+    ['is the JSON of a note', amount, [{ note: '{"amount":5}' }], { amount: 5 }],
+    ['is true for a boolean, whatever the note', z.boolean(), [{ note: 'looks good' }], true],
+    ['is requested again after a typo', z.enum(['eu', 'us']), [{ note: 'EU' }, {}, { note: 'eu' }], 'eu'],
+    ['is requested again after a failed refinement', even, [{ data: 1 }, { data: 3 }, { data: 4 }], 4],
+    ['is checked against a JSON Schema', { type: 'integer' }, [{ note: 'many' }, { note: '3' }], 3],
+  ])('%s', receives);
+
+  withBaseLevel(() => {
+    it.each<[string, unknown, Given[], unknown]>([
+      ['is false for a refusal that fits', amount.or(z.literal(false)), ['refusal'], false],
+      [
+        'is requested again after a refusal that does not fit',
+        amount,
+        ['refusal', { note: '{"amount":1}' }],
+        { amount: 1 },
+      ],
+    ])('%s', receives);
   });
 
   it.each([
@@ -202,20 +213,22 @@ it('withdraws a question that a node no longer asks', async () => {
   expect((await stage.client.approvals())[0]?.approvals).toEqual([key]);
 });
 
-it('finishes although the text of a question differs in each run, and the node fails once', async () => {
-  let runs = 0;
-  const body = () => {
-    if (++runs === 2) throw new Error('busy');
-    return { log: [interrupt(`Run ${runs}?`)] };
-  };
-  await stage.start(graphCapability('graph', parallel({ body }), FAST_RETRY));
-  const submitted = await stage.client.submit('graph', { log: [] });
-  for (const run of [1, 3]) {
-    await stage.asked(submitted, `Run ${run}?`);
-    await stage.untilSuspended(submitted);
-    await stage.answer(submitted, `Run ${run}?`, `answer ${run}`);
-  }
-  expect(await stage.client.result(submitted)).toEqual({ log: ['answer 3'] });
+withBaseLevel(() => {
+  it('finishes although the text of a question differs in each run, and the node fails once', async () => {
+    let runs = 0;
+    const body = () => {
+      if (++runs === 2) throw new Error('busy');
+      return { log: [interrupt(`Run ${runs}?`)] };
+    };
+    await stage.start(graphCapability('graph', parallel({ body }), FAST_RETRY));
+    const submitted = await stage.client.submit('graph', { log: [] });
+    for (const run of [1, 3]) {
+      await stage.asked(submitted, `Run ${run}?`);
+      await stage.untilSuspended(submitted);
+      await stage.answer(submitted, `Run ${run}?`, `answer ${run}`);
+    }
+    expect(await stage.client.result(submitted)).toEqual({ log: ['answer 3'] });
+  });
 });
 
 it('runs a node again whose conditional edge failed, instead of ending the graph there', async () => {

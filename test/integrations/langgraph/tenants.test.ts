@@ -3,6 +3,7 @@ import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import { InMemoryCache } from '@langchain/langgraph-checkpoint';
 import { agent, type Client, capability, connect } from '../../../src/index.js';
 import { contextOf, graphCapability, MusterSaver } from '../../../src/integrations/langgraph/index.js';
+import { withBaseLevel } from '../../support/level.js';
 
 const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => a.concat(b), default: () => [] }) });
 const builder = new StateGraph(State).addNode('listen', () => ({})).addEdge(START, 'listen');
@@ -64,9 +65,11 @@ it("does not open the thread of another tenant's task by its id", async () => {
   expect(await chat('bits', task.id, 'b')).toEqual(['b']);
 });
 
-it('without the option, a program outside a task reads what the task of a tenant wrote', async () => {
-  await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
-  expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
+withBaseLevel(() => {
+  it('without the option, a program outside a task reads what the task of a tenant wrote', async () => {
+    await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
+    expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
+  });
 });
 
 it.each(['cached', 'nested'])("a node's cache serves only the tenant that has filled it: %s", async (name) => {

@@ -7,7 +7,7 @@ import { httpAgentsOf } from '../../../src/interfaces/http-agents/agents.js';
 import { type TurnResponse, turnFields } from '../../../src/interfaces/http-agents/steps/contract.js';
 import { takeTurn } from '../../../src/interfaces/http-agents/steps/turn.js';
 import { delay, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
-import { caseCount } from '../../support/seeds.js';
+import { caseCount, sampleOf } from '../../support/seeds.js';
 
 useManualWorld();
 afterEach(() => jest.restoreAllMocks());
@@ -95,8 +95,11 @@ it('an end arrives without waiting for a poll', async () => {
   expect(ends.filter(({ at, receivedAt }) => receivedAt !== at)).toEqual([]);
 });
 
-it.each([250, 500])('among %i open tasks, the engine begins about a hundred steps for each', async (length) => {
-  const begin = jest.spyOn(Execution.prototype, 'begin');
-  await world.until(run(Array.from({ length }, (_, n) => [{ kind: 'task', ms: length - n }] as const)));
-  expect(begin.mock.calls.length / length).toBeLessThan(105);
-});
+it.each(sampleOf([250, 500]))(
+  'among %i open tasks, the engine begins about a hundred steps for each',
+  async (length) => {
+    const begin = jest.spyOn(Execution.prototype, 'begin');
+    await world.until(run(Array.from({ length }, (_, n) => [{ kind: 'task', ms: length - n }] as const)));
+    expect(begin.mock.calls.length / length).toBeLessThan(105);
+  },
+);

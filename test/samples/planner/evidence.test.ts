@@ -11,6 +11,7 @@ import {
   useManualWorld,
   world,
 } from '../../core/runtime/agent/manual-workflows.js';
+import { caseCount } from '../../support/seeds.js';
 
 useManualWorld();
 
@@ -124,7 +125,7 @@ it('ships only on a current, passed check, and repeats only what the approval an
       }
     },
   );
-  await fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: caseCount(40) });
 }, 60_000);
 
 it.each<[Partial<Step>, string]>([

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { capability, workflow } from 'muster';
 import { closeBreaker, openBreaker } from '../../../../src/core/queue/breakers/manage.js';
 import { setPaused } from '../../../../src/core/queue/tasks/views/queues.js';
-import { seedOr } from '../../../support/seeds.js';
+import { caseCount, seedOr } from '../../../support/seeds.js';
 import { Fleet, type Job } from '../../runtime/agent/intake-fleet.js';
 import { offer, outcome, result, useManualWorld, why, world } from '../../runtime/agent/manual-workflows.js';
 
@@ -49,7 +49,7 @@ it('a closed gate stops exactly its tasks, and opening it starts them, even with
     expect(started()).toEqual([...ids].sort());
     expect(fleet.failures).toEqual([]);
   });
-  await fc.assert(property, { numRuns: 20, seed: seedOr(1), endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(20), seed: seedOr(1), endOnFailure: true });
 });
 
 describe('with a manager', () => {

@@ -14,6 +14,7 @@ import { DeadLetters } from '../../../../src/core/queue/dead-letters/dead-letter
 import { keyOf } from '../../../../src/core/queue/dead-letters/store.js';
 import { agent, capability, NonRetryableError, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import { caseCount } from '../../../support/seeds.js';
 
 const HOUR_MS = 3_600_000;
 const LARGE = 'x'.repeat(1_100_000);
@@ -98,7 +99,7 @@ it('keeps the blobs of a history that outlives its task and its dead letter', as
 
 it('keeps every blob that is referred to, and finally deletes all', async () => {
   const property = fc.asyncProperty(fc.array(command, { minLength: 5, maxLength: 10 }), check);
-  await fc.assert(property, { numRuns: 3, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(3), endOnFailure: true });
 });
 
 it('keeps the blobs of a task or run that belongs to another tree', async () => {

@@ -215,7 +215,7 @@ describe('context.lock', () => {
     await ann.stop();
   });
 
-  it('releases the lock when the task is cancelled, although its handler continues', async () => {
+  it('with defaults 0.2, releases the lock when the task is cancelled, although its handler continues', async () => {
     const reasons: unknown[] = [];
     const begun = gate();
     const over = gate();
@@ -226,7 +226,7 @@ describe('context.lock', () => {
         await over.passed;
       }),
     );
-    const ann = await agent('ann', deploy).start(client);
+    const ann = await agent('ann', deploy, { defaults: '0.2' }).start(client);
     const task = await client.submit('deploy');
     await begun.passed;
     await client.cancel(task);

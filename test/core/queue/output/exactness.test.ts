@@ -10,10 +10,10 @@ import type { Context } from '../../../../src/core/runtime/agent/attempt/context
 import type { Flow } from '../../../../src/core/runtime/agent/workflow/flow.js';
 import { capability, workflow } from '../../../../src/index.js';
 import { Chance, drawFaults, type Self, simulate } from '../../../../src/interfaces/testing/index.js';
-import { testSeeds } from '../../../support/seeds.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
 import { chunksOf, entriesOf, entriesWithCuts } from './reading.js';
 
-const SEEDS = Number(process.env.MUSTER_SIM_SEEDS ?? 12);
+const SEEDS = Number(process.env.MUSTER_SIM_SEEDS ?? caseCount(12));
 const AGENTS = ['agent-1', 'agent-2'];
 const FAULTS = ['kill', 'kill', 'restart', 'pause', 'lose_answers', 'lose_calls', 'lose_notices', 'cut_store'] as const;
 const ACTIONS = ['emit', 'emit', 'step', 'retried', 'caught', 'nested', 'once', 'sleep', 'fail', 'vary'] as const;

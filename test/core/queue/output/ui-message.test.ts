@@ -2,6 +2,7 @@
 import { readUIMessageStream, type UIMessage, type UIMessageChunk, uiMessageChunkSchema } from 'ai';
 import fc from 'fast-check';
 import { type Emitted, type UiChunk, UiMessage } from '../../../../src/core/queue/output/web/ui-message.js';
+import { caseCount } from '../../../support/seeds.js';
 
 /** Version 6 lacks `reset-step`, so this applies it as version 7 does. test/e2e/ai-sdk-chat.test.ts runs version 7. */
 async function partsOf(chunks: readonly UiChunk[]): Promise<UIMessage['parts']> {
@@ -163,5 +164,5 @@ it('shows exactly the runs that counted, however steps interleave and fail', asy
     ]);
     expect(shown.sort()).toEqual(expected.sort());
   });
-  await fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: caseCount(100) });
 });

@@ -11,6 +11,7 @@ import {
 } from '../../../../src/core/queue/tasks/rules/states.js';
 import { verdictOf } from '../../../../src/core/queue/tasks/rules/verdict.js';
 import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
+import { caseCount } from '../../../support/seeds.js';
 import { Chance, randomStep, resolve } from '../../../support/task-commands.js';
 import { aContext, aTask, DIE } from '../../../support/task-stage.js';
 
@@ -158,7 +159,7 @@ describe('after any command', () => {
     };
     fc.assert(
       fc.property(sequences, ([seed, steps]) => void play(seed, steps, look)),
-      { numRuns: 100 },
+      { numRuns: caseCount(100) },
     );
   });
 
@@ -185,7 +186,7 @@ describe('after any command', () => {
         ).toBe(true);
         expect(dump(model)).toBe(stored);
       }),
-      { numRuns: 60 },
+      { numRuns: caseCount(60) },
     );
   });
 });

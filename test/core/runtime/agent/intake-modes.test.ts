@@ -85,7 +85,7 @@ it('serves P3 within its starvation bound, however often it switches', async () 
     expect(Math.max(...runs.map((run) => run.length))).toBeLessThanOrEqual(starvationBound(DEFAULT_WEIGHTS, 3));
   });
   const examples = [[{ concurrency: 1, priority: 1, shortMs: 40, shortRun: 38, longMs: 2500 }]];
-  await fc.assert(property, { numRuns: 12, endOnFailure: true, examples });
+  await fc.assert(property, { numRuns: caseCount(12), endOnFailure: true, examples });
 });
 
 describe("with fetchMode 'push' and tasks so long that RabbitMQ would close the channel of a waiting message", () => {
@@ -111,7 +111,7 @@ describe("with fetchMode 'push' and tasks so long that RabbitMQ would close the 
       for (const ids of classes) expect(started.filter((id) => ids.includes(id))).toEqual(ids);
       expect(fleet.failures).toEqual([]);
     });
-    await fc.assert(property, { numRuns: 6, endOnFailure: true });
+    await fc.assert(property, { numRuns: caseCount(6), endOnFailure: true });
   });
 
   it('leaves the waiting tasks to an idle agent', async () => {

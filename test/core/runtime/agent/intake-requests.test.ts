@@ -1,5 +1,6 @@
 // How an agent fills its slots: the requests and round trips that it needs, and fetches for many slots.
 import fc from 'fast-check';
+import { caseCount } from '../../../support/seeds.js';
 import { Fleet, LATENCY_MS, times } from './intake-fleet.js';
 
 it('refills a slot in a few round trips, however many capabilities the agent offers', async () => {
@@ -81,7 +82,7 @@ it('lets several agents finish a backlog in order, although each overestimates i
     }
     expect(fleet.failures).toEqual([]);
   });
-  await fc.assert(property, { numRuns: 8, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(8), endOnFailure: true });
 });
 
 it('does not keep a task in one of many full agents that have passed it around', async () => {

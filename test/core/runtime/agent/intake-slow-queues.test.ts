@@ -141,5 +141,5 @@ it('holds at most one task of each slow queue of a class, and keeps starting oth
     const gapsMs = fleet.started.slice(1).map(({ at }, i) => at - fleet.started[i]!.at);
     expect(Math.max(...gapsMs)).toBeLessThan(5000);
   });
-  await fc.assert(property, { numRuns: 6, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(6), endOnFailure: true });
 });

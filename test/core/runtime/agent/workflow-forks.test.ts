@@ -318,7 +318,13 @@ describe('the history of a fork', () => {
       return workflow('support', async (_, flow) => {
         const ai = durable(flow);
         const tools = ai.tools({ find: toolOf(() => ran.push('find')), refund: toolOf(() => ran.push('refund')) });
-        const settings = { model: ai.model(model), tools, system, prompt: 'help', stopWhen: stepCountIs(9) };
+        const settings = {
+          model: ai.model(model, { key: 'help' }),
+          tools,
+          system,
+          prompt: 'help',
+          stopWhen: stepCountIs(9),
+        };
         return (await generateText(settings)).text;
       });
     };

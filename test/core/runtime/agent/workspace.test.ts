@@ -7,6 +7,7 @@ import { type Context, capability, type Flow, workflow } from 'muster';
 import type { MemoryBlobStore } from '../../../../src/core/queue/blobs/memory-store.js';
 import { Restorer } from '../../../../src/core/runtime/agent/workspace/restorer.js';
 import { eventually } from '../../../support/eventually.js';
+import { caseCount } from '../../../support/seeds.js';
 import {
   delay,
   final,
@@ -123,7 +124,7 @@ describe('generated programs', () => {
         await stopAgents();
         expect(seen).toEqual(seen.map(([i]) => [i, expected[i]]));
       });
-      await fc.assert(property, { numRuns: 40 });
+      await fc.assert(property, { numRuns: caseCount(40) });
     },
     60_000,
   );

@@ -14,7 +14,7 @@ import {
 } from '../../../../src/index.js';
 import { Chance, checkWorkflows, ManualWorld, rehearseWorkflows } from '../../../../src/interfaces/testing/index.js';
 import { eventually } from '../../../support/eventually.js';
-import { testSeeds } from '../../../support/seeds.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
 import { checkReaders, offers, plant } from './property.js';
 
 jest.setTimeout(60_000);
@@ -44,7 +44,7 @@ const untilAsked = () =>
     (waiting) => waiting.length > 0,
   );
 
-it.each(testSeeds(5))('gives each handler exactly the outcomes that it may read (seed %i)', async (seed) => {
+it.each(testSeeds(caseCount(5)))('gives each handler exactly the outcomes that it may read (seed %i)', async (seed) => {
   const chance = new Chance(seed);
   expect(await checkReaders(client, chance, await plant(client, chance, 100), 60)).toBeGreaterThan(20);
 });

@@ -3,6 +3,7 @@
 import fc from 'fast-check';
 import { agent, type Client, capability, connect, patterns } from '../../../../src/index.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
+import { caseCount } from '../../../support/seeds.js';
 
 interface Read {
   readonly not: boolean;
@@ -167,7 +168,7 @@ async function compare(seed: number): Promise<string> {
 }
 
 it('runs generated patterns as the interpreter does', async () => {
-  const seeds = [...new Set(fc.sample(fc.noBias(fc.nat()), 300))];
+  const seeds = [...new Set(fc.sample(fc.noBias(fc.nat()), caseCount(300)))];
   const statuses: string[] = [];
   for (let at = 0; at < seeds.length; at += 10)
     statuses.push(...(await Promise.all(seeds.slice(at, at + 10).map(compare))));

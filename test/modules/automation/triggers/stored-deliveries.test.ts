@@ -9,6 +9,7 @@ import type { TriggerSpec } from '../../../../src/modules/automation/triggers/co
 import { receiveWebhook } from '../../../../src/modules/automation/triggers/webhook.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
+import { caseCount } from '../../../support/seeds.js';
 import { fromGitHub, GITHUB, type Signed, useSecrets } from './deliveries.js';
 
 useSecrets();
@@ -115,7 +116,7 @@ it('starts each acknowledged delivery exactly once, whatever the rate, faults, r
         await world.close();
       },
     ),
-    { numRuns: 20 },
+    { numRuns: caseCount(20) },
   );
 }, 60_000);
 

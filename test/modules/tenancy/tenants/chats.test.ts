@@ -6,13 +6,13 @@ import { durable } from 'muster/ai';
 import { z } from 'zod';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { modelServer } from '../../../support/model-server.js';
-import { testSeeds } from '../../../support/seeds.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
 
 const MAX_OUTPUT = 200;
 /** In USD per million tokens, so that a token costs a cent. */
 const prices = { small: { input: 10_000, output: 10_000 } };
 
-it.each(testSeeds(4))(
+it.each(testSeeds(caseCount(4)))(
   'parallel chats use up the budget of their tenant, and never exceed it (seed %i)',
   async (seed) => {
     const chance = Chance.of(seed, 'chats');

@@ -186,7 +186,9 @@ describe('a client that handlers share', () => {
     const later = await world.until(client.submit('whose', {}));
     const waits = capability('waits').handle(async (name) => void seen.push(name, await client.result(later)));
     const starts = capability('starts').handle(() => void seen.push('started'));
-    const worker = await world.until(agent('waiter', [waits, starts], { concurrency: 1 }).start(client));
+    const worker = await world.until(
+      agent('waiter', [waits, starts], { concurrency: 1, defaults: '0.2' }).start(client),
+    );
     const task = await world.until(client.submit('waits', 'waited'));
     await world.advance(100);
     await world.until(client.submit('starts', {}));

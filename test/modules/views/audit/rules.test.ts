@@ -13,6 +13,7 @@ import { checkLetter, checkLetterQueue, expectedLetter } from '../../../../src/m
 import { checkQueue, checkRun } from '../../../../src/modules/views/audit/rules/run.js';
 import { checkTask } from '../../../../src/modules/views/audit/rules/task.js';
 import { PLANTED, SUBJECTS, stagePlanted } from '../../../support/planted.js';
+import { caseCount } from '../../../support/seeds.js';
 import { Chance, randomStep, resolve } from '../../../support/task-commands.js';
 import { Stage, type TaskStoreWorld } from '../../../support/task-stage.js';
 
@@ -61,7 +62,7 @@ it('accepts every state the model can reach', () => {
         if (found.length > 0) throw new Error(JSON.stringify(found));
       });
     }),
-    { numRuns: 150 },
+    { numRuns: caseCount(150) },
   );
 });
 
@@ -84,7 +85,7 @@ it('repairs nothing when there is no drift', () => {
       expect(dump(model)).toBe(stored);
     }),
     // The first case: part of an incompletely submitted run is swept, and another task has the id of its dependency.
-    { numRuns: 60, examples: [[[537, 140]]] },
+    { numRuns: caseCount(60), examples: [[[537, 140]]] },
   );
 });
 

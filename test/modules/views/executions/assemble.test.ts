@@ -8,6 +8,7 @@ import type { Entry } from '../../../../src/core/runtime/workflows/history.js';
 import { assemble, type Snapshot } from '../../../../src/modules/views/executions/assemble.js';
 import { type ExecutionNode, execution } from '../../../../src/modules/views/executions/contract.js';
 import { StepLog } from '../../../../src/modules/views/executions/steps.js';
+import { caseCount } from '../../../support/seeds.js';
 
 const maybe = <T>(values: fc.Arbitrary<T>) => fc.option(values, { nil: undefined, freq: 2 });
 const time = fc.integer({ min: 1000, max: 1100 });
@@ -100,7 +101,8 @@ const anySnapshot = fc
     };
   });
 
-const check = (test: (snapshot: Snapshot) => void): void => fc.assert(fc.property(anySnapshot, test), { numRuns: 400 });
+const check = (test: (snapshot: Snapshot) => void): void =>
+  fc.assert(fc.property(anySnapshot, test), { numRuns: caseCount(400) });
 const usdOf = (nodes: readonly ExecutionNode[]): number => nodes.reduce((sum, { cost }) => sum + (cost?.usd ?? 0), 0);
 
 it('lists every task once, and every node directly below its parent or a sibling', () => {
