@@ -1,8 +1,8 @@
 """Gives each run of an agent its conversation, from which its steps are named."""
 
 import asyncio
-from collections import Counter
-from collections.abc import Awaitable, Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Sequence
 from typing import NamedTuple, NoReturn
 
 from .._json import present
@@ -12,12 +12,10 @@ from ..errors import InvalidInput, MusterError
 from . import _exact
 from ._changed_deps import ChangedDeps
 from ._defaults_0_2 import guess
+from ._defaults_0_2.sole_run import SoleRun
 from ._history import History, prompt_changed
 from ._messages import digest_of, shown
-from ._records import Past, Records, Start, twin_step
-
-Mark = Callable[[str], Awaitable[object]]
-"""Records a step with this name."""
+from ._records import Mark, Past, Records, Start, twin_step
 
 _MAX_SHOWN = 4000
 """How much of a prompt is kept to show a difference."""
@@ -35,6 +33,7 @@ class Conversations:
     history: History
     deps: ChangedDeps
     _records: Records
+    _sole_run: SoleRun
 
     def __init__(self, steps: Steps) -> None:
         self.steps = steps
@@ -46,6 +45,8 @@ class Conversations:
         """By series and key, or else by series, request and `deps`."""
         self._unresolved: dict[Start, str | None] = {}
         """The runs without a conversation, and the digests of their first requests once these are known."""
+        self._started: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
+        """By series and messages: the `deps` of the runs that have started."""
 
     def start(self, series: str, messages: str, *, deps: str, keyed: str | None, key: str, prompt: str) -> Start:
         is_past = self._loading is not None and self._loading.done() and not self._is_behind()
@@ -55,6 +56,7 @@ class Conversations:
         repeats, ordinal = self._count(series, messages), self._count(series)
         start = Start(series, messages, deps, keyed, key, prompt, uses, repeats, ordinal, reached)
         self._unresolved[start] = None
+        self._started[series, messages].add(deps)
         return start
 
     def end(self, start: Start) -> None:
@@ -85,7 +87,10 @@ class Conversations:
             "shown": {"messages": shown(start.prompt[:_MAX_SHOWN]), "instructions": shown(instructions[:_MAX_SHOWN])},
         }
         if not self._is_exact(start):
-            past = await guess(self._records, self._unresolved, start, request, reuses=reuses)
+            if past := await self._sole_run.lend(start, request, mark):
+                self.end(start)
+            else:
+                past = await guess(self._records, self._unresolved, start, request, reuses=reuses)
             return self._claim(past, start, request), identity
         self.end(start)
         own = (start.series, start.keyed) if start.keyed else (start.series, request, start.deps)
@@ -122,14 +127,13 @@ class Conversations:
 
     def label(self, start: Start, what: str) -> str:
         """Identifies a run in the name of a step that may precede its first request."""
+        deps = start.deps if self._is_exact(start) else self._sole_run.deps_of_steps(start)
         same = (past.identity for past in self._records.own if past.identity["messages"] == start.messages)
         is_taken = self._records.history.is_retry and any(
-            each["repeats"] == start.repeats and each.get("deps", start.deps) != start.deps for each in same
+            each["repeats"] == start.repeats and each.get("deps", deps) != deps for each in same
         )
         if self._is_exact(start) or is_taken:
-            return (
-                f"{digest_of([start.series, start.keyed or [start.messages, start.deps], what])[:8]} {start.uses + 1}"
-            )
+            return f"{digest_of([start.series, start.keyed or [start.messages, deps], what])[:8]} {start.uses + 1}"
         return f"{digest_of([start.series, start.messages, what])[:8]} {start.repeats + 1}"
 
     def require_calls(self, conversation: str, round: int) -> None:
@@ -187,5 +191,6 @@ class Conversations:
                 raise not_supported("This version of the API cannot run Pydantic AI agents", "upgrade it") from error
             raise
         self._records = Records(self.steps, self.history)
+        self._sole_run = SoleRun(self._records, self._started)
         self.deps = ChangedDeps(self.steps, self.history)
         self._last = self._records.last

@@ -16,16 +16,11 @@ from pydantic_ai.agent import AgentRunResult
 from .._steps import Json, has_failed
 from ..errors import InvalidInput
 from ._conversations import Conversations
-from ._history import BOOKKEEPING
-from ._records import Start
+from ._records import Start, result_step
 from ._result import read_result, write_result
 from ._run import Run
 
 _within: ContextVar[tuple[Run, ...]] = ContextVar("muster.pydantic_ai.runs", default=())
-
-
-def _result_step(conversation: str) -> str:
-    return f"{BOOKKEEPING}finished {conversation}/1"
 
 
 class WholeRun:
@@ -55,7 +50,7 @@ class WholeRun:
             _within.reset(token)
         if run.conversation is None or not run.records_output:
             return result
-        step = _result_step(run.conversation)
+        step = result_step(run.conversation)
         if not self._history.has_ended(step):
             await self._record(step, result, may_skip=may_skip)
             return result
@@ -92,7 +87,7 @@ class WholeRun:
 
     def _steps_to_pass(self, conversation: str) -> list[Any]:
         """Empty if the run must be entered, as after compensation has dropped one of its steps."""
-        step = _result_step(conversation)
+        step = result_step(conversation)
         history = self._history
         passed = json.loads(history.steps[step]["prompt"]["steps"]) if history.has_ended(step) else []
         names = [command["name"] for _, command in passed]
@@ -102,7 +97,7 @@ class WholeRun:
 
     async def _skip(self, conversation: str, passed: list[Any]) -> AgentRunResult[Any]:
         await self._run.pass_steps(passed)
-        stored = await self._run.mark(_result_step(conversation))
+        stored = await self._run.mark(result_step(conversation))
         result = self._restored(stored)
         # capture_run_messages() returns this list.
         self._messages[:] = result.all_messages()

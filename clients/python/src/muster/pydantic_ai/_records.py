@@ -7,7 +7,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
@@ -16,6 +16,9 @@ from ..errors import MusterError
 from ._history import BOOKKEEPING, History, prompt_changed
 from ._messages import digest_of
 
+Mark = Callable[[str], Awaitable[object]]
+"""Records a step with this name."""
+
 _STEP = re.compile(r"(?:#approval \d+:)?(model|tool \S+|approve \S+|check run) (.*?\d+)(?:\.(\d+))?(?:/\d+)?")
 _MAX_NAMED = 10
 """How many records an error names."""
@@ -23,6 +26,10 @@ _MAX_NAMED = 10
 
 def identity_step(conversation: str) -> str:
     return f"{BOOKKEEPING}run {conversation}/1"
+
+
+def result_step(conversation: str) -> str:
+    return f"{BOOKKEEPING}finished {conversation}/1"
 
 
 def twin_step(conversation: str) -> str:

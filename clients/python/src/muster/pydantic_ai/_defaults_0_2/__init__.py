@@ -24,7 +24,15 @@ async def guess(
     return await _Matcher(records, unresolved).find(start, request, reuses)
 
 
-def _has_deps(past: Past, start: Start) -> bool:
+def warn(records: Records, message: str, *values: str) -> None:
+    attempt = records.steps.attempt
+    # A replay would mute the line.
+    is_replaying, attempt.is_replaying = attempt.is_replaying, False
+    logging.getLogger("muster.task").warning(message, *values)
+    attempt.is_replaying = is_replaying
+
+
+def has_deps(past: Past, start: Start) -> bool:
     """Release 0.2 recorded none."""
     return bool(past.identity.get("deps", start.deps) == start.deps)
 
@@ -43,16 +51,12 @@ class _Matcher:
             self._guard_new(start)
             if similar := [each for each in self._records.unclaimed if each.identity["messages"] == start.messages]:
                 self._warn(similar[0], "is not")
-        elif not reuses and (past.identity["all"] != request or not _has_deps(past, start)):
+        elif not reuses and (past.identity["all"] != request or not has_deps(past, start)):
             self._warn(past, "is")
         return past
 
     def _warn(self, past: Past, verdict: str) -> None:
-        attempt = self._records.steps.attempt
-        # A replay would mute the line.
-        is_replaying, attempt.is_replaying = attempt.is_replaying, False
-        logging.getLogger("muster.task").warning(_GUESSED, past.name, verdict)
-        attempt.is_replaying = is_replaying
+        warn(self._records, _GUESSED, past.name, verdict)
 
     async def _await_rivals(self, start: Start, request: str) -> None:
         """A concurrent run with the same messages may have the better claim to a record."""
@@ -69,7 +73,7 @@ class _Matcher:
     def _recorded(self, start: Start, request: str, reuses: bool) -> Past | None:
         series = [past for past in reversed(self._records.own) if past.series == start.series]
         if self._records.history.is_retry:
-            series = [past for past in series if _has_deps(past, start)]
+            series = [past for past in series if has_deps(past, start)]
         similar = [past for past in series if past.identity["messages"] == start.messages]
         rivals = {(known, other.repeats) for other, known in self._unresolved.items()}
         copies = [past for past in similar if past.identity["all"] == request]
@@ -111,7 +115,7 @@ class _Matcher:
             for past in unclaimed:
                 if past.has_acted and (past.series == start.series or past.identity["messages"] == start.messages):
                     self._records.history.assume(
-                        self._doubt(past, None if _has_deps(past, start) else "the deps differ"),
+                        self._doubt(past, None if has_deps(past, start) else "the deps differ"),
                         [identity_step(past.name)],
                     )
             # Later steps may have used an answer that this run would replace.
