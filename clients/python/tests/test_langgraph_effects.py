@@ -1,10 +1,12 @@
 """A graph neither repeats an effect nor runs a refused one, and pays once for each model call."""
 
 import asyncio
+import functools
 import operator
 import subprocess
 import sys
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Annotated, Any, TypedDict
 
@@ -204,6 +206,34 @@ def test_the_fixture_restarts_a_node_after_a_short_wait(muster_world: World) -> 
     with deployed(parallel(asks=asks)):
         muster_world.result(muster_world.client.submit("graph", {"log": []}))
     assert did == ["before", "pay", "before", "after"]
+
+
+@pytest.mark.parametrize("level", ["0.2", "0.3"])
+def test_a_function_that_cannot_take_the_input_is_the_context_itself(muster_world: World, level: str) -> None:
+    def price(item: str, count: int) -> str:
+        return f"{count} {item}"
+
+    @functools.wraps(price)
+    def decorated(input: Any) -> str:
+        return price("figs", len(input))
+
+    graphs: dict[str, tuple[Any, Callable[[Any], str]]] = {
+        "none": (lambda: "connection", lambda context: context()),
+        "two": (price, lambda context: context("pears", 2)),
+        "keyword": (functools.partial(price, item="plums"), lambda context: context(count=3)),
+        "optional": (lambda input=None: str(input), str),
+        "decorated": (decorated, str),
+    }
+
+    def reading(read: Callable[[Any], str]) -> Any:
+        return parallel(read=lambda state, runtime: {"log": [read(runtime.context)]})
+
+    agent = deployed(parallel(pay=lambda state: None), level)
+    for name, (context, read) in graphs.items():
+        graph_capability(agent, name, reading(read), context=context)
+    with agent:
+        logs = [muster_world.result(muster_world.client.submit(name, {"log": []}))["log"] for name in graphs]
+    assert logs == [["connection"], ["2 pears"], ["3 plums"], ["{'log': []}"], ["1 figs"]]
 
 
 def test_a_result_keeps_values_that_json_lacks(muster_world: World) -> None:

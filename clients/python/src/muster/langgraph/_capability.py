@@ -94,9 +94,23 @@ def graph_capability(
 def _spec_for(input: Any, spec: Spec, config: object) -> Spec:
     graph = spec.graph.with_config(config(input)) if callable(config) else spec.graph
     _require_no_thread(spec.name, graph)
-    # Other callable objects, such as models, can be the context themselves.
-    is_function = inspect.isroutine(spec.context) or isinstance(spec.context, functools.partial)
-    return dataclasses.replace(spec, graph=graph, context=spec.context(input) if is_function else spec.context)
+    context = spec.context(input) if _is_function_of_input(spec.context) else spec.context
+    return dataclasses.replace(spec, graph=graph, context=context)
+
+
+def _is_function_of_input(context: Any) -> bool:
+    """Other callable objects, such as a model or a function without parameters, are the context themselves."""
+    if not (inspect.isroutine(context) or isinstance(context, functools.partial)):
+        return False
+    try:
+        # A decorator may supply some arguments of the function that it wraps.
+        inspect.signature(context, follow_wrapped=False).bind(None)
+    except TypeError:
+        return False
+    except ValueError:
+        # Some built-in functions have no signature.
+        return True
+    return True
 
 
 def _require_no_thread(name: str, graph: Pregel[Any, Any, Any, Any]) -> None:
