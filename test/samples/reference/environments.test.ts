@@ -60,3 +60,47 @@ it.each<[string, Settings, string | undefined]>([
   if (command === undefined) expect(select).toThrow(/"staging".*has no `deploy`/);
   else expect(select()).toBe(command);
 });
+
+describe('`deploy` and `health` in two places', () => {
+  const deploy = { deploy: 'ship' };
+  const health = { health: 'check' };
+  /** The commands, or undefined if the configuration is refused. */
+  function selected(operator: Settings, repository: Settings, allowsSplitTarget: boolean) {
+    const configuration = { operator, repository, environment: 'staging', project: 'shop', branch: 'main' };
+    try {
+      return textsOf(deploymentOf({ configuration: { ...configuration, allowsSplitTarget } }));
+    } catch (error) {
+      expect(error).toEqual(failure('PROJECT_INVALID'));
+      return undefined;
+    }
+  }
+
+  it.each<[string, Settings, Settings]>([
+    ["the operator's deploy", deploy, health],
+    ["the operator's health", health, deploy],
+    ['a general deploy', {}, { ...deploy, environments: { staging: health } }],
+    ['a general health', { ...health, environments: { staging: deploy } }, { test: 'make' }],
+  ])('form the only target with %s, only with defaults 0.2', (_what, operator, repository) => {
+    expect(selected(operator, repository, true)).toEqual({ ...deploy, ...health, rollback: null });
+    expect(selected(operator, repository, false)).toBeUndefined();
+  });
+
+  it.each<[string, Settings, Settings]>([
+    ['each file has a deploy', deploy, { deploy: 'other', ...health }],
+    ['the top level is a whole target', {}, { ...deploy, ...health, environments: { staging: { rollback: 'undo' } } }],
+    ['there are two environments', {}, { ...health, environments: { staging: deploy, production: { deploy: 'b' } } }],
+    ['only the other file has the environment', deploy, { environments: { staging: health } }],
+    ['the environment is another one', {}, { ...deploy, environments: { production: health } }],
+  ])('are refused if %s', (_what, operator, repository) => {
+    expect(selected(operator, repository, true)).toBeUndefined();
+  });
+
+  it('change no configuration that is valid without them', () => {
+    const sparse = (name: string) => fc.oneof(fc.constant({}), file(name));
+    const holds = fc.property(sparse('operator'), sparse('repository'), (operator, repository) => {
+      const strict = selected(operator, repository, false);
+      if (strict !== undefined) expect(selected(operator, repository, true)).toEqual(strict);
+    });
+    fc.assert(holds, { numRuns: 500 });
+  });
+});

@@ -88,6 +88,7 @@ export async function projectOf(
       environment,
       project: await repositoryIdentity(lineage),
       branch: branch?.name,
+      allowsSplitTarget: !client.marks?.defaults.declaredEnvironments,
     },
     install: typeof settings.install === 'string' ? shellCommand(settings.install) : settings.install,
     test: step('test'),
