@@ -26,6 +26,7 @@ import { blockedLimitNeeds } from './blocked-limits.js';
 import { type ChangedCode, changedCodeNeeds } from './changed-code.js';
 import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
+import { agentsWithoutLevel } from './defaults.js';
 import { lockWaitNeeds } from './lock-waits.js';
 import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
@@ -132,12 +133,14 @@ export function overviewOf(fleet: Fleet): Overview {
   const needs = NEED_KINDS.flatMap((kind) => all.filter((need) => need.kind === kind).slice(0, MAX_NEEDS));
   const online = fleet.agents.filter(({ status }) => status !== 'offline');
   const { capabilities, idle } = capabilitiesOf(fleet, offers, all);
+  const withoutLevel = agentsWithoutLevel(fleet.agents).length;
   return {
     at: iso(fleet.nowMs),
     total: all.length + unlisted(fleet),
     needs: inOrder(needs),
     more: moreOf(all, unlisted(fleet)),
     agents: { online: online.length, draining: online.filter(({ draining }) => draining).length },
+    ...(withoutLevel > 0 && { agents_without_level: withoutLevel }),
     slots: { total: sum(online, ({ capacity }) => capacity), busy: sum(online, busySlots) },
     finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed ?? 0,
     capabilities,

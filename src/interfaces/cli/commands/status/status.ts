@@ -3,6 +3,7 @@
 import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
 import { count, msSince } from '../../../../core/queue/tasks/rules/why-snapshot.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
+import { SWITCH_DEFAULTS } from '../../../../modules/views/overview/defaults.js';
 import { sharedOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, paint, painted, table } from '../../output/output.js';
@@ -25,7 +26,14 @@ function linesOf(seen: Overview): string[] {
     ...(left === 0 ? [] : ['', `${left} more are not shown.`]),
     ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities)]),
     ...(idle.length === 0 ? [] : ['', `Idle: ${idle.join(', ')}`]),
+    ...defaultsLines(seen),
   ];
+}
+
+function defaultsLines({ agents_without_level: agents }: Overview): string[] {
+  if (agents === undefined) return [];
+  const subject = `${count(agents, 'agent')} ${agents === 1 ? 'has' : 'have'}`;
+  return ['', `${subject} defaults 0.2 by omission, and 0.3 is safer.`, `  Next: ${SWITCH_DEFAULTS}.`];
 }
 
 function fleetLine({ agents, slots, finished_last_minute: finished }: Overview): string {
