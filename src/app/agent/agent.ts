@@ -6,7 +6,7 @@ import { waitForAll } from '../../base/async/wait-for-all.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { hasReplaced } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
-import { wholeEnvironment } from '../../base/process/config.js';
+import { chosenLevel, wholeEnvironment } from '../../base/process/config.js';
 import { createHandlerLog } from '../../base/telemetry/handler-log.js';
 import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
@@ -80,7 +80,8 @@ export class RunningAgent {
     instance.agentId = id;
     this.#offers = new Map(offers.map((offer) => [offer.name, offer]));
     const { defaults = instance.config.MUSTER_DEFAULTS } = options;
-    this.#options = { ...options, defaults };
+    // The card names every level except 0.2 by omission, so that `muster doctor` can advise the switch.
+    this.#options = { ...options, defaults: options.defaults ?? chosenLevel(instance.config) };
     this.#closePorts = closePorts;
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;

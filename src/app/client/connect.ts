@@ -38,7 +38,7 @@ export interface ConnectOptions {
   readonly settings?: Partial<Record<keyof Config, string | number>>;
   /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
   readonly memory?: boolean;
-  /** The level of defaults for the agents that start on this connection. Equivalent to MUSTER_DEFAULTS. */
+  /** The level of defaults of this client and the agents that start on it. Overrides MUSTER_DEFAULTS and the project. */
   readonly defaults?: DefaultsLevel;
   /** The first part of the connection's name in `muster agent list` and RabbitMQ. Default: 'client'. */
   readonly name?: string;
@@ -99,7 +99,8 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
-  checkOptions<object>('connect: settings', own, { ...settings.shape, source: true, file: true, keepsAnswers: true });
+  const derived = { source: true, file: true, defaultsFrom: true, keepsAnswers: true };
+  checkOptions<object>('connect: settings', own, { ...settings.shape, ...derived });
   const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
   const set = Object.entries(all).filter(([, value]) => value !== undefined);
   if (defaults !== undefined) set.push(['MUSTER_DEFAULTS', validate(defaultsLevel, defaults, "The option 'defaults'")]);

@@ -1,6 +1,6 @@
-// The settings: one schema, read once from the environment and .muster/env.json.
+// The settings: one schema, read once from the environment, .muster/env.json and the project's package.json.
 import { z } from 'zod';
-import { BASE_LEVEL, defaultsLevel } from '../defaults.js';
+import { BASE_LEVEL, type DefaultsLevel, defaultsLevel } from '../defaults.js';
 import { InvalidConfig } from '../errors/errors.js';
 import { show } from '../names.js';
 import { plaintextHosts } from '../net/loopback.js';
@@ -8,6 +8,7 @@ import { MAX_PARTITIONS } from '../partitions.js';
 import { parsePostgresUrl, plaintextPostgres } from '../postgres/address.js';
 import { parseRedisUrl } from '../redis/address.js';
 import { explain, problemsOf } from '../validation/problems.js';
+import { findProjectLevel, levelOfOwnProject } from './project.js';
 import { s3Login } from './s3-login.js';
 import { findSettingsFile, readSettingsFile } from './settings-file.js';
 
@@ -82,7 +83,7 @@ export const settings = z.object({
     }),
   MUSTER_DEFAULTS: defaultsLevel.default(BASE_LEVEL).meta({
     description:
-      'The level of defaults for the tasks that an agent begins. 0.3 is safer; see docs/reference/defaults.md.',
+      "The level of defaults for the tasks that an agent begins. It overrides `muster.defaults` in the project's package.json. 0.3 is safer; see docs/reference/defaults.md.",
   }),
   MUSTER_REQUIRE_SERVERS: z.enum(['true', 'false']).default('false').meta({
     description:
@@ -563,14 +564,19 @@ const REQUIRED_TOGETHER = [
   ['MUSTER_OIDC_ISSUER', 'MUSTER_OIDC_AUDIENCE'],
 ] as const;
 
-/** The settings of this process, and where the addresses came from. Throws INVALID_CONFIG listing all problems. */
+/**
+ * The settings of this process, and where the addresses and the level came from. With `directory`, files are searched
+ * only there and in its parents. Throws INVALID_CONFIG listing all problems.
+ */
 export function loadConfig(
   environment: Readonly<Record<string, string | undefined>> = process.env,
-  directory: string = process.cwd(),
+  directory?: string,
   { allowsRedisOnly = false } = {},
 ): Config & {
   readonly source: 'environment' | 'file' | 'none';
   readonly file?: string;
+  /** 'MUSTER_DEFAULTS', or the path of a package.json. Undefined if the level is 0.2 by omission. */
+  readonly defaultsFrom?: string;
   readonly keepsAnswers: boolean;
 } {
   const given: Record<string, string> = {};
@@ -578,8 +584,10 @@ export function loadConfig(
     const value = cleaned(name, environment[name]);
     if (value !== undefined) given[name] = value;
   }
-  const file = given.AMQP_URL === undefined && given.REDIS_URL === undefined ? findSettingsFile(directory) : undefined;
-  const merged: Record<string, unknown> = { ...given };
+  const hasAddress = given.AMQP_URL !== undefined || given.REDIS_URL !== undefined;
+  const file = hasAddress ? undefined : findSettingsFile(directory ?? process.cwd());
+  const chosen = findLevel(environment, directory);
+  const merged: Record<string, unknown> = { ...given, MUSTER_DEFAULTS: chosen?.level };
   for (const [name, value] of Object.entries(file === undefined ? {} : readSettingsFile(file)))
     merged[name] ??= typeof value === 'string' ? cleaned(name, value) : value;
   // `jitless`: settings are read once, so compiling a parser for them takes longer than it saves.
@@ -610,8 +618,31 @@ export function loadConfig(
         '(docs/operations/security.md), or set MUSTER_INSECURE=allow on an isolated network',
     );
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
-  return Object.freeze({ ...config, source, file, keepsAnswers: merged.MUSTER_STREAM_RETENTION_MS === undefined });
+  const keepsAnswers = merged.MUSTER_STREAM_RETENTION_MS === undefined;
+  return Object.freeze({ ...config, source, file, defaultsFrom: chosen?.from, keepsAnswers });
 }
+
+/** The level that the environment sets, or else the project. The schema of the settings validates it. */
+function findLevel(
+  environment: Readonly<Record<string, string | undefined>>,
+  directory?: string,
+): { readonly level: string; readonly from: string } | undefined {
+  const level = cleaned('MUSTER_DEFAULTS', environment.MUSTER_DEFAULTS);
+  if (level !== undefined) return { level, from: 'MUSTER_DEFAULTS' };
+  const project = directory === undefined ? levelOfOwnProject() : findProjectLevel(directory);
+  return project && { level: project.level, from: project.file };
+}
+
+/** The level of defaults, unless it is 0.2 by omission. */
+export const chosenLevel = (config: Config & { readonly defaultsFrom?: string }): DefaultsLevel | undefined =>
+  config.MUSTER_DEFAULTS === BASE_LEVEL && config.defaultsFrom === undefined ? undefined : config.MUSTER_DEFAULTS;
+
+/**
+ * The settings of a world in memory. It has this process's level, but none of its other settings, which may name real
+ * servers and collectors.
+ */
+export const isolatedConfig = (given: Readonly<Record<string, string>>): Config =>
+  loadConfig({ ...given, MUSTER_DEFAULTS: findLevel(process.env)?.level }, '/');
 
 /** The issuer's origin becomes part of the dashboard's content security policy. */
 function checkSignIn(config: Config): void {

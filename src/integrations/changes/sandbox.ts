@@ -9,7 +9,7 @@ import { startManager } from '../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../app/memory-stores.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { BASE_LEVEL } from '../../base/defaults.js';
-import { loadConfig } from '../../base/process/config.js';
+import { isolatedConfig } from '../../base/process/config.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import { openBudget } from '../../core/queue/budgets/open.js';
@@ -76,7 +76,7 @@ export class Sandbox {
   static async use(code: Code, options: SandboxOptions, work: (sandbox: Sandbox) => Promise<void>): Promise<Amounts> {
     const { concurrency, budget } = options;
     const world = new MemoryWorld();
-    const config = loadConfig(SETTINGS, '/');
+    const config = isolatedConfig(SETTINGS);
     const cases = new Map<string, Case>();
     const managerPorts = portsOf(world);
     const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());

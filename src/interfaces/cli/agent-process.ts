@@ -5,6 +5,7 @@
 import type { RunningAgent } from '../../app/agent/agent.js';
 import type { AgentDefinition } from '../../app/agent/define.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { setProgram } from '../../base/process/project.js';
 import { AgentReplaced } from '../../core/queue/registry/errors.js';
 import { agentsOf } from './commands/agent/agent-file.js';
 import { reportImports } from './commands/agent/report-imports.js';
@@ -64,6 +65,7 @@ process.on('disconnect', () => {
   void stop(1);
 });
 
+setProgram(file);
 if (process.argv.includes('--watch')) reportImports(file);
 agentsOf(file, id)
   .then(async (agents) => {

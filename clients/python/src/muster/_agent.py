@@ -17,7 +17,7 @@ from . import _processes
 from ._blocking import LoopThread, cancel, wait_on
 from ._client import AsyncClient
 from ._context import Context, SyncContext, call_handler
-from ._defaults import BASE_LEVEL, Level, follows_level, level_of_agent
+from ._defaults import Level, chosen_level, follows_level, level_of_agent
 from ._flow import Workflow
 from ._heartbeat import keep_alive
 from ._jobs import Jobs
@@ -74,8 +74,8 @@ class Agent(Listeners):
     It runs up to `concurrency` tasks at a time. On shutdown it waits `drain_timeout` for them, and releases the rest to
     other agents. A workflow is released as soon as its running steps have finished. `url` and `api_key` have the same
     defaults as in AsyncClient. If it sends no heartbeat for `lease` (default: the API's MUSTER_LEASE_MS), other agents
-    take over its tasks. `defaults` is the level of defaults for the tasks that it begins (default: MUSTER_DEFAULTS, or
-    "0.2").
+    take over its tasks. `defaults` is the level of defaults for the tasks that it begins (default: MUSTER_DEFAULTS,
+    `muster.defaults` in the project's package.json, or "0.2").
     """
 
     def __init__(
@@ -289,8 +289,7 @@ class Agent(Listeners):
         if _processes.is_child:
             raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
-        level = level_of_agent(self._defaults)
-        card = self._card if level == BASE_LEVEL else {**self._card, "defaults": level}
+        card = {**self._card, **present(defaults=chosen_level(self._defaults))}
         transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
         session = Session(transport, {**card, "capacity": self._concurrency, "capabilities": capabilities})
         try:

@@ -5,6 +5,7 @@ import os
 from collections.abc import Callable
 from typing import Any, Literal, TypeVar, cast, get_args
 
+from ._project import level_of_own_project
 from .errors import InvalidConfig
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -37,9 +38,16 @@ def is_default(behaviour: str, level: str) -> bool:
 
 
 def level_of_agent(given: str | None) -> str:
+    return chosen_level(given) or BASE_LEVEL
+
+
+def chosen_level(given: str | None) -> str | None:
+    """The level that the code sets, or else the environment, or else the project. None means 0.2 by omission."""
     # `docker --env-file` keeps quotes.
     variable = os.environ.get("MUSTER_DEFAULTS", "").strip().strip("\"'")
-    level = (variable or BASE_LEVEL) if given is None else given
+    if given is None and not variable:
+        return level_of_own_project(_LEVELS)
+    level = variable if given is None else given
     if level not in _LEVELS:
         name = "MUSTER_DEFAULTS" if given is None else "defaults"
         raise InvalidConfig(f"{name} must be the string {' or '.join(map(repr, _LEVELS))}, but is {level!r}.")

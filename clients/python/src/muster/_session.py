@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
+from ._defaults import BASE_LEVEL
 from ._transport import Transport, log, segment
 from .errors import AgentNotFound, AgentReplaced, Forbidden, InvalidInput, MusterError, Unauthenticated
 
@@ -39,7 +40,8 @@ class Session:
         self.grace: tuple[float, float] | None = None
         """When the agent began to drain, by the clock of the event loop, and how many seconds its tasks have."""
         self._card = card
-        self.defaults: str | None = card.get("defaults")
+        self.defaults: str | None = None if card.get("defaults") == BASE_LEVEL else card.get("defaults")
+        """None at the base level, as in the record of a task."""
         self._registering = asyncio.Lock()
 
     async def register(self, expired: str = "") -> None:

@@ -58,7 +58,7 @@ before_listener: list[Callable[[], object]] = []
 
 
 def keeps_order() -> bool:
-    """The argument of dumps() for the application's values. Outside a handler, the environment has the level."""
+    """The argument of dumps() for the application's values. Outside a handler, the process's level applies."""
     if (work := current_work.get()) is not None:
         return work.has_default("refuses_reordered_keys")
     return is_default("refuses_reordered_keys", level_of_agent(None))

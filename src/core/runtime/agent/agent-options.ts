@@ -1,6 +1,6 @@
 // The options of an agent, and the card with which it describes itself in the registry.
 
-import { type DefaultsLevel, levelField } from '../../../base/defaults.js';
+import type { DefaultsLevel } from '../../../base/defaults.js';
 import type { NamesOf } from '../../../base/validation/options.js';
 import type { AgentCard } from '../../queue/registry/contract.js';
 import type { DrainMode } from './intake/pace.js';
@@ -13,7 +13,7 @@ export interface AgentOptions {
    * a capability starts to fail.
    */
   readonly version?: string;
-  /** The level of defaults for the tasks that this agent begins. Default: the setting MUSTER_DEFAULTS, or '0.2'. */
+  /** The level of defaults for the tasks that this agent begins. Default: MUSTER_DEFAULTS, the project's level, or '0.2'. */
   readonly defaults?: DefaultsLevel;
   /** How many tasks run concurrently. Default: the setting WORKER_CONCURRENCY. */
   readonly concurrency?: number;
@@ -77,7 +77,7 @@ export function cardOf(
     agent_id: id,
     agent_name: name ?? id,
     version,
-    ...levelField(defaults),
+    ...(defaults && { defaults }),
     base_url: baseUrl,
     capabilities,
     capacity,

@@ -6,6 +6,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import type { DefaultsLevel } from '../../../base/defaults.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { loadConfig } from '../../../base/process/config.js';
@@ -32,6 +33,8 @@ export interface FleetOptions {
   /** The URL of an existing PostgreSQL, or true to start one with the other private servers. */
   readonly postgres?: string | boolean;
   readonly prefix: string;
+  /** The level of all processes. They run in another folder, so they may not find the project. */
+  readonly defaults?: DefaultsLevel | undefined;
   /** Holds the private servers' data. Without `keepData` it must not exist yet, and is removed at the end. */
   readonly servicesDirectory: string;
   /** Holds the logs and workspaces of the other processes. `keepData` also applies to it. */
@@ -123,6 +126,7 @@ async function startProcesses(
     ...(services !== undefined && { MUSTER_BLOBS: pathToFileURL(join(options.servicesDirectory, 'blobs')).href }),
     ...nonEmpty(process.env),
     ...addresses,
+    ...(options.defaults && { MUSTER_DEFAULTS: options.defaults }),
     MUSTER_PREFIX: options.prefix,
     MUSTER_METRICS_PORT: '0',
   };

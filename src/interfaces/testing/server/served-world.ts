@@ -5,7 +5,7 @@ import { Instance } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { loadConfig } from '../../../base/process/config.js';
+import { isolatedConfig } from '../../../base/process/config.js';
 import { openAccess } from '../../../core/queue/access/open.js';
 import { MemoryAgentStore } from '../../../core/queue/registry/memory-store.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';
@@ -18,7 +18,6 @@ import { TimeSkipper } from './time-skipper.js';
 /** The maximum, so that a test can still read what ended before it skipped time. */
 const RETENTION_MS = 31_536_000_000;
 
-/** The environment is ignored, since it may name real servers and collectors. */
 const SETTINGS = {
   MUSTER_LOG_LEVEL: 'silent',
   MUSTER_API_RATE: '0',
@@ -55,7 +54,7 @@ export interface ServedWorld {
 
 /** `onFailure` receives the errors that the API and the manager would log. */
 export async function serveWorld(onFailure: (message: string) => void): Promise<ServedWorld> {
-  const config = loadConfig(SETTINGS, '/');
+  const config = isolatedConfig(SETTINGS);
   const clock = new SkippingClock();
   const world = new MemoryWorld({ clock, retentionMs: RETENTION_MS });
   const time = new TimeSkipper(clock, world);

@@ -6,7 +6,7 @@ import { Instance, type Ports } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
 import type { Stores } from '../../../app/stores.js';
 import type { Bus } from '../../../base/bus/port.js';
-import { type Config, fromEnvironment, loadConfig } from '../../../base/process/config.js';
+import { type Config, isolatedConfig } from '../../../base/process/config.js';
 import type { AgentOptions } from '../../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../../core/runtime/agent/capability.js';
 import { BusLink } from './bus-link.js';
@@ -79,15 +79,11 @@ export class Fleet {
 
   constructor(deps: FleetDeps) {
     this.#deps = deps;
-    this.#config = loadConfig(
-      {
-        MUSTER_LOG_LEVEL: 'silent',
-        MUSTER_PREFIX: 'sim',
-        MUSTER_PACK: deps.packs === true ? '*' : '',
-        MUSTER_DEFAULTS: fromEnvironment('MUSTER_DEFAULTS'),
-      },
-      '/',
-    );
+    this.#config = isolatedConfig({
+      MUSTER_LOG_LEVEL: 'silent',
+      MUSTER_PREFIX: 'sim',
+      MUSTER_PACK: deps.packs === true ? '*' : '',
+    });
     this.#agents = new Map(deps.agents.map((agent, i) => [`agent-${i + 1}`, agent]));
   }
 

@@ -5,7 +5,7 @@ import { Instance } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
 import { TimedOut } from '../../../base/errors/errors.js';
-import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
+import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
 import { FastForward } from './fast-forward.js';
 import { type PendingApproval, pendingApproval } from './pending-approval.js';
@@ -35,7 +35,7 @@ export class ManualWorld {
   /** Opens a world with a manager and no agents. */
   static async open(clock = new ManualClock()): Promise<ManualWorld> {
     const world = new MemoryWorld({ clock });
-    const config = loadConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_DEFAULTS: fromEnvironment('MUSTER_DEFAULTS') }, '/');
+    const config = isolatedConfig({ MUSTER_LOG_LEVEL: 'silent' });
     const managerPorts = portsOf(world);
     const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
     const ports = portsOf(world);

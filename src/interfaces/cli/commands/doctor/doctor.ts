@@ -31,7 +31,7 @@ import { EXITS } from '../../program/exits.js';
 import { checkBroker, checkStore, readPartitions } from '../../runtime/connections.js';
 import { inspectBlobs } from './blobs.js';
 import { budgetFindings } from './budgets.js';
-import { defaultsFindings } from './defaults.js';
+import { defaultsFindings, ownLevel } from './defaults.js';
 import {
   brokerFindings,
   type CapabilityInfo,
@@ -58,6 +58,7 @@ const NODES_UNCHECKED: Finding = {
 export async function doctor(output: Output): Promise<number> {
   const config = loadConfig();
   const findings: Finding[] = [settingsFinding(config)];
+  if (config.source === 'none') findings.push({ check: 'defaults', level: 'ok', cause: ownLevel(config) });
   const { AMQP_URL, REDIS_URL } = config;
   if (AMQP_URL !== undefined && REDIS_URL !== undefined) {
     const postgres = openPostgres(config, 'muster-doctor');
@@ -96,7 +97,8 @@ export async function doctor(output: Output): Promise<number> {
     : findings.some(({ level }) => level === 'warning')
       ? 'warnings'
       : 'ok';
-  output.result({ status, defaults: config.MUSTER_DEFAULTS, findings }, () => doctorText(status, findings));
+  const document = { status, defaults: config.MUSTER_DEFAULTS, defaults_from: config.defaultsFrom, findings };
+  output.result(document, () => doctorText(status, findings));
   return (status === 'unreachable' ? EXITS.unreachable : status === 'warnings' ? EXITS.failed : EXITS.ok).code;
 }
 
@@ -115,7 +117,7 @@ function settingsFinding(config: ReturnType<typeof loadConfig>): Finding {
   return {
     check: 'settings',
     level: 'ok',
-    cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', defaults ${config.MUSTER_DEFAULTS}, ${node}`,
+    cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', defaults ${ownLevel(config)}, ${node}`,
   };
 }
 

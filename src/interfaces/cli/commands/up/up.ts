@@ -3,7 +3,7 @@
  */
 import { join } from 'node:path';
 import { InvalidConfig } from '../../../../base/errors/errors.js';
-import { fromEnvironment, loadConfig } from '../../../../base/process/config.js';
+import { chosenLevel, fromEnvironment, loadConfig } from '../../../../base/process/config.js';
 import { missingPackage } from '../../../../base/process/packages.js';
 import { redactUrl } from '../../../../base/redis/address.js';
 import { referenceAgents } from '../../../../samples/reference/agents.js';
@@ -38,12 +38,14 @@ async function runFleet(
   output: Output,
   interruption: Interruption,
 ): Promise<number> {
-  const prefix = loadConfig().MUSTER_PREFIX;
+  const config = loadConfig();
+  const prefix = config.MUSTER_PREFIX;
   const servicesDirectory = join(claim.path, 'data');
   const starting = startFleet({
     addresses: addressesFromEnvironment(),
     postgres: choosePostgres(withPostgres, servicesDirectory),
     prefix,
+    defaults: chosenLevel(config),
     servicesDirectory,
     processesDirectory: join(claim.path, 'fleet'),
     keepData: true,

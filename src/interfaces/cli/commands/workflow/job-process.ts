@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { setProgram } from '../../../../base/process/project.js';
 import { redactText } from '../../../../base/telemetry/redact.js';
 import type { Offer } from '../../../../core/runtime/agent/capability.js';
 import type { RecordSource } from '../../../../core/runtime/workflows/record.js';
@@ -19,6 +20,7 @@ import { openRecords, recordQueryOf } from './records.js';
 const send = (message: JobMessage): void => write(MESSAGES_FD, `${JSON.stringify(message)}\n`);
 
 async function check({ file, options }: CheckJob): Promise<CheckReport> {
+  setProgram(file);
   const query = recordQueryOf(options);
   const offers = await loadWorkflows(file);
   return withRecords(options, (source) =>
@@ -28,6 +30,7 @@ async function check({ file, options }: CheckJob): Promise<CheckReport> {
 
 async function rehearse(job: RehearseJob): Promise<RehearsalReport> {
   const { file, options, budget, ignore, concurrency, last } = job;
+  setProgram(file);
   const query = { ...recordQueryOf(options), last };
   const offers = await loadWorkflows(file);
   const baseline = job.baseline === undefined ? undefined : await loadWorkflows(job.baseline);
