@@ -117,6 +117,21 @@ describe('docker-compose', () => {
     expect(missing('agents')).toContain('MUSTER_MANAGEMENT_URL');
   });
 
+  withCompose('gives a new installation defaults 0.3, and keeps the levels of an existing one', () => {
+    const levels = (file: string) => {
+      writeFileSync(at('.env'), file);
+      execFileSync('sh', [`${DEPLOY}/secrets.sh`, at('.env')]);
+      const { out } = config('*');
+      writeFileSync(at('.env'), made);
+      const { services } = JSON.parse(out) as Compose;
+      return ['api', 'agents', 'python'].map((name) => services[name]!.environment!.MUSTER_DEFAULTS || 'unset');
+    };
+    const existing = made.replace(/^MUSTER_(PYTHON_)?DEFAULTS=.*\n/gm, '');
+    expect(levels(made)).toEqual(['0.3', '0.3', '0.3']);
+    expect(levels(existing)).toEqual(['unset', 'unset', 'unset']);
+    expect(levels(`${existing}MUSTER_DEFAULTS=0.3\n`)).toEqual(['0.3', '0.3', 'unset']);
+  });
+
   withCompose('gives every process PostgreSQL and 30 days, or neither', () => {
     const storage = (lines: string) => {
       const services = servicesWith(lines);
@@ -278,8 +293,9 @@ it('.env defines every variable that compose.yaml uses, and its example contains
   const asked = new Set(
     [...read('deploy/compose/compose.yaml').matchAll(/(?<!\$)\$\{([A-Z_]+)/g)].map((match) => match[1]!),
   );
+  // Compose itself reads COMPOSE_PROFILES, and settings.list passes MUSTER_DEFAULTS on.
   const names = [...made.matchAll(/^#?([A-Z_]+)=/gm)].map((match) => match[1]!);
-  expect(new Set(names.filter((name) => name !== 'COMPOSE_PROFILES'))).toEqual(asked);
+  expect(new Set(names.filter((name) => !['COMPOSE_PROFILES', 'MUSTER_DEFAULTS'].includes(name)))).toEqual(asked);
   for (const [, name, value] of read('deploy/compose/.env.example').matchAll(/^([A-Z_]+)=(.*)$/gm))
     expect([name, value === '']).toEqual([name, name! in secrets]);
 });

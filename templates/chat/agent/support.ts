@@ -61,8 +61,5 @@ export function createHelpdesk(model: Model) {
   });
 
   // Each process needs its own id, since a newer one replaces an older one with the same id.
-  return agent(`helpdesk-${crypto.randomUUID().slice(0, 8)}`, [support, specialist], {
-    concurrency: 20,
-    defaults: '0.3',
-  });
+  return agent(`helpdesk-${crypto.randomUUID().slice(0, 8)}`, [support, specialist], { concurrency: 20 });
 }

@@ -27,7 +27,7 @@ class Answer:
 
 def create_helpdesk(model: Model, send_mail: Callable[[str, str, str], None]) -> Agent:
     """`send_mail(to, text, key)` runs again if a crash interrupts it, with the same idempotency key."""
-    helpdesk = Agent("helpdesk", concurrency=10, defaults="0.3")
+    helpdesk = Agent("helpdesk", concurrency=10)
     # Muster knows the prices of real models, but not that of the script.
     durability = MusterDurability(key="reply", prices={"test": {"input": 0, "output": 0}})
     writer = pydantic_ai.Agent(model, capabilities=[durability])

@@ -11,4 +11,4 @@ async function sendMail(to: string, text: string): Promise<void> {
 // Each process needs its own id, since a newer one replaces an older one with the same id.
 const id = `helpdesk-${crypto.randomUUID().slice(0, 8)}`;
 
-export default agent(id, [ticketWorkflow({ model, sendMail })], { concurrency: 10, defaults: '0.3' });
+export default agent(id, [ticketWorkflow({ model, sendMail })], { concurrency: 10 });

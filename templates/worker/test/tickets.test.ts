@@ -11,7 +11,7 @@ async function submit(t: TestContext, refundUsd: number) {
   const mails: string[] = [];
   const sendMail = async (to: string, text: string) => void mails.push(`${to}: ${text}`);
   const tickets = ticketWorkflow({ model, sendMail });
-  const helpdesk = await agent('helpdesk', tickets, { defaults: '0.3' }).start(world.client);
+  const helpdesk = await agent('helpdesk', tickets).start(world.client);
   t.after(() => world.until(helpdesk.stop()).then(() => world.close()));
   const task = await world.client.submit(answerTicket, { customer: 'ann', message: 'It broke.', refundUsd });
   return { world, model, mails, task };
