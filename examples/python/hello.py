@@ -1,6 +1,6 @@
 from muster import Agent, Client
 
-agent = Agent("greeter")
+agent = Agent("greeter", defaults="0.3")
 
 
 @agent.capability
