@@ -171,13 +171,13 @@ function testGraphs(open: () => Promise<Opened>): void {
       ([key]) => key?.includes('Announce') === true,
     );
     expect(second).toMatch(/^{"question":"Announce it\?"} \(/);
-    expect(await client.refuse(task, { reason: 'not yet' })).toBe(true);
+    expect(await client.approve(task, { data: false })).toBe(true);
     expect(await client.result(task)).toEqual({
       pr: 42,
       log: ['prepared', 'published 1.2 "final" 🐎, announced: false'],
     });
-    // Once up to each question, and once to the end.
-    expect(runs).toEqual(['prepare', 'publish', 'publish', 'publish']);
+    // Once up to each question, once more to compare it after its answer, and once to the end.
+    expect(runs).toEqual(['prepare', ...Array(5).fill('publish')]);
     expect((await client.task(task.id))?.failed_attempts ?? 0).toBe(0);
   });
 

@@ -103,7 +103,7 @@ describe('interrupt()', () => {
       const task = await submit('nested', { log: [how] });
       await suspended(task);
       await stage.approve(task, 'First?', { data: { a: 1 } });
-      await stage.refuse(task, 'Second?');
+      await stage.approve(task, 'Second?', { data: false });
       await stage.approve(task, 'Third?', { note: 'fine' });
       expect((await resultOf<{ log: unknown[] }>(task)).log.slice(-3)).toEqual([{ a: 1 }, false, 'fine']);
       expect(stage.did(task).filter((what) => what === 'before')).toHaveLength(1);
@@ -137,7 +137,6 @@ describe('interrupt()', () => {
     await expect(stage.approve(task, 'How', { data: { amount: 'x' } })).rejects.toMatchObject({
       code: 'INVALID_INPUT',
     });
-    await stage.refuse(task, 'How');
     await stage.approve(task, 'How', { data: { amount: 3 } });
     await stage.approve(task, 'How', { data: { amount: 4 } });
     expect(await resultOf(task)).toEqual({ log: [4] });

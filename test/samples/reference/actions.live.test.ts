@@ -205,7 +205,7 @@ it("deploys with the default branch's own commands, and rolls back with them", a
   const { repo, repo_url, trunk, pulls } = await shop();
   const live = join(await aDirectory(), 'live');
   const commands = { deploy: `echo $DEPLOY_ENVIRONMENT $DEPLOY_COMMIT > ${live}`, health: `grep -q own ${live}` };
-  await aCommit(repo, { [PROJECT_FILE]: JSON.stringify(commands) });
+  await aCommit(repo, { [PROJECT_FILE]: JSON.stringify({ ...commands, environments: { own: {} } }) });
   await deploy(repo_url, 'own', trunk);
   expect(await deploy(repo_url, 'own', 'pr-1')).toMatchObject({ commit: pulls[0], url: null, status: 'deployed' });
   await writeFile(live, '');

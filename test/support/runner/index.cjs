@@ -85,6 +85,7 @@ function rememberProcess() {
   const variables = { ...process.env };
   const folder = process.cwd();
   const { exitCode } = process;
+  const execArgv = [...process.execArgv];
   const { console } = globalThis;
   const { prepareStackTrace, stackTraceLimit } = Error;
   Object.assign(Error, { prepareStackTrace: undefined, stackTraceLimit: 10 });
@@ -92,7 +93,7 @@ function rememberProcess() {
     for (const name of Object.keys(process.env)) if (!(name in variables)) delete process.env[name];
     Object.assign(process.env, variables);
     process.chdir(folder);
-    process.exitCode = exitCode;
+    Object.assign(process, { exitCode, execArgv });
     Object.assign(globalThis, { console });
     Object.assign(Error, { prepareStackTrace, stackTraceLimit });
   };

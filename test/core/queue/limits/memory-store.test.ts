@@ -6,6 +6,7 @@ import { testLimitBacklog } from './backlog.suite.js';
 import { testLimitInvariants } from './invariants.suite.js';
 import { testSeveralLimits } from './several.suite.js';
 import { type LimitStoreWorld, testLimitStore } from './store.suite.js';
+import { caseCount } from '../../../support/seeds.js';
 
 async function make(): Promise<LimitStoreWorld> {
   const clock = new ManualClock();
@@ -33,4 +34,4 @@ async function make(): Promise<LimitStoreWorld> {
 testLimitStore(make);
 testSeveralLimits(make);
 testLimitBacklog(make);
-testLimitInvariants(make, 12);
+testLimitInvariants(make, caseCount(12));

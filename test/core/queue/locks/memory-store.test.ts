@@ -1,6 +1,6 @@
 // Runs the LockStore contract tests in memory.
 
-import { testSeeds } from '../../../support/seeds.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
 import { testCircles } from './circles.suite.js';
 import { keepsTheRule } from './histories.js';
 import { memoryWorld } from './memory-world.js';
@@ -11,6 +11,6 @@ testLockStore(memoryWorld);
 describe('a store that lost recent writes', () => testRecovery(memoryWorld));
 describe('deadlocks', () => testCircles(memoryWorld));
 
-it.each(testSeeds(5))('never has two exclusive holders or a decreasing token (seed %i)', (seed) =>
+it.each(testSeeds(caseCount(5)))('never has two exclusive holders or a decreasing token (seed %i)', (seed) =>
   keepsTheRule(memoryWorld, seed, 200),
 );
