@@ -11,3 +11,4 @@ export const testSeeds = (count: number, first = 1): number[] =>
  * fixed seed tries the same cases in every run, so the time is better spent on a fresh one.
  */
 export const caseCount = (full: number): number => (process.env.MUSTER_TEST_SEED ? full : Math.ceil(full / 3));
+export const IS_FULL_RUN = Boolean(process.env.MUSTER_TEST_SEED);

@@ -10,7 +10,7 @@ import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { world } from '../support/world.js';
 import type { ScenarioRecording } from './recording.js';
-import { readFixture } from './releases.js';
+import { isTested, LATEST, readFixture } from './releases.js';
 import { restore } from './restore.js';
 import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { startService } from './scenarios/service.js';
@@ -34,14 +34,14 @@ function runDocumented(block: 'backup' | 'restore', url: string, prefix: string,
   execFileSync('sh', ['-ec', ['in_postgres() { "$@"; }', ...commands].join('\n')], { cwd, env });
 }
 
-describeWithPostgres('a backup of release 0.2.0', () => {
+function testBackup(release: string): void {
   const cleanups: (() => unknown)[] = [];
   afterAll(async () => {
     for (const cleanup of cleanups.reverse()) await cleanup();
   }, 60_000);
 
   it('is restored over the upgraded installation, and its workflow repeats no step', async () => {
-    const fixture = readFixture<ScenarioRecording>('86961799', 'scenarios-postgres');
+    const fixture = readFixture<ScenarioRecording>(release, 'scenarios-postgres');
     const folder = mkdtempSync(join(tmpdir(), 'muster-backup-'));
     const directory = join(folder, 'workspaces');
     const [url, service] = await Promise.all([postgresUrl(), startService([])]);
@@ -72,4 +72,7 @@ describeWithPostgres('a backup of release 0.2.0', () => {
     await client.result(id);
     expect([recorded.effects, effects]).toEqual([['first', 'second'], ['last']]);
   }, 120_000);
-});
+}
+
+for (const release of ['86961799', LATEST].filter(isTested))
+  describeWithPostgres(`a backup of release ${release}`, () => testBackup(release));

@@ -4,3 +4,5 @@ export interface CheckedOut {
   remove(): void;
 }
 export function checkOut(revision: string): CheckedOut | undefined;
+export function commitOf(revision: string): string | undefined;
+export function sharedCheckOut(commit: string): string;

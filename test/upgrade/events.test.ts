@@ -4,18 +4,17 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { eventually } from '../support/eventually.js';
 import { world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
+import { sourcesOf } from './releases.js';
 
 describe.each(['1345a688', '566a41e1'])('with an agent of %s', (release) => {
-  const earlier = checkOut(release);
-  afterAll(() => earlier?.remove());
+  const earlier = sourcesOf(release);
 
   (earlier === undefined ? it.skip : it)(
     'an event arrives before its wait, during it and in a pause, but not after it has expired',
     async () => {
       const w = await world();
       const { client } = w;
-      const { directory } = earlier!;
+      const directory = earlier!;
       const execArgv = ['--require', join(directory, 'test/support/register.cjs')];
       const given = JSON.stringify({ directory, settings: w.settings });
       const old = fork(join(__dirname, 'event-agent.cjs'), [given], { execArgv });

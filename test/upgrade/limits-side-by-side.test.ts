@@ -9,14 +9,12 @@ import { capability } from '../../src/core/runtime/agent/capability.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { step, type World, world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
 import { limitResidue } from './limit-residue.js';
+import { sourcesOf } from './releases.js';
 
 jest.setTimeout(120_000);
 
-const earlier = checkOut('566a41e1');
-const from = earlier?.directory;
-afterAll(() => earlier?.remove());
+const from = sourcesOf('566a41e1');
 
 /** What the handlers call. It holds their requests until it is opened, and counts the concurrent ones. */
 class Provider {
@@ -43,7 +41,7 @@ class Provider {
   }
 }
 
-(earlier === undefined ? describe.skip : describe)('limits beside release 566a41e1', () => {
+(from === undefined ? describe.skip : describe)('limits beside release 566a41e1', () => {
   let w: World;
   let provider: Provider;
   let ids: string[];

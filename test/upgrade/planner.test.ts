@@ -8,10 +8,9 @@ import { checkWorkflows } from '../../src/interfaces/testing/index.js';
 import { eventually } from '../support/eventually.js';
 import { modelServer } from '../support/model-server.js';
 import { world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
+import { sourcesOf } from './releases.js';
 
-const earlier = checkOut('566a41e1');
-afterAll(() => earlier?.remove());
+const earlier = sourcesOf('566a41e1');
 
 const work = (name: string, more = {}) => ({ task: 'work', input: { name }, ...more });
 const plan = (steps: object): string => JSON.stringify({ explanation: 'A plan.', steps });
@@ -25,7 +24,7 @@ const plan = (steps: object): string => JSON.stringify({ explanation: 'A plan.',
       plan({ charge: work('charge'), broken: work('broken') }),
       plan({ fix: work('fix'), charge: work('charge'), held: work('held'), ship }),
     );
-    const { directory } = earlier!;
+    const directory = earlier!;
     const given = JSON.stringify({ directory, settings: w.settings, baseURL: server.url });
     const execArgv = ['--require', join(directory, 'test/support/register.cjs')];
     const old = fork(join(__dirname, 'planner-agent.cjs'), [given], { execArgv });

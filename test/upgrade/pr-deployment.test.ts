@@ -9,17 +9,16 @@ import { scripted } from '../samples/reference/projects.js';
 import { aDirectory, aRepository } from '../samples/reference/support.js';
 import { eventually } from '../support/eventually.js';
 import { world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
+import { sourcesOf } from './releases.js';
 
-const earlier = checkOut('566a41e1');
-afterAll(() => earlier?.remove());
+const earlier = sourcesOf('566a41e1');
 
 (earlier === undefined ? it.skip : it)(
   'deploys after one approval, and repeats no step',
   async () => {
     const w = await world({ settings: { WORKSPACE_DIR: await aDirectory() } });
     const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
-    const file = (name: string) => join(earlier!.directory, name);
+    const file = (name: string) => join(earlier!, name);
     w.note('old', ['pr-deployment']);
     const program = [
       '-r',

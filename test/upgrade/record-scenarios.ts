@@ -2,7 +2,7 @@
 // checkout of the release, with the name of a suite as its argument.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
 import { resolve as absolute, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { eventually } from '../support/eventually.js';
@@ -12,7 +12,7 @@ import { postgresUrl } from '../support/postgres.js';
 import type { World } from '../support/world.js';
 import type { RecordedScenario, ScenarioRecording } from './recording.js';
 import { BeforeUpgrade } from './scenarios/before-upgrade.js';
-import { SCENARIOS, type Suite, usesPostgres } from './scenarios/index.js';
+import { levelOf, SCENARIOS, type Suite, usesPostgres, usesPython } from './scenarios/index.js';
 import { type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
 import { BLOB_THRESHOLD, LAST_PHASE_MS, type Scenario, UNOFFERED } from './scenarios/scenario.js';
@@ -23,9 +23,22 @@ import { emptyWorld, takeSnapshot, topologyOf } from './snapshot.js';
 /** The slower a workflow replays, the longer it waits in memory before it is suspended. */
 const CONCURRENCY = 8;
 
+/** The release's own version. A commit that became 0.3.0 reports 0.3.0-dev. */
+const VERSION: string = JSON.parse(readFileSync('package.json', 'utf8')).version;
+const isAtLeast = (version: string): boolean => version.localeCompare(VERSION, 'en', { numeric: true }) <= 0;
+const canRecord = ({ since, goneIn }: Scenario): boolean =>
+  (since === undefined || isAtLeast(since)) && (goneIn === undefined || !isAtLeast(goneIn));
+
 /** Resolves to a function that kills the agent. */
-async function spawnAgent(w: World, onEffect: (effect: Effect) => void): Promise<() => Promise<unknown>> {
-  const child = fork(join(__dirname, 'scenario-agent.ts'), [JSON.stringify(w.settings)]);
+async function spawnAgent(
+  w: World,
+  scenarios: readonly Scenario[],
+  onEffect: (effect: Effect) => void,
+): Promise<() => Promise<unknown>> {
+  const child = fork(join(__dirname, 'scenario-agent.ts'), [
+    JSON.stringify(w.settings),
+    ...scenarios.map(({ name }) => name),
+  ]);
   const exited = once(child, 'exit');
   await new Promise<void>((resolve, reject) => {
     child.on('message', (message) => (message === 'ready' ? resolve() : onEffect(message as Effect)));
@@ -61,7 +74,7 @@ async function observe({ client, notes, effects }: BeforeUpgrade): Promise<Recor
 }
 
 async function record(w: World, suite: Suite, service: string): Promise<Omit<ScenarioRecording, 'commit'>> {
-  const all = SCENARIOS[suite];
+  const all = SCENARIOS[suite].filter(canRecord);
   const directory = String(w.settings.WORKSPACE_DIR);
   const http = await serving(w.client);
   const effects = new Map(all.map(({ name }) => [name, [] as string[]]));
@@ -88,12 +101,18 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
   const manager = await w.spawnManager();
   // These agents only declare their queues.
   for (const id of ['meanwhile', 'queued'] as const) await (await w.join(id, offers[id])).stop();
-  const killAgent = await spawnAgent(w, onEffect);
-  const killPython = suite === 'python' ? await spawnPythonAgent('release', http.api.url, onEffect) : undefined;
+  const killAgent = await spawnAgent(w, all, onEffect);
+  const killPython = usesPython(suite)
+    ? await spawnPythonAgent('release', http.api.url, levelOf(suite), onEffect)
+    : undefined;
   if (suite === 'redis') await registerUnoffered(w);
   await runPhase(
     'arrange',
-    all.filter(({ isLast }) => !isLast),
+    all.filter(({ isFirst }) => isFirst),
+  );
+  await runPhase(
+    'arrange',
+    all.filter(({ isFirst, isLast }) => !isFirst && !isLast),
   );
   if (suite === 'archive') await untilAllArchived(w);
   const lastPhaseAt = Date.now();
@@ -124,6 +143,8 @@ async function main(suite: Suite): Promise<void> {
     MUSTER_BLOBS: pathToFileURL('blobs').href,
     MUSTER_BLOB_THRESHOLD: BLOB_THRESHOLD,
     WORKSPACE_DIR: absolute(mkdtempSync('workspaces-')),
+    // Release 0.2.0 lacks this setting.
+    ...(levelOf(suite) !== '0.2' && { MUSTER_DEFAULTS: levelOf(suite) }),
     ...(suite === 'archive' && { MUSTER_ARCHIVE_AFTER_MS: 1000 }),
     ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
   };

@@ -1,12 +1,15 @@
-// node test/upgrade/record.cjs COMMIT [FIXTURE...]: records a release into fixtures/<commit>/, or only the named
-// fixtures of it. The recorders run in a checkout of COMMIT and import its sources by path. To record a version from
-// before those files moved, use this folder as it was at that commit.
+// node test/upgrade/record.cjs COMMIT [FIXTURE...] [--out FOLDER]: records the named fixtures of a release, or all that
+// it lacks, into fixtures/<commit>/ or FOLDER. It never replaces a file. The recorders run in a checkout of COMMIT,
+// which must be release 0.2.0 or later.
 const { execFile } = require('node:child_process');
-const { cpSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } = require('node:fs');
-const { basename, join } = require('node:path');
-const { promisify } = require('node:util');
+const { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } = require('node:fs');
+const { basename, dirname, join } = require('node:path');
+const { parseArgs, promisify } = require('node:util');
+const { findPython } = require('../../scripts/python-tools.cjs');
 const { checkOut } = require('./check-out.cjs');
 const { format } = require('./format.cjs');
+const { copyRecorders } = require('./layout.cjs');
+const { rewritten } = require('./rewrite.cjs');
 const startServers = require('../support/global-setup.cjs');
 const stopServers = require('../support/global-teardown.cjs');
 
@@ -17,28 +20,41 @@ const RECORDERS = {
   'scenarios-postgres': (release) => run(release, 'record-scenarios.ts', 'postgres'),
   'scenarios-python': (release) => run(release, 'record-scenarios.ts', 'python'),
   'scenarios-archive': (release) => run(release, 'record-scenarios.ts', 'archive'),
+  'scenarios-defaults-0.3': (release) => run(release, 'record-scenarios.ts', 'defaults-0.3'),
 };
 
 async function main() {
-  const [, , revision, ...named] = process.argv;
+  const { positionals, values } = parseArgs({ allowPositionals: true, options: { out: { type: 'string' } } });
+  const [revision, ...named] = positionals;
   if (revision === undefined || named.some((fixture) => !Object.hasOwn(RECORDERS, fixture)))
-    throw new Error(`Usage: node test/upgrade/record.cjs COMMIT [${Object.keys(RECORDERS).join('] [')}]`);
+    throw new Error(
+      `Usage: node test/upgrade/record.cjs COMMIT [${Object.keys(RECORDERS).join('] [')}] [--out FOLDER]`,
+    );
   const release = checkOut(revision);
   if (release === undefined) throw new Error(`${revision} is not a commit of this repository, or git is missing.`);
   try {
+    const folder = values.out ?? join(__dirname, 'fixtures', release.commit.slice(0, 8));
+    const fileOf = (fixture) => join(folder, `${fixture}.json`);
+    const existing = named.map(fileOf).find(existsSync);
+    if (existing !== undefined) throw new Error(`${existing} exists, and a recording is never replaced.`);
+    const missing = fixturesOf(release).filter((fixture) => !existsSync(fileOf(fixture)));
     await startServers({});
-    const filter = (path) => basename(path) !== 'fixtures';
-    cpSync(__dirname, join(release.directory, 'test/upgrade'), { recursive: true, filter });
-    const folder = join(__dirname, 'fixtures', release.commit.slice(0, 8));
-    for (const fixture of named.length > 0 ? named : Object.keys(RECORDERS)) {
+    copyRecorders(release.directory);
+    for (const fixture of named.length > 0 ? named : missing) {
       const recording = await RECORDERS[fixture](release);
       mkdirSync(folder, { recursive: true });
-      writeFileSync(join(folder, `${fixture}.json`), `${format(recording)}\n`);
+      writeFileSync(fileOf(fixture), `${format(recording)}\n`);
     }
   } finally {
     release.remove();
     await stopServers();
   }
+}
+
+/** Release 0.2.0 has no levels of defaults. */
+function fixturesOf({ directory }) {
+  const hasLevels = existsSync(join(directory, 'src/base/defaults.ts'));
+  return Object.keys(RECORDERS).filter((fixture) => hasLevels || fixture !== 'scenarios-defaults-0.3');
 }
 
 function readSchemas({ directory }) {
@@ -49,19 +65,25 @@ function readSchemas({ directory }) {
 
 /** Asynchronous, because this process starts PostgreSQL when the recorder asks for it. */
 async function run({ commit, directory }, recorder, ...args) {
+  // The interpreter of this tree, with the package of the release, which spawnPythonAgent() puts first on its path.
+  const python = await findPython();
+  // The default actor is user@host. Each suite sets its own level of defaults.
+  const env = { ...process.env, MUSTER_ACTOR: 'recorder', MUSTER_DEFAULTS: '', MUSTER_TEST_PYTHON: python };
   const running = promisify(execFile)(
     process.execPath,
     // Short stack traces keep the fixtures small.
     ['--stack-trace-limit=3', '-r', './test/support/register.cjs', `test/upgrade/${recorder}`, ...args],
-    // The default actor is user@host.
-    { cwd: directory, env: { ...process.env, MUSTER_ACTOR: 'recorder' }, maxBuffer: 2 ** 26 },
+    { cwd: directory, env, maxBuffer: 2 ** 26 },
   );
   const { stdout, stderr } = await running;
   process.stderr.write(stderr);
   // Stack traces contain paths of this machine.
-  const packages = realpathSync(join(directory, 'node_modules'));
-  const printed = stdout.replaceAll(packages, '/muster/node_modules').replaceAll(directory, '/muster');
-  return { commit, ...JSON.parse(printed) };
+  const withoutPaths = (text) =>
+    text
+      .replaceAll(realpathSync(join(directory, 'node_modules')), '/muster/node_modules')
+      .replaceAll(`${dirname(dirname(python))}/lib/`, '/python/lib/')
+      .replaceAll(directory, '/muster');
+  return { commit, ...rewritten(JSON.parse(stdout), withoutPaths) };
 }
 
 main().catch((error) => {

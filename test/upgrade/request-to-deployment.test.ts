@@ -9,17 +9,16 @@ import { aQuestion, aScript } from '../integrations/coding/support.js';
 import { environmentOf } from '../interfaces/cli/terminal.js';
 import { aDirectory, aRepository } from '../samples/reference/support.js';
 import { world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
+import { sourcesOf } from './releases.js';
 
-const earlier = checkOut('86961799');
-afterAll(() => earlier?.remove());
+const earlier = sourcesOf('86961799');
 
 (earlier === undefined ? it.skip : it)(
   'deploys the first as it was asked, and merges it into the second',
   async () => {
     const w = await world({ settings: { WORKSPACE_DIR: await aDirectory() } });
     const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
-    const file = (name: string) => join(earlier!.directory, name);
+    const file = (name: string) => join(earlier!, name);
     w.note('old', ['pr-deployment', 'request-to-deployment']);
     const old = spawn(
       process.execPath,

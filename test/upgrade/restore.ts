@@ -1,11 +1,12 @@
 // Loads a recording into the servers of a test, with its times moved to the present.
+import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gunzipSync, gzipSync } from 'node:zlib';
 import { Client as Postgres } from 'pg';
 import type { World } from '../support/world.js';
 import type { RedisValue, Snapshot } from './recording.js';
+import { rewritten } from './rewrite.cjs';
 
 /** Longer than the longest wait that Muster stores, 366 days. Numbers outside this span are not times. */
 const SPAN_MS = 400 * 86_400_000;
@@ -27,7 +28,7 @@ export async function restore<T extends Snapshot>(w: World, recorded: T, options
     ...(recorded.blobs && { [recorded.blobs.url]: String(w.settings.MUSTER_BLOBS) }),
     ...replace,
   });
-  const moved = withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at);
+  const moved = withMarksUpdated(withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at));
   await restoreRedis(w, moved, downtimeMs);
   await restoreBroker(w, moved);
   if (moved.postgres !== undefined) await restorePostgres(w, moved.postgres);
@@ -49,14 +50,6 @@ async function redisIdentity(w: World, { prefix, redis }: Snapshot): Promise<Rec
     ...(run && { [run]: current('run_id') }),
     ...(replication && { [replication]: current('master_replid') }),
   };
-}
-
-/** Changes the JSON of a snapshot, and the records of the archive, which its SQL holds as gzip in hexadecimal. */
-function rewritten<T>(snapshot: T, change: (text: string) => string): T {
-  const changePacked = (hex: string): string =>
-    gzipSync(change(gunzipSync(Buffer.from(hex, 'hex')).toString())).toString('hex');
-  const parts = JSON.stringify(snapshot).split(/(?<='\\\\x)(1f8b[0-9a-f]+)/);
-  return JSON.parse(parts.map((part, i) => (i % 2 === 0 ? change(part) : changePacked(part))).join('')) as T;
 }
 
 const withReplaced = <T>(snapshot: T, replacements: Readonly<Record<string, string>>): T =>
@@ -91,6 +84,25 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
   );
   const journal = Object.entries(snapshot.redis).filter(([key]) => key.startsWith(`${snapshot.prefix}:journal`));
   return { ...moved, redis: { ...moved.redis, ...Object.fromEntries(journal) } };
+}
+
+const ENTRY = /^INSERT INTO \S+"workflow_log" VALUES \('([^']+)', (\d+), \d+, '(.*)'\)$/s;
+
+/**
+ * A task's field `hm` has the number and digest of the last entry of its history, to detect commits that PostgreSQL has
+ * lost. Other times and paths change that entry, so the digest is computed again, as release 0.3.0 does it.
+ */
+function withMarksUpdated<T extends Snapshot>(snapshot: T): T {
+  const redis = { ...snapshot.redis };
+  for (const statement of snapshot.postgres ?? []) {
+    const [, task, number, entry] = ENTRY.exec(statement) ?? [];
+    const key = `${snapshot.prefix}:task:{${task}}`;
+    const stored = redis[key];
+    if (stored?.type !== 'hash' || !stored.value.hm?.startsWith(`${number} `)) continue;
+    const digest = createHash('sha256').update(entry!.replaceAll("''", "'")).digest('hex').slice(0, 12);
+    redis[key] = { ...stored, value: { ...stored.value, hm: `${number} ${digest}` } };
+  }
+  return { ...snapshot, redis };
 }
 
 async function restoreRedis(w: World, { redis }: Snapshot, downtimeMs: number): Promise<void> {

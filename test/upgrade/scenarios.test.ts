@@ -17,10 +17,10 @@ import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { type World, world } from '../support/world.js';
 import { limitResidue } from './limit-residue.js';
 import type { ScenarioRecording } from './recording.js';
-import { readFixture, releasesWith } from './releases.js';
+import { isTested, LATEST, readFixture, releasesWith } from './releases.js';
 import { restore } from './restore.js';
 import { AfterUpgrade } from './scenarios/after-upgrade.js';
-import { type Suite, scenarioNamed, usesPostgres } from './scenarios/index.js';
+import { levelOf, type Suite, scenarioNamed, usesPostgres, usesPython } from './scenarios/index.js';
 import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
 import { DOWNTIME_MS, type Job, UNOFFERED } from './scenarios/scenario.js';
@@ -61,10 +61,20 @@ const RECOVERED = [
   'a coding agent whose second turn waits for approval',
 ];
 
+/** One recording of each stored format, which every run reads. Every run also finishes the archive, which is small. */
+const SAMPLES: Readonly<Record<string, Suite>> = { '1345a688': 'redis', '566a41e1': 'postgres', '86961799': 'archive' };
+
+/** A wait that ends after the upgrade elapses while the other scenarios are checked. */
+const withWaitsLast = (names: readonly string[]): string[] =>
+  names.toSorted((a, b) => Number(scenarioNamed(a).isLast ?? false) - Number(scenarioNamed(b).isLast ?? false));
+
+const releasesFor = (suite: Suite): string[] =>
+  releasesWith(`scenarios-${suite}`).filter((release) => isTested(release) || SAMPLES[release] === suite);
+
 function testRecording(release: string, suite: Suite, { isRedisLost = false } = {}): void {
   const whole = readFixture<ScenarioRecording>(release, `scenarios-${suite}`);
   const fixture = isRedisLost ? { ...whole, redis: {} } : whole;
-  const names = isRedisLost ? RECOVERED : Object.keys(fixture.scenarios);
+  const names = isRedisLost ? RECOVERED : withWaitsLast(Object.keys(fixture.scenarios));
   let blobs: string;
   let directory: string;
   let w: World;
@@ -77,6 +87,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     directory = mkdtempSync(join(tmpdir(), 'muster-workspaces-'));
     const settings = {
       ...SETTINGS,
+      MUSTER_DEFAULTS: levelOf(suite),
       WORKSPACE_DIR: directory,
       ...(fixture.blobs && { MUSTER_BLOBS: pathToFileURL(blobs).href }),
       ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
@@ -105,6 +116,13 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       });
     });
 
+    it('shows the level at which the recorded workflows began', async () => {
+      const ids = Object.values(recording.scenarios).flatMap(({ workflow }) => workflow?.state.workflow_id ?? []);
+      const tasks = await Promise.all(ids.map((id) => client.task(id)));
+      const levels = tasks.flatMap((task) => (task?.started_at === undefined ? [] : [task.defaults ?? '0.2']));
+      expect(new Set(levels)).toEqual(new Set([levelOf(suite)]));
+    });
+
     it('exports the recorded workflows whole, in a form that it reads again', async () => {
       const { ports, config } = client.instance;
       const records = await recordsOf(storedRecords(ports, { config }));
@@ -117,6 +135,8 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     });
   }
 
+  if (!isTested(release) && suite !== 'archive') return;
+
   describe('finishes', () => {
     const effects = new Map(Object.keys(fixture.scenarios).map((name) => [name, [] as string[]]));
     /** The effects of each scenario when its test passed. */
@@ -126,11 +146,12 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
 
     beforeAll(async () => {
       const onEffect = ({ scenario, name }: Effect): void => void effects.get(scenario)!.push(name);
-      const offers = offersOf('current', onEffect, directory);
+      const offers = offersOf('current', onEffect, directory, names.map(scenarioNamed));
       await w.manager();
       for (const [id, some] of Object.entries(offers)) await w.join(id, some, AGENT_OPTIONS);
       http = await serving(client);
-      if (suite === 'python') killPython = await spawnPythonAgent('current', http.api.url, onEffect);
+      if (usesPython(suite) && !isRedisLost)
+        killPython = await spawnPythonAgent('current', http.api.url, levelOf(suite), onEffect);
     });
     afterAll(async () => {
       await killPython?.();
@@ -149,7 +170,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
         directory,
         effects: effects.get(name)!,
       };
-      const stage = new AfterUpgrade(deps, recording.scenarios[name]!);
+      const stage = new AfterUpgrade(deps, recording.scenarios[name]!, release);
       if (isRedisLost) await stage.untilStatus('suspended');
       await scenarioNamed(name).check(stage);
       checked.set(name, [...deps.effects]);
@@ -193,7 +214,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
   });
 }
 
-for (const release of releasesWith('scenarios-redis'))
+for (const release of releasesFor('redis'))
   describe(`release ${release}, in Redis`, () => {
     testRecording(release, 'redis');
 
@@ -203,15 +224,19 @@ for (const release of releasesWith('scenarios-redis'))
     });
   });
 
-for (const release of releasesWith('scenarios-postgres'))
+for (const release of releasesFor('postgres'))
   describeWithPostgres(`release ${release}, in PostgreSQL`, () => testRecording(release, 'postgres'));
 
-describeWithPostgres('release 86961799, after the loss of Redis', () =>
-  testRecording('86961799', 'postgres', { isRedisLost: true }),
-);
+for (const release of ['86961799', LATEST].filter(isTested))
+  describeWithPostgres(`release ${release}, after the loss of Redis`, () =>
+    testRecording(release, 'postgres', { isRedisLost: true }),
+  );
 
-for (const release of releasesWith('scenarios-archive'))
+for (const release of releasesFor('defaults-0.3'))
+  describeWithPostgres(`release ${release}, at defaults 0.3`, () => testRecording(release, 'defaults-0.3'));
+
+for (const release of releasesFor('archive'))
   describeWithPostgres(`release ${release}, in the archive`, () => testRecording(release, 'archive'));
 
-for (const release of releasesWith('scenarios-python'))
+for (const release of releasesFor('python'))
   describe(`release ${release}, in Python`, () => testRecording(release, 'python'));

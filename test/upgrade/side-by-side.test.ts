@@ -6,9 +6,7 @@ import type { RunSpec } from '../../src/core/queue/tasks/contract.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
 import { type Spawned, step, type World, world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
-import type { TaskRecording } from './recording.js';
-import { RELEASES, readFixture } from './releases.js';
+import { RELEASES, sourcesOf } from './releases.js';
 
 jest.setTimeout(400_000);
 
@@ -75,10 +73,7 @@ async function replaced(w: World, from: Version, to: Version): Promise<string[]>
 }
 
 describe.each(RELEASES)('[describe] alongside release %s', (release) => {
-  const earlier = checkOut(readFixture<TaskRecording>(release, 'tasks').commit);
-  if (earlier === undefined)
-    process.stdout.write(`skipped: commit ${release} is not in this clone: no two versions side by side\n`);
-  afterAll(() => earlier?.remove());
+  const earlier = sourcesOf(release);
 
   // Agents of 1345a688 dead-letter a message whose priority is only in its routing key, once its task is stored.
   (earlier === undefined || release === '1345a688' ? it.skip : it)(
@@ -92,7 +87,7 @@ describe.each(RELEASES)('[describe] alongside release %s', (release) => {
       for (const key of ['p0', 'p2']) publish(key, key);
       await w.until('task.submitted', { task: 'p0', priority: 'P0' });
       await w.until('task.submitted', { task: 'p2', priority: 'P2' });
-      await w.spawnAgent('ann', { from: earlier?.directory });
+      await w.spawnAgent('ann', { from: earlier });
       for (const task of ['p0', 'p2']) await w.until('task.completed', { task });
       expect(w.seen('message.malformed')).toEqual([]);
       expect((await w.client.task('p0'))?.merged).toBeUndefined();
@@ -100,8 +95,8 @@ describe.each(RELEASES)('[describe] alongside release %s', (release) => {
   );
 
   (earlier === undefined ? it.skip : it).each([
-    ['up', 'from the earlier version to this one', earlier?.directory, undefined],
-    ['down', 'from this version to the earlier one', undefined, earlier?.directory],
+    ['up', 'from the earlier version to this one', earlier, undefined],
+    ['down', 'from this version to the earlier one', undefined, earlier],
   ] as const)('a fleet is replaced %s: %s', async (_, __, from, to) => {
     const runs = await replaced(w, from, to);
     const nth = (run: string): string => run.split('-').at(-1)!;

@@ -5,16 +5,15 @@ import { join } from 'node:path';
 import { mergeSome, outputMerger } from '../../src/core/queue/output/merger.js';
 import { workflow } from '../../src/index.js';
 import { world } from '../support/world.js';
-import { checkOut } from './check-out.cjs';
+import { sourcesOf } from './releases.js';
 
-const earlier = checkOut('566a41e1');
-afterAll(() => earlier?.remove());
+const earlier = sourcesOf('566a41e1');
 
 (earlier === undefined ? it.skip : it)(
   'nothing is merged while it is connected, and it reads the text of what was merged before',
   async () => {
     const w = await world();
-    const { directory } = earlier!;
+    const directory = earlier!;
     const execArgv = ['--require', join(directory, 'test/support/register.cjs')];
     const old = fork(join(__dirname, 'stream-reader.cjs'), [JSON.stringify({ directory, settings: w.settings })], {
       execArgv,

@@ -18,7 +18,7 @@ import { type Caller, serving } from '../support/http.js';
 import { HttpAgent } from '../support/http-agent.js';
 import { step, type World, world } from '../support/world.js';
 import type { TaskRecording } from './recording.js';
-import { RELEASES, readFixture } from './releases.js';
+import { isTested, RELEASES, readFixture } from './releases.js';
 import { restore } from './restore.js';
 
 jest.setTimeout(300_000);
@@ -54,6 +54,9 @@ describe.each(RELEASES)('the data of release %s', (release) => {
     const stored = state.tasks.filter(({ was }) => was !== 'not stored').length;
     expect((await audited()).tasks).toBe(stored);
   });
+
+  // For an earlier release, every run has the test above, and only the full run has the others.
+  if (!isTested(release)) return;
 
   it('finishes every task without loss', async () => {
     await w.spawnManager();

@@ -7,10 +7,13 @@ const RESULT_MS = 90_000;
 
 export class AfterUpgrade extends Stage {
   readonly recorded: RecordedScenario;
+  /** The commit that recorded the scenario, as in the name of its folder. */
+  readonly release: string;
 
-  constructor(deps: Omit<StageDeps, 'notes'>, recorded: RecordedScenario) {
+  constructor(deps: Omit<StageDeps, 'notes'>, recorded: RecordedScenario, release: string) {
     super({ ...deps, notes: { ...recorded.notes } });
     this.recorded = recorded;
+    this.release = release;
   }
 
   /** The effect that names the idempotency key of an interrupted call. Its repetition must have the same key. */

@@ -16,7 +16,7 @@ interface LoopOptions {
 }
 
 /** A model that calls `lookUp`, then `refund`, and then quotes both results. */
-function loop(target: Flow | Context, { effect }: Script, { prefix = '', model, refund }: LoopOptions = {}) {
+export function loop(target: Flow | Context, { effect }: Script, { prefix = '', model, refund }: LoopOptions = {}) {
   const ai = durable(target);
   const clerk = scripted('clerk', (results) => {
     effect(`${prefix}round ${results.length + 1}`);
@@ -178,7 +178,9 @@ export const ai: Scenario[] = [
     arrange: untilKilledIn('large'),
     async check(s) {
       await s.completes({ stars: 4 }, ['large']);
-      expect(await s.client.task(s.id)).toMatchObject({ cost: { tokens: 200 } });
+      // Later releases store an estimate, which is charged for the killed call.
+      const estimated = ['566a41e1', '86961799'].includes(s.release) ? 0 : 72;
+      expect(await s.client.task(s.id)).toMatchObject({ cost: { tokens: 200 + estimated } });
     },
   },
   {

@@ -30,9 +30,21 @@ export class BeforeUpgrade extends Stage {
     );
   }
 
-  /** Waits until the main task is dead, and its dead letter can be replayed. */
-  async untilDead(): Promise<void> {
-    await this.#world.until('letter.kept', { letter: `${this.id}:1` });
+  /** Waits until a task is dead, and its dead letter can be replayed. */
+  async untilDead(id = this.id): Promise<void> {
+    await this.#world.until('letter.kept', { letter: `${id}:1` });
+  }
+
+  /** Returns Redis to its state before `changes`, and waits for the recovery from PostgreSQL. */
+  async loseInRedis(changes: () => Promise<void>): Promise<void> {
+    // Release 0.2.0 lacks this path.
+    const { loadSnapshot, takeSnapshot } = await import('../../modules/storage/recovery/snapshots.js');
+    const recovered = () => eventually(() => this.client.instance.ports.recovery!.isComplete(), Boolean);
+    await recovered();
+    const before = await takeSnapshot(this.#world);
+    await changes();
+    await loadSnapshot(this.#world, before);
+    await recovered();
   }
 
   /** Waits until the timeline has `count` entries of this name. */

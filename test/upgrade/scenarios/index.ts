@@ -1,9 +1,14 @@
 // All scenarios.
+import type { DefaultsLevel } from 'muster';
 import { ai } from './ai.js';
+import { aiKeys } from './ai-keys.js';
 import { archive } from './archive.js';
+import { browserTool } from './browser-tools.js';
 import { budgets } from './budgets.js';
 import { chats, finishedChat } from './chats.js';
 import { collaboration } from './collaboration.js';
+import { deadLetters, heldDeadLetters } from './dead-letters.js';
+import { estimates, interruptedReservation } from './estimates.js';
 import { graphs } from './graphs.js';
 import { handlers } from './handlers.js';
 import { limits } from './limits.js';
@@ -13,6 +18,8 @@ import { python } from './python.js';
 import { pythonAi } from './python-ai.js';
 import { pythonGraphs } from './python-graphs.js';
 import type { Scenario } from './scenario.js';
+import { sites } from './sites.js';
+import { ownedNames, separateNames, tenantThreads } from './tenant-names.js';
 import { spendingTenant, tenants } from './tenants.js';
 import { trees } from './trees.js';
 import { triggers } from './triggers.js';
@@ -25,9 +32,12 @@ import { workflowWaits } from './workflow-waits.js';
 import { workspaces } from './workspaces.js';
 
 /** The scenarios of one recording. */
-export type Suite = 'redis' | 'postgres' | 'python' | 'archive';
+export type Suite = 'redis' | 'postgres' | 'python' | 'archive' | 'defaults-0.3';
 
-export const usesPostgres = (suite: Suite): boolean => suite === 'postgres' || suite === 'archive';
+export const usesPostgres = (suite: Suite): boolean => suite !== 'redis' && suite !== 'python';
+export const usesPython = (suite: Suite): boolean => suite === 'python' || suite === 'defaults-0.3';
+/** The level of all processes, before and after the upgrade. */
+export const levelOf = (suite: Suite): DefaultsLevel => (suite === 'defaults-0.3' ? '0.3' : '0.2');
 
 /** Their data is in PostgreSQL if MUSTER_POSTGRES_URL is set. */
 const IN_EITHER_STORE = [
@@ -41,7 +51,13 @@ const IN_EITHER_STORE = [
   ...tenants,
   ...workflowChanges,
   ...workspaces,
+  ...aiKeys,
+  ...estimates,
+  ...deadLetters,
+  tenantThreads,
 ];
+
+const IN_PYTHON = [...python, ...pythonGraphs, ...pythonAi];
 
 export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
   redis: [
@@ -55,10 +71,21 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
     ...limits,
     ...trees,
     ...webhooks,
+    ownedNames,
   ],
   postgres: IN_EITHER_STORE,
-  python: [...python, ...pythonGraphs, ...pythonAi],
+  python: IN_PYTHON,
   archive: [...archive, finishedChat, spendingTenant],
+  'defaults-0.3': [
+    ...IN_EITHER_STORE,
+    ...IN_PYTHON,
+    ...handlers,
+    ...separateNames,
+    browserTool,
+    interruptedReservation,
+    heldDeadLetters,
+    sites,
+  ],
 };
 
 export function scenarioNamed(name: string): Scenario {

@@ -21,6 +21,7 @@ export const locks: Scenario[] = [
   },
   {
     name: 'a queued task that holds two locks, and a task that waits for one of them',
+    goneIn: '0.3.0',
     async arrange(s) {
       s.notes.id = (await s.client.submit('queued', s.job('holder'), { locks: ['db:orders', 'db:stock'] })).id;
       await s.untilStatus('dispatched');
@@ -31,6 +32,18 @@ export const locks: Scenario[] = [
       expect(await s.result(s.notes.waiter)).toBe('waiter done');
       await s.completes('holder done', ['holder', 'waiter']);
       expect(await s.client.locks.list({ type: 'db' })).toEqual([]);
+    },
+  },
+  {
+    name: 'a queued task whose lock another task has used meanwhile',
+    since: '0.3.0',
+    async arrange(s) {
+      s.notes.id = (await s.client.submit('queued', s.job('queued'), { locks: ['table:orders', 'table:stock'] })).id;
+      await s.client.result(await s.client.submit('work', s.job('other'), { locks: ['table:stock'] }));
+    },
+    async check(s) {
+      await s.completes('queued done', ['queued']);
+      expect(await s.client.locks.list({ type: 'table' })).toEqual([]);
     },
   },
   {

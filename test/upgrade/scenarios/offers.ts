@@ -3,7 +3,7 @@ import { type Context, capability, type Offer, patterns, workflow } from 'muster
 import { chatOffer } from './chats.js';
 import { graphOffers } from './graphs.js';
 import { scenarioNamed } from './index.js';
-import type { Job, Script } from './scenario.js';
+import type { Job, Scenario, Script } from './scenario.js';
 import { codingOffer } from './workspaces.js';
 
 export interface Effect {
@@ -32,6 +32,7 @@ export function offersOf(
   version: 'release' | 'current',
   onEffect: (effect: Effect) => void,
   directory: string,
+  scenarios: readonly Scenario[] = [],
 ): Offers {
   const scriptOf = (scenario: string): Script => {
     const effect = (name: string): string => {
@@ -79,6 +80,7 @@ export function offersOf(
       ...graphOffers(scriptOf),
       chatOffer(scriptOf),
       codingOffer(directory),
+      ...scenarios.flatMap(({ offers }) => offers?.(scriptOf) ?? []),
     ],
     meanwhile: [worker('meanwhile')],
     queued: [worker('queued'), worker('packed'), guarded],

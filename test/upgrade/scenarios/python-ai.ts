@@ -1,4 +1,4 @@
-// Runs of Pydantic AI. Their code is in python_ai.py.
+// Runs of Pydantic AI. Their code is in python_ai.py and python_deps.py.
 import type { Scenario } from './scenario.js';
 import type { Stage } from './stage.js';
 
@@ -24,6 +24,23 @@ const approves: Scenario['check'] = async (s) => {
   expect(s.effects).toEqual([]);
   expect(await s.client.approve(s.id)).toBe(true);
   await refunds(s);
+};
+
+const untilPaying =
+  (name: string): Scenario['arrange'] =>
+  async (s) => {
+    s.notes.id = (await s.client.submit('python_flow', s.job(name))).id;
+    await s.untilAsking();
+    await s.untilStatus('suspended');
+  };
+
+const keepsCarts: Scenario['check'] = async (s) => {
+  expect(await s.client.approve(s.id)).toBe(true);
+  const runs = [
+    ['add for ann done', 4, true],
+    ['add for bob done, pay for 1 done', 6, true],
+  ];
+  await s.completes(runs, ['pay for 1', 'round 3']);
 };
 
 export const pythonAi: Scenario[] = [
@@ -58,5 +75,17 @@ export const pythonAi: Scenario[] = [
       await s.untilEffect('book');
     },
     check: (s) => s.completes('look_up done, book done', [s.recordedKey, 'book', 'round 3']),
+  },
+  {
+    name: 'a finished and a waiting Pydantic AI run whose tools have changed deps',
+    since: '0.3.0',
+    arrange: untilPaying('carts'),
+    check: keepsCarts,
+  },
+  {
+    name: 'a finished and a waiting Pydantic AI run with keys, whose deps vary',
+    since: '0.3.0',
+    arrange: untilPaying('keyed_carts'),
+    check: keepsCarts,
   },
 ];

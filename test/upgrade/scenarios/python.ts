@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import type { DefaultsLevel } from 'muster';
 import type { BeforeUpgrade } from './before-upgrade.js';
 import type { Effect } from './offers.js';
 import type { Scenario } from './scenario.js';
@@ -11,12 +12,13 @@ import type { Scenario } from './scenario.js';
 export async function spawnPythonAgent(
   version: 'release' | 'current',
   api: string,
+  level: DefaultsLevel,
   onEffect: (effect: Effect) => void,
 ): Promise<() => Promise<unknown>> {
   const { findPython } = require('../../../scripts/python-tools.cjs') as { findPython(): Promise<string> };
   const PYTHONPATH = join(__dirname, '../../../clients/python/src');
   const child = spawn(await findPython(), [join(__dirname, 'python_agent.py'), version], {
-    env: { ...process.env, PYTHONPATH, MUSTER_API_URL: api, MUSTER_API_KEY: '' },
+    env: { ...process.env, PYTHONPATH, MUSTER_API_URL: api, MUSTER_API_KEY: '', MUSTER_DEFAULTS: level },
   });
   const exited = once(child, 'close');
   let stderr = '';

@@ -12,6 +12,7 @@ from uuid import UUID
 
 from pydantic import BaseModel, Field
 from python_ai import offer_assistant
+from python_deps import carts, keyed_carts
 from python_effects import effect
 from python_graphs import offer_graphs
 
@@ -128,7 +129,8 @@ async def undone(scenario: str, flow: Flow) -> Any:
 
 @agent.workflow
 async def python_flow(scenario: str, name: str, flow: Flow) -> Any:
-    return await {"values": values, "killed": killed, "waits": waits, "undone": undone}[name](scenario, flow)
+    workflows = {code.__name__: code for code in (values, killed, waits, undone, carts, keyed_carts)}
+    return await workflows[name](scenario, flow)
 
 
 @agent.capability

@@ -1,6 +1,6 @@
 // A scenario: code that a release starts and that this version must finish. The same file runs in both versions, so it
 // uses only the public API. A recorded scenario must keep its name, its code and the names of its steps.
-import type { Context, Flow } from 'muster';
+import type { Context, Flow, Offer } from 'muster';
 import type { AfterUpgrade } from './after-upgrade.js';
 import type { BeforeUpgrade } from './before-upgrade.js';
 
@@ -38,10 +38,18 @@ export interface Script {
 
 export interface Scenario {
   readonly name: string;
+  /** The first release that can record it. Default: 0.2.0. */
+  readonly since?: '0.3.0';
+  /** The first release that cannot reach its state any more. */
+  readonly goneIn?: '0.3.0';
   /** Runs as the capability `flow`. */
   readonly workflow?: (flow: Flow, script: Script) => Promise<unknown>;
   /** Runs as the capability `handler`. */
   readonly handler?: (context: Context, script: Script) => Promise<unknown>;
+  /** Capabilities that only this scenario needs. */
+  readonly offers?: (scriptOf: (scenario: string) => Script) => readonly Offer[];
+  /** It affects the whole installation, and so is arranged before all others. */
+  readonly isFirst?: true;
   /** It has a wait of ENDS_AFTER_UPGRADE_MS, and so is arranged after all others. */
   readonly isLast?: true;
   /** In the release: reaches the state to record. The fleet is killed when all scenarios have. */

@@ -15,8 +15,11 @@ async function deliver(s: Stage, name: string) {
   };
   // The API runs in this process.
   process.env.MUSTER_SECRET_PUSH = SECRET;
-  await s.http.ask('POST /hooks/push', { body, headers });
-  delete process.env.MUSTER_SECRET_PUSH;
+  try {
+    await s.http.ask('POST /hooks/push', { body, headers });
+  } finally {
+    delete process.env.MUSTER_SECRET_PUSH;
+  }
   return (await s.client.triggers.get('push'))!.deliveries![0]!;
 }
 

@@ -25,7 +25,7 @@ export const codingOffer = (directory: string): Offer =>
     holdMs: 0,
   });
 
-function git(repo: string, ...args: string[]): string {
+export function git(repo: string, ...args: string[]): string {
   const date = '2001-02-03T04:05:06Z';
   const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: '1', GIT_AUTHOR_DATE: date, GIT_COMMITTER_DATE: date };
   const author = ['-c', 'user.name=Ann', '-c', 'user.email=ann@example.com'];

@@ -1,0 +1,28 @@
+// Copies the recorders and scenarios into the checkout of a release, with the paths that the release has.
+const { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } = require('node:fs');
+const { join } = require('node:path');
+
+/** The starts of imported paths, and what they were before the sources moved into src/app, src/core and so on. */
+const BEFORE_LAYERS = {
+  '../src/app/catalog.js': '../src/features/catalog.js',
+  '../src/core/queue/': '../src/features/',
+  '../src/core/runtime/agent/': '../src/agent/',
+  '../src/samples/reference/': '../src/reference/',
+  '../integrations/': '../',
+};
+
+function copyRecorders(checkout) {
+  const moves = existsSync(join(checkout, 'src/core')) ? [] : Object.entries(BEFORE_LAYERS);
+  const withMoves = (source) => moves.reduce((all, [now, before]) => all.replaceAll(now, before), source);
+  const target = join(checkout, 'test/upgrade');
+  rmSync(target, { recursive: true, force: true });
+  for (const folder of ['.', 'scenarios']) {
+    mkdirSync(join(target, folder));
+    for (const entry of readdirSync(join(__dirname, folder), { withFileTypes: true })) {
+      const path = join(folder, entry.name);
+      if (entry.isFile()) writeFileSync(join(target, path), withMoves(readFileSync(join(__dirname, path), 'utf8')));
+    }
+  }
+}
+
+module.exports = { copyRecorders };

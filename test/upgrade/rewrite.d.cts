@@ -1,0 +1,1 @@
+export function rewritten<T>(snapshot: T, change: (text: string) => string): T;
