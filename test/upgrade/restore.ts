@@ -28,7 +28,8 @@ export async function restore<T extends Snapshot>(w: World, recorded: T, options
     ...(recorded.blobs && { [recorded.blobs.url]: String(w.settings.MUSTER_BLOBS) }),
     ...replace,
   });
-  const moved = withMarksUpdated(withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at));
+  const shifted = withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at);
+  const moved = withMarksUpdated(withJournalOf(recorded, shifted));
   await restoreRedis(w, moved, downtimeMs);
   await restoreBroker(w, moved);
   if (moved.postgres !== undefined) await restorePostgres(w, moved.postgres);
@@ -59,8 +60,7 @@ const withReplaced = <T>(snapshot: T, replacements: Readonly<Record<string, stri
 
 /**
  * Moves times in ms, tokens in microseconds and ISO 8601 strings, wherever they are: in keys, scores, nested JSON,
- * messages and SQL. The journal keeps its times, because it is a hash chain. Ids that derive from a time are opaque,
- * and stay as they are.
+ * messages and SQL. Ids that derive from a time are opaque, and stay as they are.
  */
 function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
   const isTime = (ms: number): boolean => Math.abs(ms - snapshot.at) < SPAN_MS;
@@ -68,7 +68,7 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
   const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
   // A tenant's spending stays in the current month, even if a month began during the downtime.
   const usageIn = (ms: number): string => `used:${dayOf(ms).slice(0, 7)}:`;
-  const moved = rewritten(snapshot, (text) =>
+  return rewritten(snapshot, (text) =>
     text
       .replace(/(?<!\d)\d{13}(?!\d)/g, (ms) => (isTime(Number(ms)) ? String(Number(ms) + byMs) : ms))
       .replace(/(?<!\d)\d{16}(?!\d)/g, (us) => (isTime(Number(us) / 1000) ? String(Number(us) + byMs * 1000) : us))
@@ -82,8 +82,14 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
       .replace(new RegExp(`${dayOf(snapshot.at)}(?![T ]\\d)`, 'g'), dayOf(snapshot.at + byMs))
       .replaceAll(usageIn(snapshot.at), usageIn(Date.now())),
   );
-  const journal = Object.entries(snapshot.redis).filter(([key]) => key.startsWith(`${snapshot.prefix}:journal`));
-  return { ...moved, redis: { ...moved.redis, ...Object.fromEntries(journal) } };
+}
+
+/** The journal is a hash chain, so its entries keep their recorded times and queue names. */
+function withJournalOf<T extends Snapshot>(recorded: Snapshot, changed: T): T {
+  const journal = Object.entries(recorded.redis)
+    .filter(([key]) => key.startsWith(`${recorded.prefix}:journal`))
+    .map(([key, stored]) => [key.replace(recorded.prefix, changed.prefix), stored]);
+  return { ...changed, redis: { ...changed.redis, ...Object.fromEntries(journal) } };
 }
 
 const ENTRY = /^INSERT INTO \S+"workflow_log" VALUES \('([^']+)', (\d+), \d+, '(.*)'\)$/s;
