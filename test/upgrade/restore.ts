@@ -1,11 +1,12 @@
 // Loads a recording into the servers of a test, with its times moved to the present.
+import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gunzipSync, gzipSync } from 'node:zlib';
 import { Client as Postgres } from 'pg';
 import type { World } from '../support/world.js';
 import type { RedisValue, Snapshot } from './recording.js';
+import { rewritten } from './rewrite.cjs';
 
 /** Longer than the longest wait that Muster stores, 366 days. Numbers outside this span are not times. */
 const SPAN_MS = 400 * 86_400_000;
@@ -27,7 +28,8 @@ export async function restore<T extends Snapshot>(w: World, recorded: T, options
     ...(recorded.blobs && { [recorded.blobs.url]: String(w.settings.MUSTER_BLOBS) }),
     ...replace,
   });
-  const moved = withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at);
+  const shifted = withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at);
+  const moved = withMarksUpdated(withJournalOf(recorded, shifted));
   await restoreRedis(w, moved, downtimeMs);
   await restoreBroker(w, moved);
   if (moved.postgres !== undefined) await restorePostgres(w, moved.postgres);
@@ -51,14 +53,6 @@ async function redisIdentity(w: World, { prefix, redis }: Snapshot): Promise<Rec
   };
 }
 
-/** Changes the JSON of a snapshot, and the records of the archive, which its SQL holds as gzip in hexadecimal. */
-function rewritten<T>(snapshot: T, change: (text: string) => string): T {
-  const changePacked = (hex: string): string =>
-    gzipSync(change(gunzipSync(Buffer.from(hex, 'hex')).toString())).toString('hex');
-  const parts = JSON.stringify(snapshot).split(/(?<='\\\\x)(1f8b[0-9a-f]+)/);
-  return JSON.parse(parts.map((part, i) => (i % 2 === 0 ? change(part) : changePacked(part))).join('')) as T;
-}
-
 const withReplaced = <T>(snapshot: T, replacements: Readonly<Record<string, string>>): T =>
   rewritten(snapshot, (text) =>
     Object.entries(replacements).reduce((all, [from, to]) => all.replaceAll(from, to), text),
@@ -66,8 +60,7 @@ const withReplaced = <T>(snapshot: T, replacements: Readonly<Record<string, stri
 
 /**
  * Moves times in ms, tokens in microseconds and ISO 8601 strings, wherever they are: in keys, scores, nested JSON,
- * messages and SQL. The journal keeps its times, because it is a hash chain. Ids that derive from a time are opaque,
- * and stay as they are.
+ * messages and SQL. Ids that derive from a time are opaque, and stay as they are.
  */
 function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
   const isTime = (ms: number): boolean => Math.abs(ms - snapshot.at) < SPAN_MS;
@@ -75,7 +68,7 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
   const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
   // A tenant's spending stays in the current month, even if a month began during the downtime.
   const usageIn = (ms: number): string => `used:${dayOf(ms).slice(0, 7)}:`;
-  const moved = rewritten(snapshot, (text) =>
+  return rewritten(snapshot, (text) =>
     text
       .replace(/(?<!\d)\d{13}(?!\d)/g, (ms) => (isTime(Number(ms)) ? String(Number(ms) + byMs) : ms))
       .replace(/(?<!\d)\d{16}(?!\d)/g, (us) => (isTime(Number(us) / 1000) ? String(Number(us) + byMs * 1000) : us))
@@ -89,8 +82,33 @@ function withTimesMoved<T extends Snapshot>(snapshot: T, byMs: number): T {
       .replace(new RegExp(`${dayOf(snapshot.at)}(?![T ]\\d)`, 'g'), dayOf(snapshot.at + byMs))
       .replaceAll(usageIn(snapshot.at), usageIn(Date.now())),
   );
-  const journal = Object.entries(snapshot.redis).filter(([key]) => key.startsWith(`${snapshot.prefix}:journal`));
-  return { ...moved, redis: { ...moved.redis, ...Object.fromEntries(journal) } };
+}
+
+/** The journal is a hash chain, so its entries keep their recorded times and queue names. */
+function withJournalOf<T extends Snapshot>(recorded: Snapshot, changed: T): T {
+  const journal = Object.entries(recorded.redis)
+    .filter(([key]) => key.startsWith(`${recorded.prefix}:journal`))
+    .map(([key, stored]) => [key.replace(recorded.prefix, changed.prefix), stored]);
+  return { ...changed, redis: { ...changed.redis, ...Object.fromEntries(journal) } };
+}
+
+const ENTRY = /^INSERT INTO \S+"workflow_log" VALUES \('([^']+)', (\d+), \d+, '(.*)'\)$/s;
+
+/**
+ * A task's field `hm` has the number and digest of the last entry of its history, to detect commits that PostgreSQL has
+ * lost. Other times and paths change that entry, so the digest is computed again, as release 0.3.0 does it.
+ */
+function withMarksUpdated<T extends Snapshot>(snapshot: T): T {
+  const redis = { ...snapshot.redis };
+  for (const statement of snapshot.postgres ?? []) {
+    const [, task, number, entry] = ENTRY.exec(statement) ?? [];
+    const key = `${snapshot.prefix}:task:{${task}}`;
+    const stored = redis[key];
+    if (stored?.type !== 'hash' || !stored.value.hm?.startsWith(`${number} `)) continue;
+    const digest = createHash('sha256').update(entry!.replaceAll("''", "'")).digest('hex').slice(0, 12);
+    redis[key] = { ...stored, value: { ...stored.value, hm: `${number} ${digest}` } };
+  }
+  return { ...snapshot, redis };
 }
 
 async function restoreRedis(w: World, { redis }: Snapshot, downtimeMs: number): Promise<void> {
