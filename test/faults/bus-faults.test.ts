@@ -666,6 +666,22 @@ describe('[describe] the bus under faults', () => {
     clock.advance(1000);
   });
 
+  it.each([
+    [29_000, undefined],
+    [30_000, expect.stringContaining('no response to queue.declare, queue.bind within 30000 ms')],
+  ])('waits up to 30 s for a new quorum queue, and then names every call: stalled for %i ms', async (ms, message) => {
+    const proxy = await AmqpProxy.start(url);
+    proxies.push(proxy);
+    const [clock, queue] = [new ManualClock(), fresh('stalled')];
+    const bus = await enter({ urls: [proxy.url], clock });
+    proxy.judge(({ method }) => {
+      if (method === 'queue.declare') clock.advance(ms);
+      return 'pass';
+    });
+    const bindings = [{ queue, exchange: 'amq.direct', routingKey: queue }];
+    expect(await bus.declare({ ...quorum(queue), bindings }).catch((error) => error.message)).toEqual(message);
+  });
+
   it('inspects a queue while many other inspections get no response', async () => {
     const proxy = await AmqpProxy.start(url);
     proxies.push(proxy);

@@ -46,6 +46,9 @@ async function startMissingServers() {
     // Each quorum queue updates its statistics every 5 s. No test reads them here, and for a thousand queues that takes
     // a tenth of a core.
     rabbitmqFlags: ['-rabbit quorum_tick_interval 600000'],
+    // The broker creates no queue while it flushes its log, for about 4 ms per queue in it. A log of 64 MB has
+    // thousands of the tests' queues.
+    rabbitmqLines: ['raft.wal_max_size_bytes = 4000000'],
     log: process.env.MUSTER_TEST_VERBOSE === '1' ? (line) => process.stderr.write(`${line}\n`) : () => {},
   });
   // Set before jest forks the processes that run test files: they inherit it.

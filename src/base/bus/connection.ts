@@ -114,11 +114,11 @@ export class Connection {
     return channel;
   }
 
-  /** Waits at most 10 s for a response. The broker sends none while a majority of its nodes is down. */
-  rpc<T>(what: string, response: Promise<T>): Promise<T> {
+  /** Limits the wait for a response. The broker sends none while a majority of its nodes is down. */
+  rpc<T>(what: string, response: Promise<T>, timeoutMs = RPC_TIMEOUT_MS): Promise<T> {
     return new Promise<T>((resolve, reject) => {
-      const cancel = this.#options.clock.after(RPC_TIMEOUT_MS, () =>
-        reject(BrokerUnavailable(this.where, `no response to ${what} within ${RPC_TIMEOUT_MS} ms`)),
+      const cancel = this.#options.clock.after(timeoutMs, () =>
+        reject(BrokerUnavailable(this.where, `no response to ${what} within ${timeoutMs} ms`)),
       );
       response.then(resolve, reject).finally(cancel);
     });

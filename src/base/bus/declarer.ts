@@ -12,18 +12,20 @@ type Exchange = Topology['exchanges'][number];
 type Queue = Topology['queues'][number];
 type Binding = Topology['bindings'][number];
 type Link = NonNullable<Topology['links']>[number];
-/** A broker call, and its name in error messages. */
-type Step = readonly [what: string, send: (channel: Channel) => Promise<unknown>];
+/** A broker call, its name in error messages, and its timeout if that is not the connection's. */
+type Step = readonly [what: string, send: (channel: Channel) => Promise<unknown>, timeoutMs?: number];
 
 // Until the broker notices that the previous connection is dead, that connection still owns the exclusive queue.
 const LOCKED_RETRY_MS = 250;
 const LOCKED_TIMEOUT_MS = 10_000;
 const MAX_SEEN = 10_000;
-/**
- * Declarations pipelined per response. New quorum queues take a while to create, and the response must arrive within 10
- * s.
- */
+/** Declarations pipelined per response. They share one timeout. */
 const DECLARE_BATCH_SIZE = 12;
+/**
+ * RabbitMQ creates no quorum queue while it flushes its write-ahead log, which takes some milliseconds for each queue in
+ * that log, even a deleted one.
+ */
+const QUORUM_DECLARE_TIMEOUT_MS = 30_000;
 
 /**
  * - create: declare now and after each reconnect.
@@ -298,14 +300,17 @@ export class Declarer {
 
   /** Pipelines the steps. The broker runs them in order and responds to the last, or stops at the first it refuses. */
   async #callAll(steps: readonly Step[]): Promise<void> {
-    const [what, last] = steps.at(-1)!;
-    await this.#call(what, (channel) => {
+    const [, last] = steps.at(-1)!;
+    const sendAll = (channel: Channel): Promise<unknown> => {
       const noWait = withNoWait(channel);
       return Promise.all([...steps.slice(0, -1).map(([, send]) => send(noWait)), last(channel)]);
-    });
+    };
+    // Any of the steps may be the one that has stalled.
+    const names = [...new Set(steps.map(([what]) => what))].join(', ');
+    await this.#call(names, sendAll, steps.find(([, , timeoutMs]) => timeoutMs !== undefined)?.[2]);
   }
 
-  #call<T>(what: string, send: (channel: Channel) => Promise<T>): Promise<T> {
+  #call<T>(what: string, send: (channel: Channel) => Promise<T>, timeoutMs?: number): Promise<T> {
     const call = this.#tail.then(async () => {
       let channel = this.#channel;
       if (channel === undefined) {
@@ -317,7 +322,7 @@ export class Declarer {
         this.#channel = opened;
       }
       try {
-        return await this.#connection.rpc(what, send(channel));
+        return await this.#connection.rpc(what, send(channel), timeoutMs);
       } catch (error) {
         // A response may still arrive after the timeout and be mistaken for that of the next call. Use a new channel.
         if (this.#channel === channel) {
@@ -340,7 +345,11 @@ const exchangeStep = ({ name, type, alternate }: Exchange): Step => [
 const queueStep = (queue: Queue): Step => {
   const options = queue.kind === 'quorum' ? { durable: true } : { durable: false, exclusive: true };
   const settings = queue.kind === 'quorum' ? { 'x-queue-type': 'quorum', ...queue.arguments } : { ...queue.arguments };
-  return ['queue.declare', (channel) => channel.assertQueue(queue.name, { ...options, arguments: settings })];
+  return [
+    'queue.declare',
+    (channel) => channel.assertQueue(queue.name, { ...options, arguments: settings }),
+    queue.kind === 'quorum' ? QUORUM_DECLARE_TIMEOUT_MS : undefined,
+  ];
 };
 
 const bindingStep = ({ queue, exchange, routingKey }: Binding): Step => [

@@ -223,7 +223,7 @@ async def misuse(how: str, flow: Flow) -> None:
     await flow.task("task", "not a name")
 
 
-@agent.workflow
+@agent.workflow(strict=False)
 async def edited(flow: Flow) -> list[str]:
     names = ["added", "kept"] if IS_CHANGED else ["removed", "kept"]
     results = [await flow.step(name, str, f"{name} {'new' if IS_CHANGED else 'old'}") for name in names]
@@ -231,7 +231,7 @@ async def edited(flow: Flow) -> list[str]:
     return results
 
 
-@agent.workflow
+@agent.workflow(strict=False)
 async def retyped(flow: Flow) -> None:
     await (flow.sleep("one", 0) if IS_CHANGED else flow.step("one", int))
     await flow.wait_for("go")

@@ -142,10 +142,9 @@ describe('interrupt()', () => {
     expect(await resultOf(task)).toEqual({ log: [4] });
   });
 
-  together('takes an expiry as a refusal, and fails if the question allows none', async () => {
-    const [plain, typed] = [await submit('hasty'), await submit('hasty-refund')];
-    expect(await resultOf(plain)).toEqual({ log: [false] });
-    expect(await errorOf(typed)).toMatchObject({ code: 'WAIT_TIMEOUT' });
+  together('fails if its question expires', async () => {
+    for (const task of [await submit('hasty'), await submit('hasty-refund')])
+      expect(await errorOf(task)).toMatchObject({ code: 'QUESTION_REFUSED' });
   });
 });
 

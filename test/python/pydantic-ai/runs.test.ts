@@ -38,8 +38,8 @@ async function chunksOf(id: string): Promise<Record<string, unknown>[]> {
 
 describe('steps', () => {
   it('records and charges each call, and replays parallel tools and concurrent runs', async () => {
-    const twin = { prompt: plan([search('same')]) };
-    const id = await s.submit([{ prompt: plan([search('a'), search('bb')], [search('ccc')]) }, [twin, twin], 'pause']);
+    const twins = ['one', 'two'].map((key) => ({ prompt: plan([search('same')]), options: { key } }));
+    const id = await s.submit([{ prompt: plan([search('a'), search('bb')], [search('ccc')]) }, twins, 'pause']);
     await resume(id);
     expect(await s.result(id)).toEqual([[1, 2, 3].map(found).join(', '), [found(4), found(4)]]);
     expect(s.server.calls).toHaveLength(7);
@@ -252,7 +252,17 @@ describe('streams', () => {
   });
 });
 
-describe('changed code', () => {
+describe('changed code without keys, with defaults 0.2', () => {
+  let latest: Stage;
+  beforeAll(async () => {
+    latest = s;
+    s = await stage({ MUSTER_DEFAULTS: '0.2' });
+  });
+  afterAll(async () => {
+    await s.close();
+    s = latest;
+  });
+
   const loop = { prompt: plan([search('a')], [refund(5)]), instructions: 'Be brief.' };
   const answer = `${found(1)}, refunded 5`;
 
