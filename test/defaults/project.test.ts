@@ -1,5 +1,5 @@
 // A process has the level of its code, or else its environment, or else its project. Python runs the same cases.
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { findProjectLevel } from '../../src/base/process/project.js';
@@ -13,6 +13,8 @@ interface Project {
   readonly encoding?: BufferEncoding;
   readonly cwd?: string;
   readonly program?: string;
+  /** The file to which `program` is a symbolic link. */
+  readonly target?: string;
   readonly variable?: string;
 }
 
@@ -46,11 +48,12 @@ function setVariable(value: string | undefined): void {
   else process.env.MUSTER_DEFAULTS = value;
 }
 
-function enter({ manifests, encoding, cwd = '', program, variable }: Project): void {
+function enter({ manifests, encoding, cwd = '', program, target, variable }: Project): void {
   for (const path of [cwd, ...Object.keys(manifests)]) mkdirSync(join(folder, path), { recursive: true });
   for (const [path, text] of Object.entries(manifests))
     writeFileSync(join(folder, path, 'package.json'), text, encoding);
   process.chdir(join(folder, cwd));
+  if (target !== undefined) symlinkSync(join(folder, target), join(folder, program!));
   if (program !== undefined) process.argv[1] = join(folder, program);
   setVariable(variable);
 }

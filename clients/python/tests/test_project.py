@@ -23,6 +23,8 @@ def enter(folder: Path, monkeypatch: pytest.MonkeyPatch, project: dict[str, Any]
         (folder / path / "package.json").write_bytes(text.encode(project.get("encoding", "utf-8")))
     monkeypatch.chdir(folder / project.get("cwd", ""))
     monkeypatch.setenv("MUSTER_DEFAULTS", project.get("variable", ""))
+    if "target" in project:
+        (folder / project["program"]).symlink_to(folder / project["target"])
     if "program" in project:
         monkeypatch.setattr(sys.modules["__main__"], "__file__", str(folder / project["program"]), raising=False)
 

@@ -4,7 +4,7 @@
 // Only that field marks a project, so a package.json without it has no effect, even if it is damaged. Muster's own
 // package.json must never have the field, because existing installations run in its checkout and in its image.
 // Python follows the same rules in _project.py.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve, sep } from 'node:path';
 import { type DefaultsLevel, defaultsLevel } from '../defaults.js';
 import { InvalidConfig } from '../errors/errors.js';
@@ -28,15 +28,20 @@ export function setProgram(file: string): void {
 }
 
 /**
- * The level of this process's project. A program below the working directory may belong to a package of a monorepo, so
- * the search starts there. A program elsewhere may be a tool, so the working directory comes first.
+ * The level of this process's project: that of the working directory, unless it has none, or the main program belongs to
+ * a package inside it. A program elsewhere may be a tool.
  */
 export function levelOfOwnProject(): ProjectLevel | undefined {
-  const directory = process.cwd();
   const program = loadedProgram ?? process.argv[1];
-  const folder = program === undefined ? directory : dirname(resolve(program));
-  if (folder.startsWith(join(directory, sep))) return findProjectLevel(folder);
-  return findProjectLevel(directory) ?? findProjectLevel(folder);
+  const ofDirectory = findProjectLevel(process.cwd());
+  const ofProgram = program === undefined ? undefined : findProjectLevel(folderOf(program));
+  if (ofDirectory === undefined) return ofProgram;
+  return ofProgram?.file.startsWith(join(dirname(ofDirectory.file), sep)) ? ofProgram : ofDirectory;
+}
+
+/** Follows symbolic links. Node also runs a program whose name lacks its extension. */
+function folderOf(program: string): string {
+  return dirname(existsSync(program) ? realpathSync(program) : resolve(program));
 }
 
 /** Searches the directory and its parents, except installed dependencies. Throws INVALID_CONFIG. */

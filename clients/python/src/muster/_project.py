@@ -12,11 +12,17 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from .errors import InvalidConfig
 
 _DEPENDENCY_FOLDERS = {"node_modules", "site-packages"}
 _MENTIONS_LEVEL = re.compile(r'"muster"\s*:\s*\{[^}]*"defaults"')
+
+
+class _Project(NamedTuple):
+    folder: Path
+    level: str
 
 
 def level_of_own_project(levels: tuple[str, ...]) -> str | None:
@@ -31,13 +37,19 @@ def level_of_own_project(levels: tuple[str, ...]) -> str | None:
 # Cached, because a client needs the level for every request.
 @functools.lru_cache(maxsize=32)
 def _search(working_directory: str, program: str | None, levels: tuple[str, ...]) -> str | None:
+    """The working directory's project decides, unless it has none, or the program belongs to a package inside it."""
     directory = Path(working_directory)
-    folder = directory if program is None else Path(os.path.normpath(directory / program)).parent
-    # A program below the working directory may belong to a package of a monorepo. A program elsewhere may be a tool.
-    for start in (folder,) if folder.is_relative_to(directory) else (directory, folder):
-        for at in (start, *start.parents):
-            if _DEPENDENCY_FOLDERS.isdisjoint(at.parts) and (level := _read_level(at / "package.json", levels)):
-                return level
+    of_directory = _find(directory, levels)
+    of_program = None if program is None else _find(Path(os.path.realpath(directory / program)).parent, levels)
+    if of_program and (of_directory is None or of_program.folder.is_relative_to(of_directory.folder)):
+        return of_program.level
+    return of_directory.level if of_directory else None
+
+
+def _find(start: Path, levels: Sequence[str]) -> _Project | None:
+    for at in (start, *start.parents):
+        if _DEPENDENCY_FOLDERS.isdisjoint(at.parts) and (level := _read_level(at / "package.json", levels)):
+            return _Project(at, level)
     return None
 
 
