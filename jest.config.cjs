@@ -26,8 +26,17 @@ const INTEGRATION = [
   '(e2e|faults|promises|protocol|python|sim|upgrade)/',
   '(integrations/coding|interfaces/(dashboard|local)|samples/reference)/',
   'interfaces/mcp/conformance.test.ts',
+  'contracts/tiers.test.ts',
   '(core/runtime/agent|integrations/langgraph)/equivalence',
 ];
+
+/** The unit tests that are repeated with version 7 of the AI SDK. `.ci/run` has those in which the versions differ. */
+const WITH_AI_7 = process.env.MUSTER_TEST_SEED
+  ? ['integrations/ai/(?!models/)', 'integrations/chat/(?!conversations/)']
+  : [
+      'integrations/ai/(application|messages|parts|provider-errors|providers|records|stream-replays|timeouts|tools|version).test.ts',
+      'integrations/chat/(chat|tool-outcomes).test.ts',
+    ];
 
 /** Jest does not escape <rootDir> in a regular expression. */
 const ROOT_PATTERN = __dirname.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -106,12 +115,7 @@ module.exports = {
     project('smoke', SMOKE, [], withServers),
     project('integration', INTEGRATION, [...EXTENDED, ...SMOKE], withServers),
     project('unit', ['.'], [...EXTENDED, ...INTEGRATION], withoutServers),
-    project(
-      'ai-7',
-      ['integrations/ai/(?!models/)', 'integrations/chat/(?!conversations/)'],
-      [...EXTENDED, ...INTEGRATION],
-      withAi7,
-    ),
+    project('ai-7', WITH_AI_7, [...EXTENDED, ...INTEGRATION], withAi7),
   ],
   // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
   testTimeout: 120_000,

@@ -18,10 +18,14 @@ const MAX_SEED = 1_000_000;
 const SLOW_PACKAGES = ['postgresql', 'python3-pika', 'amqp-tools', 'chromium-headless-shell'];
 
 const TSC = 'node_modules/typescript/bin/tsc';
+/** By the project that they precede. */
 const CHECKS = {
-  'Type check': [TSC, '--noEmit'],
-  'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
-  Lint: ['scripts/lint.cjs'],
+  unit: {
+    'Type check of the source': [TSC, '--noEmit', '-p', 'tsconfig.build.json'],
+    'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
+    Lint: ['scripts/lint.cjs'],
+  },
+  integration: { 'Type check of the tests': [TSC, '--noEmit'] },
 };
 
 async function main([name, ...words]) {
@@ -38,11 +42,12 @@ async function main([name, ...words]) {
   const isWhole = paths.length === 0;
   if (!isWhole && args.length < words.length) fail('Parts and paths cannot be combined. Next: name only one kind.');
   const failedSteps = [];
-  if (isWhole && runs.some(({ projects }) => projects === FAST))
-    for (const [title, command] of Object.entries(CHECKS)) if (!check(title, command)) failedSteps.push(title);
-  if (build({ always: isWhole }) !== 0) failedSteps.push('Build');
+  const wholeProjects = new Set(isWhole ? runs.flatMap((each) => each.projects) : []);
+  for (const [title, command] of [...wholeProjects].flatMap((project) => Object.entries(CHECKS[project] ?? {})))
+    if (!check(title, command)) failedSteps.push(title);
+  if (build({ always: wholeProjects.has('unit') }) !== 0) failedSteps.push('Build');
   const projects = WITH_SERVERS.filter((project) =>
-    isWhole ? runs.some((each) => each.projects.includes(project)) : selectsFiles(args, project),
+    isWhole ? wholeProjects.has(project) : selectsFiles(args, project),
   );
   if (!(await installPrograms(projects))) failedSteps.push('Servers');
 

@@ -1,4 +1,8 @@
-// Agents with their own users on real servers: every permitted operation works, and every other is denied.
+/**
+ * Agents with their own users on real servers: every permitted operation works, and every other is denied.
+ *
+ * @isolated It registers a global tracer.
+ */
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

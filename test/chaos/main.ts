@@ -10,6 +10,9 @@ import { FAULT_KINDS, type FaultKind } from './plan.js';
 import { keptRecovery, type RecoveryResult, readLines, recoveryOf, reportOf } from './report.js';
 import { type ChaosReport, chaos } from './run.js';
 
+// As in the tests.
+process.env.MUSTER_DEFAULTS ??= '0.3';
+
 const { values } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },

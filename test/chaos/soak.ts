@@ -20,6 +20,9 @@ import { type Services, startServices } from '../../src/interfaces/local/service
 import { strangerAt } from '../support/amqp.js';
 import { growing, type Sample } from './growth.js';
 
+// As in the tests.
+process.env.MUSTER_DEFAULTS ??= '0.3';
+
 const SAMPLES = 120;
 const MIN_SAMPLE_MS = 5000;
 const HEAP_MB = 96;

@@ -3,8 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
-import { sharedRedisUrl } from '../support/shared-servers.js';
+import { basename, dirname, join, resolve } from 'node:path';
 
 const { PARTS, selectPart } = require('../../scripts/test-parts.cjs');
 const { keepTimes, report } = require('../../scripts/test-report.cjs');
@@ -132,8 +131,57 @@ describe('a file that fails', () => {
   });
 });
 
-it('a unit test cannot reach the servers that other tests of its run use', () => {
-  expect(sharedRedisUrl).toThrow('name this file *.live.test.ts');
+describe('the files of one worker', () => {
+  function run(files: Record<string, string>) {
+    const jest = {
+      testRunner: join(root, 'test/support/runner/index.cjs'),
+      testEnvironment: join(root, 'test/support/environment.cjs'),
+      transform: {},
+    };
+    const cwd = aProject({ 'package.json': JSON.stringify({ jest }), ...files }, []);
+    const args = [join(root, 'node_modules/jest/bin/jest.js'), '--runInBand', '--json'];
+    const { testResults } = JSON.parse(spawnSync(process.execPath, args, { cwd, encoding: 'utf8' }).stdout);
+    return Object.fromEntries(
+      testResults.map(({ name, message }: Record<string, string>) => [basename(name!), message]),
+    );
+  }
+
+  it('share packages, but no test module, variable, working directory, spy or timeout', () => {
+    const test = `const [shared, own] = [require('counter'), require('./own.js')];
+      it('finds a clean process', async () => {
+        require('node:fs').appendFileSync(__dirname + '/loads', String(++shared.loads));
+        expect([++own.loads, process.env.LEFT, process.cwd()]).toEqual([1, undefined, __dirname]);
+        expect(Math.random()).toBeLessThan(1);
+        process.env.LEFT = 'over';
+        process.chdir('/');
+        jest.spyOn(Math, 'random').mockReturnValue(2);
+        await new Promise((resolve) => setTimeout(resolve, 20));
+        jest.setTimeout(1);
+        expect(require('node:fs').readFileSync(__dirname + '/loads', 'utf8')).toMatch(/^12?$/);
+      });`;
+    const counter = 'exports.loads = 0;';
+    const files = { 'node_modules/counter/index.js': counter, 'own.js': counter, 'a.test.js': test, 'b.test.js': test };
+    expect(run(files)).toEqual({ 'a.test.js': '', 'b.test.js': '' });
+  });
+
+  it('fail as in the sandbox, and name the line of their source', () => {
+    const files = {
+      'line.test.ts': "type A = 1;\n\n\nit('fails', () => expect(1 as A).toBe(2));",
+      'load.test.js': "throw new Error('not loaded');",
+      'slow.test.js': "jest.setTimeout(5); it('hangs', () => new Promise(() => {}));",
+      'lost.test.js': "it('rejects', (done) => { Promise.reject(new Error('unhandled')); setTimeout(done, 20); });",
+      'timers.test.js': "it('needs the sandbox', () => jest.useFakeTimers());",
+      'isolated.test.js': "/** @isolated */ it('has the sandbox', () => void jest.useFakeTimers());",
+    };
+    expect(run(files)).toEqual({
+      'line.test.ts': expect.stringContaining('line.test.ts:4:'),
+      'load.test.js': expect.stringContaining('not loaded'),
+      'slow.test.js': expect.stringContaining('Exceeded timeout of 5 ms'),
+      'lost.test.js': expect.stringContaining('unhandled'),
+      'timers.test.js': expect.stringContaining('add @isolated'),
+      'isolated.test.js': '',
+    });
+  });
 });
 
 it('prints the slowest files and the seed, and keeps the latest time of every file', () => {

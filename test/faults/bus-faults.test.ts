@@ -17,6 +17,7 @@ import { AmqpProxy, type AmqpUnit } from '../support/amqp-proxy.js';
 import { eventually } from '../support/eventually.js';
 import { areOnDisk } from '../support/on-disk.js';
 import { rabbitmqctlOf } from '../support/rabbitmqctl.js';
+import { sampleOf } from '../support/seeds.js';
 import { TcpProxy } from '../support/tcp-proxy.js';
 import { world } from '../support/world.js';
 
@@ -526,10 +527,12 @@ describe('[describe] the bus under faults', () => {
     expect(states).toEqual([]);
   });
 
-  it.each([
-    ['memory', 'set_vm_memory_high_watermark', '0.0000001', '0.4'],
-    ['disk', 'set_disk_free_limit', '1000000GB', '50MB'],
-  ])('throttles publishers but not consumers during a %s alarm', async (_, setting, alarming, usual) => {
+  it.each(
+    sampleOf([
+      ['memory', 'set_vm_memory_high_watermark', '0.0000001', '0.4'],
+      ['disk', 'set_disk_free_limit', '1000000GB', '50MB'],
+    ]),
+  )('throttles publishers but not consumers during a %s alarm', async (_, setting, alarming, usual) => {
     const rabbitmqctl = rabbitmqctlOf(services);
     // An alarm can be forced only on a local broker.
     if (rabbitmqctl === undefined) return;

@@ -1,6 +1,6 @@
 // The part of the suite that CI runs. To see what the judges saw: npm run test:promises -- 'TITLE OF THE TEST'
 import { describeWithPostgres } from '../support/postgres.js';
-import { seedOr } from '../support/seeds.js';
+import { sampleOf, seedOr } from '../support/seeds.js';
 import { DISTURBANCE_NAMES } from './disturbances.js';
 import { stopLaunchers } from './installation/processes.js';
 import { drawPlans, needsServers, type Plan, parsePlan, planText } from './plan.js';
@@ -24,12 +24,12 @@ const UNFINISHED_WORK = [
 const plans = [
   ...witnesses(),
   ...UNFINISHED_WORK.map(parsePlan),
-  // Every way undisturbed, and every disturbance with one way.
+  // Every disturbance with one way. The full run also has every way undisturbed.
   ...WAY_NAMES.flatMap((way, i) => {
     const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);
-    return [undisturbed!, disturbed[(i + seed) % DISTURBANCE_NAMES.length]!];
+    return sampleOf([disturbed[(i + seed) % DISTURBANCE_NAMES.length]!, undisturbed!]);
   }),
-  ...['langgraph-js', 'pydantic-ai'].map((way) => parsePlan(`${way} ${KILLS}`)),
+  ...sampleOf(['pydantic-ai', 'langgraph-js']).map((way) => parsePlan(`${way} ${KILLS}`)),
 ];
 
 const testAll = (some: readonly Plan[]) => () =>

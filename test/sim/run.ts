@@ -9,6 +9,9 @@ import { lockPlan, type Seen } from './lockers.js';
 import { planOf } from './plan.js';
 import { type Travels, tripPlan } from './travellers.js';
 
+// As in the tests.
+process.env.MUSTER_DEFAULTS ??= '0.3';
+
 const { values } = parseArgs({
   options: {
     seeds: { type: 'string', default: '1000' },

@@ -1,6 +1,8 @@
 // Tests and their processes run at the level of defaults that the manual describes. The upgrade tests run released
-// programs, which set no level.
-const { sep } = require('node:path');
+// programs, which set no level, and test/defaults checks how a level is chosen.
+const { relative, sep } = require('node:path');
 
-if (expect.getState().testPath.includes(`${sep}test${sep}upgrade${sep}`)) delete process.env.MUSTER_DEFAULTS;
+const [, folder] = relative(__dirname, expect.getState().testPath).split(sep);
+
+if (['upgrade', 'defaults'].includes(folder)) delete process.env.MUSTER_DEFAULTS;
 else process.env.MUSTER_DEFAULTS = '0.3';

@@ -346,7 +346,7 @@ export class World {
       [JSON.stringify({ ...member, settings: this.settings })],
       {
         execArgv: ['-r', joinPath(support, 'register.cjs')],
-        // A test changes Jest's copy of the environment, which child processes do not inherit by default.
+        // An isolated test changes Jest's copy of the environment, which child processes do not inherit by default.
         env: process.env,
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       },

@@ -1,5 +1,9 @@
-// Mistyped options and loosely formatted values from JavaScript: unambiguous input works, and the rest is rejected by
-// name.
+/**
+ * Mistyped options and loosely formatted values from JavaScript: unambiguous input works, and the rest is rejected by
+ * name.
+ *
+ * @isolated It needs the first warning of a process.
+ */
 import { agent, type Client, capability, connect, serve } from '../../../src/index.js';
 
 let client: Client;

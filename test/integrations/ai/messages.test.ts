@@ -120,6 +120,8 @@ async function nextRequests(parts: readonly UiPart[]) {
 }
 
 describe('an ending', () => {
+  afterAll(() => void Reflect.deleteProperty(globalThis, 'AI_SDK_LOG_WARNINGS'));
+
   it('leaves a valid request for the next turn, wherever it cuts the answer', async () => {
     Object.assign(globalThis, { AI_SDK_LOG_WARNINGS: false });
     const item = (itemId: string) => ({ providerMetadata: { openai: { itemId } } });

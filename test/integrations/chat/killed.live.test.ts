@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { chatHandler } from 'muster/chat';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
+import { caseCount } from '../../support/seeds.js';
 import { type Settings, world } from '../../support/world.js';
 import { checkVisit, type Shop, type Visit, visits } from './disturbances.js';
 
@@ -53,7 +54,11 @@ async function check(settings: Settings): Promise<void> {
     let count = 0;
     const examples: [Visit][] = [[acts('long', 'kill', 'refund', 'deploy', 'approve', 'reload')]];
     const property = fc.asyncProperty(visits, (visit) => checkVisit(shop, `c${++count}`, visit));
-    await fc.assert(property, { examples, numRuns: Number(process.env.MUSTER_TEST_RUNS ?? 4), endOnFailure: true });
+    await fc.assert(property, {
+      examples,
+      numRuns: Number(process.env.MUSTER_TEST_RUNS ?? examples.length + caseCount(3)),
+      endOnFailure: true,
+    });
   } finally {
     await end('SIGKILL');
     await w.close();

@@ -6,6 +6,7 @@ import { codingAgent } from 'muster/coding';
 import { agent, connect } from '../../../src/index.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { aCommit, aDirectory, aRepository, never } from '../../samples/reference/support.js';
+import { caseCount } from '../../support/seeds.js';
 import { type Action, aScript, filesOf } from './support.js';
 
 jest.setTimeout(300_000);
@@ -67,7 +68,7 @@ it('equals that of git, with ignored, staged and untracked files', async () => {
     [[COMMANDS[7]!, COMMANDS[8]!, END]],
     [[COMMANDS[0]!, COMMANDS[12]!, COMMANDS[14]!, COMMANDS[15]!, END, COMMANDS[13]!, COMMANDS[3]!]],
   ];
-  await fc.assert(property, { numRuns: 8, examples, endOnFailure: true });
+  await fc.assert(property, { numRuns: examples.length + caseCount(6), examples, endOnFailure: true });
 });
 
 it.each([

@@ -9,6 +9,7 @@ import { implementContract } from '../../../src/samples/reference/coder.js';
 import { environmentOf } from '../../interfaces/cli/terminal.js';
 import { aDirectory, aRepository, never } from '../../samples/reference/support.js';
 import { eventually } from '../../support/eventually.js';
+import { caseCount, sampleOf } from '../../support/seeds.js';
 import { type World, world } from '../../support/world.js';
 import { type Action, aQuestion, aScript, chunksOf, filesOf, isRunning, textOf } from './support.js';
 
@@ -66,10 +67,12 @@ function expectedFiles(actions: readonly Action[], start: Record<string, string>
   return Object.fromEntries(files);
 }
 
-it.each([
-  ['on one machine', false],
-  ['and continues on another machine', true],
-])('gives the same commit if its agent is killed after each turn, %s', async (_, isMoved) => {
+it.each(
+  sampleOf([
+    ['and continues on another machine', true],
+    ['on one machine', false],
+  ]),
+)('gives the same commit if its agent is killed after each turn, %s', async (_, isMoved) => {
   const property = fc.asyncProperty(turns, async (edits) => {
     // Each kill comes after the previous turn was recorded, and after this one has changed files and spoken.
     const actions = edits.flatMap((some, i): Action[] => [
@@ -100,7 +103,7 @@ it.each([
       await stopWorker();
     }
   });
-  await fc.assert(property, { numRuns: 2, endOnFailure: true });
+  await fc.assert(property, { numRuns: caseCount(2), endOnFailure: true });
 });
 
 it('asks again if its agent is killed during an approval, and withdraws the first question', async () => {

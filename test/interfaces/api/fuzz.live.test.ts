@@ -9,12 +9,12 @@ import { errorTable } from '../../../src/app/catalog.js';
 import { ROUTES } from '../../../src/interfaces/api/routes.js';
 import { anyText } from '../../support/any-text.js';
 import { type Caller, serving } from '../../support/http.js';
-import { seedOr } from '../../support/seeds.js';
+import { caseCount, seedOr } from '../../support/seeds.js';
 import { type World, world } from '../../support/world.js';
 
 const SEED = seedOr(20_260_102);
 /** About 50 per route. */
-const REQUESTS = Number(process.env.MUSTER_TEST_REQUESTS ?? 4000);
+const REQUESTS = Number(process.env.MUSTER_TEST_REQUESTS ?? caseCount(4000));
 const AT_ONCE = 16;
 /** Errors that never occur with a healthy store and broker. */
 const DOCUMENTED = new Set(['NO_AGENT_AVAILABLE', 'OVERLOADED']);

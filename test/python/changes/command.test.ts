@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { aFolder, printed, run } from '../../support/muster-program.js';
+import { sampleOf } from '../../support/seeds.js';
 import { killPythons, PACKAGE, pythonPath, ROOT, runPython, spawnPython } from '../support.js';
 import { Fleet } from './fleet.js';
 
@@ -118,7 +119,7 @@ it('uses .venv, and explains an interpreter that is missing or lacks the package
   expect([await command.ended, command.err()]).toEqual([2, expect.stringMatching(/\.venv\/bin\/python\s+lacks/)]);
 });
 
-it.each(['SIGINT', 'SIGKILL'] as const)('ends blocked code when the command gets %s', async (signal) => {
+it.each(sampleOf(['SIGINT', 'SIGKILL'] as const))('ends blocked code when the command gets %s', async (signal) => {
   const cwd = project({ 'a.py': shop('debit', 'print("blocked"); time.sleep(3600)') });
   const command = await start(cwd, 'a.py');
   await printed(command, 'blocked');

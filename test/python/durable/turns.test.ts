@@ -1,5 +1,6 @@
 // What a Python agent sends in its turns, what a refusal does, and how its locks compare with those of asyncio.
 import { eventually } from '../../support/eventually.js';
+import { sampleOf } from '../../support/seeds.js';
 import {
   all,
   codeOf,
@@ -149,17 +150,20 @@ it('the threads of a synchronous handler exclude each other, and once() stays in
   expect(await result(await client().submit('threads', { lock: 'env:sync' }))).toEqual([3, 7, 'DEADLOCK']);
 });
 
-it.each(['asyncio', 'uvloop'])('generated programs with locks and types match plain asyncio on %s', async (loop) => {
-  const env = { LOOP: loop };
-  await stage.restart(env);
-  const flows = generateLockPrograms(5, `${loop}-flow`, true);
-  const handlers = generateLockPrograms(2, `${loop}-handler`, false);
-  const expected = await Promise.all([...flows, ...handlers].map(async (each) => result(await start(each, 'plain'))));
-  const tasks = await Promise.all([
-    ...flows.map((each) => start(each)),
-    ...handlers.map((each) => start(each, 'handler')),
-  ]);
-  const results = Promise.all(tasks.map(result));
-  await stage.disturb(tasks, results, 2, env);
-  expect(await results).toEqual(expected);
-});
+it.each(sampleOf(['asyncio', 'uvloop']))(
+  'generated programs with locks and types match plain asyncio on %s',
+  async (loop) => {
+    const env = { LOOP: loop };
+    await stage.restart(env);
+    const flows = generateLockPrograms(5, `${loop}-flow`, true);
+    const handlers = generateLockPrograms(2, `${loop}-handler`, false);
+    const expected = await Promise.all([...flows, ...handlers].map(async (each) => result(await start(each, 'plain'))));
+    const tasks = await Promise.all([
+      ...flows.map((each) => start(each)),
+      ...handlers.map((each) => start(each, 'handler')),
+    ]);
+    const results = Promise.all(tasks.map(result));
+    await stage.disturb(tasks, results, 2, env);
+    expect(await results).toEqual(expected);
+  },
+);

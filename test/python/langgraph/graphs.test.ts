@@ -14,7 +14,7 @@ beforeAll(async () => {
 }, 100_000);
 afterAll(() => stage.close());
 
-/** These tests mostly wait for suspensions. With it.concurrent(), Jest would keep the API from loading its modules. */
+/** These tests mostly wait for suspensions, so all of them run concurrently. */
 function together(title: string, body: () => Promise<void>): void {
   const index = bodies.push(body) - 1;
   it(title, () => {

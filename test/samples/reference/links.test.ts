@@ -7,6 +7,7 @@ import { docsHtml, htmlName } from '../../../src/samples/reference/docs-html.js'
 import { writeDocs, writeDocsInput } from '../../../src/samples/reference/documentation.js';
 import { writeDeploymentGuide, writeUserGuide } from '../../../src/samples/reference/guides.js';
 import { mergeDocs } from '../../../src/samples/reference/merge-docs.js';
+import { caseCount } from '../../support/seeds.js';
 import { aCommit, aContext, aDirectory, aRepository, type Files, never } from './support.js';
 
 const FILES = { 'docs/a b.md': 'A', 'img/logo.png': 'PNG', 'examples/buy.js': 'buy();' };
@@ -147,7 +148,7 @@ it('keeps the links of generated READMEs working', async () => {
       }
     }
   });
-  await fc.assert(property, { numRuns: 12 });
+  await fc.assert(property, { numRuns: caseCount(12) });
 });
 
 it('resolves the links of doc comments from their source file', async () => {

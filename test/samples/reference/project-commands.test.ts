@@ -10,6 +10,7 @@ import { commandChanges } from '../../../src/samples/reference/project/changes.j
 import { projectOf } from '../../../src/samples/reference/project/project.js';
 import { stopDeployments } from '../../../src/samples/reference/sites.js';
 import { testCounts } from '../../../src/samples/reference/test-counts.js';
+import { caseCount } from '../../support/seeds.js';
 import { aBranch, configured, operatorFile, scripted } from './projects.js';
 import { aCommit, aContext, aDirectory, aRepository, type Files, failure, never, withEnvironment } from './support.js';
 
@@ -343,5 +344,5 @@ it("serves a commit's own site or keeps the earlier one, and runs no command tha
       expect(await changesOf(repo)).not.toEqual([]);
     await stopDeployments();
   });
-  await fc.assert(holds, { numRuns: 15 });
+  await fc.assert(holds, { numRuns: caseCount(15) });
 });

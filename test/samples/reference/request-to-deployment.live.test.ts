@@ -118,7 +118,8 @@ it('merges a commit that went live during the approval, and has the coder resolv
 
 it('builds on what deploy_service has deployed before a restart, and shows what it will run', async () => {
   await coder([PAGE]);
-  const project = 'build: test -n "$DEPLOY_ENVIRONMENT"\ndeploy: test -e hotfix.html\nhealth: "true"\nenvironments: { production: {} }\n';
+  const project =
+    'build: test -n "$DEPLOY_ENVIRONMENT"\ndeploy: test -e hotfix.html\nhealth: "true"\nenvironments: { production: {} }\n';
   const repo = await aRepository({ ...SHOP, 'muster-project.yaml': project });
   await git(repo, ['checkout', '--quiet', '-b', 'hotfix'], never);
   await aCommit(repo, { 'hotfix.html': '' });

@@ -7,10 +7,8 @@
 const { join, sep } = require('node:path');
 const { default: runCircus } = require('jest-circus/runner');
 const { ModuleMocker } = require('jest-mock');
+const { loadFramework } = require('./framework.cjs');
 const { mapFailure } = require('./source-positions.cjs');
-
-// Loaded before any file, so that its globals outlive the first one.
-require('@jest/expect');
 
 const SHARED_FOLDERS = [`${join(__dirname, '../../../src')}${sep}`, `${sep}node_modules${sep}`];
 /** Where jest-circus expects the runtime to store the argument of jest.setTimeout(). */
@@ -36,18 +34,14 @@ module.exports = async function runFile(globalConfig, config, environment, runti
   }
 };
 
-/** The part of Jest's runtime that jest-circus uses. unload() forgets the modules that belong to one file. */
+/** The part of Jest's runtime that jest-circus uses. unload() forgets the tests and modules of one file. */
 function sharedRuntime() {
   const loadedBefore = new Set(Object.keys(require.cache));
-  let frameworkGlobals = [];
+  let framework;
   return {
-    /** The framework keeps a file's tests and listeners in globals, so each file gets a new copy of it. */
     requireInternalModule(path) {
-      const before = new Set(Reflect.ownKeys(globalThis));
-      const framework = require(path);
-      delete require.cache[path];
-      frameworkGlobals = Reflect.ownKeys(globalThis).filter((key) => !before.has(key));
-      return framework;
+      framework = loadFramework(path);
+      return framework.exports;
     },
     requireModule: (path) => require(path),
     unstable_shouldLoadAsEsm: () => false,
@@ -55,7 +49,8 @@ function sharedRuntime() {
     enterTestCode() {},
     leaveTestCode() {},
     unload() {
-      for (const key of [...frameworkGlobals, TEST_TIMEOUT]) delete globalThis[key];
+      framework?.unload();
+      delete globalThis[TEST_TIMEOUT];
       for (const path of Object.keys(require.cache))
         if (!loadedBefore.has(path) && !SHARED_FOLDERS.some((folder) => path.includes(folder)))
           delete require.cache[path];

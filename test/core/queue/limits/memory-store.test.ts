@@ -2,11 +2,11 @@
 
 import { MemoryWorld, memoryStores } from '../../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
+import { caseCount } from '../../../support/seeds.js';
 import { testLimitBacklog } from './backlog.suite.js';
 import { testLimitInvariants } from './invariants.suite.js';
 import { testSeveralLimits } from './several.suite.js';
 import { type LimitStoreWorld, testLimitStore } from './store.suite.js';
-import { caseCount } from '../../../support/seeds.js';
 
 async function make(): Promise<LimitStoreWorld> {
   const clock = new ManualClock();

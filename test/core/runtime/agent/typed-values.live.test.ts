@@ -1,5 +1,9 @@
-// Values that JSON alters either arrive as the capability's schema declares, or are rejected with the field name and a
-// suggested fix.
+/**
+ * Values that JSON alters either arrive as the capability's schema declares, or are rejected with the field name and a
+ * suggested fix.
+ *
+ * @isolated It needs the first warning of a process.
+ */
 import { z } from 'zod';
 import * as z3 from 'zod/v3';
 import type { RunningAgent } from '../../../../src/app/agent/agent.js';

@@ -239,7 +239,9 @@ export async function answers(client: Client, roots: readonly string[]): Promise
         },
       });
   }
-  const given = await Promise.all(Object.values(questions).map(orError));
+  // Thousands of concurrent queries would time out in the pool of connections.
+  const [asked, given] = [Object.values(questions), [] as unknown[]];
+  while (asked.length > 0) given.push(...(await Promise.all(asked.splice(0, 50).map(orError))));
   return Object.fromEntries(Object.keys(questions).map((question, i) => [question, given[i]]));
 }
 

@@ -11,7 +11,7 @@ import { durableKeys } from '../../../../src/modules/storage/recovery/configured
 import { aclRules, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import { eventually } from '../../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
-import { testSeeds } from '../../../support/seeds.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
 import { sharedRedisUrl } from '../../../support/shared-servers.js';
 import { type Settings, type World, world } from '../../../support/world.js';
 import { DRIVERS, type Operator } from './kinds.js';
@@ -50,55 +50,58 @@ describeWithPostgres('configuration', () => {
     await all.exec();
   }
 
-  it.each(testSeeds(3))('keeps every acknowledged change through losses and restores (seed %i)', async (seed) => {
-    const chance = new Chance(seed);
-    const [current, cutOff, released] = [
-      await operator(),
-      await operator(POSTGRES_DOWN),
-      await operator(WITHOUT_POSTGRES),
-    ];
-    const manager = w.client.instance.ports.configuration!;
-    // Other processes would leave each recovery to a manager at first.
-    const { instance } = current.client;
-    await instance.ports.recovery!.lead(instance, instance.ending);
-    const expected = new Map<`${Kind} ${string}`, number | undefined>();
-    const backups: Backup[] = [];
-    let revoked = 0;
-    let value = 0;
-    const change = async (by: Operator): Promise<void> => {
-      const kind = chance.one(ALL_KINDS);
-      const name = kind === 'key' ? `key${revoked}` : chance.one(['a', 'b']);
-      const removes = expected.get(`${kind} ${name}`) !== undefined && chance.hit(0.5);
-      value += 1;
-      await (removes ? DRIVERS[kind].remove(by, name) : DRIVERS[kind].set(by, name, value));
-      expected.set(`${kind} ${name}`, removes ? undefined : value);
-      if (kind === 'key' && removes) revoked += 1;
-    };
-    const read = async (by: Operator) => {
-      const found = new Map<string, number | undefined>();
-      for (const item of expected.keys()) {
-        const [kind, name] = item.split(' ') as [Kind, string];
-        found.set(item, await DRIVERS[kind].read(by, name));
+  it.each(testSeeds(caseCount(3)))(
+    'keeps every acknowledged change through losses and restores (seed %i)',
+    async (seed) => {
+      const chance = new Chance(seed);
+      const [current, cutOff, released] = [
+        await operator(),
+        await operator(POSTGRES_DOWN),
+        await operator(WITHOUT_POSTGRES),
+      ];
+      const manager = w.client.instance.ports.configuration!;
+      // Other processes would leave each recovery to a manager at first.
+      const { instance } = current.client;
+      await instance.ports.recovery!.lead(instance, instance.ending);
+      const expected = new Map<`${Kind} ${string}`, number | undefined>();
+      const backups: Backup[] = [];
+      let revoked = 0;
+      let value = 0;
+      const change = async (by: Operator): Promise<void> => {
+        const kind = chance.one(ALL_KINDS);
+        const name = kind === 'key' ? `key${revoked}` : chance.one(['a', 'b']);
+        const removes = expected.get(`${kind} ${name}`) !== undefined && chance.hit(0.5);
+        value += 1;
+        await (removes ? DRIVERS[kind].remove(by, name) : DRIVERS[kind].set(by, name, value));
+        expected.set(`${kind} ${name}`, removes ? undefined : value);
+        if (kind === 'key' && removes) revoked += 1;
+      };
+      const read = async (by: Operator) => {
+        const found = new Map<string, number | undefined>();
+        for (const item of expected.keys()) {
+          const [kind, name] = item.split(' ') as [Kind, string];
+          found.set(item, await DRIVERS[kind].read(by, name));
+        }
+        return found;
+      };
+      for (let round = 0; round < 8; round++) {
+        for (let steps = chance.from(2, 10); steps > 0; steps--) {
+          const by = chance.one([current, current, cutOff, released]);
+          await change(by);
+          // Also with changes that PostgreSQL lacks.
+          if (chance.hit(0.3)) backups.push(await backUp());
+          if (by !== current) await manager.adopt();
+        }
+        await restore(backups.length > 0 && chance.hit(0.7) ? chance.one(backups) : []);
+        // Changes may come before a manager has noticed.
+        if (chance.hit(0.5)) await change(current);
+        await (chance.hit(0.5) ? manager.restore() : manager.adopt());
+        expect(await read(released)).toEqual(expected);
+        await manager.adopt();
+        expect(await read(current)).toEqual(expected);
       }
-      return found;
-    };
-    for (let round = 0; round < 8; round++) {
-      for (let steps = chance.from(2, 10); steps > 0; steps--) {
-        const by = chance.one([current, current, cutOff, released]);
-        await change(by);
-        // Also with changes that PostgreSQL lacks.
-        if (chance.hit(0.3)) backups.push(await backUp());
-        if (by !== current) await manager.adopt();
-      }
-      await restore(backups.length > 0 && chance.hit(0.7) ? chance.one(backups) : []);
-      // Changes may come before a manager has noticed.
-      if (chance.hit(0.5)) await change(current);
-      await (chance.hit(0.5) ? manager.restore() : manager.adopt());
-      expect(await read(released)).toEqual(expected);
-      await manager.adopt();
-      expect(await read(current)).toEqual(expected);
-    }
-  });
+    },
+  );
 
   it.each(ALL_KINDS)('restores a %s when it is read, without a manager', async (kind) => {
     await DRIVERS[kind].set(await operator(), 'a', 3);

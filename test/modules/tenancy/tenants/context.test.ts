@@ -1,4 +1,8 @@
-// The tenant follows work through every way in which one handler can cause another.
+/**
+ * The tenant follows work through every way in which one handler can cause another.
+ *
+ * @isolated It needs the first warning of a process.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import fc from 'fast-check';

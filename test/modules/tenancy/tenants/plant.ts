@@ -133,7 +133,7 @@ export async function plantFinished(w: World, tenant: string): Promise<string> {
   await client.submit('work', big, { ...options, unique });
   await client.result(first);
   const action = await client.result(await client.submit('talk', input, options));
-  await client.sessions.at(`about-${tenant}`).reject(String(action), marker);
+  await client.onBehalfOf({ traceparent: '', tenant }).sessions.at(`about-${tenant}`).reject(String(action), marker);
   const flow = await client.submit('flow', input, options);
   await waitsFor(w, flow.id, '#approval');
   await client.approve(flow, { note: marker });
