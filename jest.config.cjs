@@ -119,8 +119,8 @@ module.exports = {
   ],
   // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
   testTimeout: 120_000,
-  // Tests often wait for servers, so three workers keep two cores busy. With more, leases and timeouts expire for lack of CPU time.
-  maxWorkers: 3,
+  // Tests often wait for servers, so four workers keep two cores busy. With more, leases and timeouts expire for lack of CPU time.
+  maxWorkers: 4,
   testSequencer: '<rootDir>/test/support/sequencer.cjs',
   // After a connection has closed, timers of the Redis client run for up to five more seconds. What outlives this time is a leak.
   workerGracefulExitTimeout: 6000,

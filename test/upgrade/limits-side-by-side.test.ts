@@ -14,7 +14,8 @@ import { sourcesOf } from './releases.js';
 
 jest.setTimeout(120_000);
 
-const from = sourcesOf('566a41e1');
+// No later release uses the scripts for mixed fleets.
+const from = sourcesOf('566a41e1', { inEveryRun: true });
 
 /** What the handlers call. It holds their requests until it is opened, and counts the concurrent ones. */
 class Provider {

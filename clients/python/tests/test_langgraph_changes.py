@@ -118,6 +118,7 @@ def test_a_question_that_always_varies_fails(muster_world: World) -> None:
 
 @SHAPES
 @pytest.mark.parametrize("changed", [{"check": asks()}, {"renamed": asks("Pay?")}])
+@pytest.mark.usefixtures("base_level")
 def test_a_lost_refusal_stops_the_task_and_keeps_its_state(muster_world: World, shape: Shape, changed: Any) -> None:
     original = shape(sequence(check=asks("Pay?"), pay=pay))
     task = waiting(muster_world, original)
@@ -138,6 +139,7 @@ def test_an_approval_that_is_no_longer_needed_lets_the_task_continue(muster_worl
 
 
 @SHAPES
+@pytest.mark.usefixtures("base_level")
 def test_a_refusal_survives_the_failure_of_a_later_node(muster_world: World, shape: Shape) -> None:
     def flaky(state: Any) -> None:
         did.append("flaky")
@@ -178,6 +180,7 @@ def release(threshold: str, limit: int, note: str, calls: Counter[str]) -> Any:
     return sequence(refund=names["refund"])
 
 
+@pytest.mark.usefixtures("base_level")
 def test_a_refusal_reaches_only_code_that_still_asks(muster_world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     calls = Counter[str]()
 
@@ -498,6 +501,7 @@ def test_agents_and_entrypoints_continue_their_threads(muster_world: World) -> N
 
 
 @pytest.mark.parametrize("asks_in", ["node", "task", "subgraph"])
+@pytest.mark.usefixtures("base_level")
 def test_branches_that_change_their_order_keep_their_answers(muster_world: World, asks_in: str) -> None:
     def confirm(who: str) -> Any:
         return interrupt(f"Pay {who}?")

@@ -139,7 +139,7 @@ describe.each(KINDS)('%s', (kind) => {
     expect([spent, reserved, mostOpen <= 5]).toEqual([{ usd: 4.4 }, {}, true]);
   });
 
-  it('ends a reservation with its attempt, and still records a late settlement', async () => {
+  it('with defaults 0.2, ends a reservation with its attempt, and still records a late settlement', async () => {
     const { client } = fleet;
     const held: Reservation[] = [];
     const forgetful = capability('pay').handle(async (_, context) => {
@@ -147,7 +147,7 @@ describe.each(KINDS)('%s', (kind) => {
       if (context.attempt === 1) throw new Error('The call failed.');
       if (context.attempt === 2) await once(context.signal, 'abort');
     });
-    await fleet.join(forgetful);
+    await fleet.join(forgetful, { defaults: '0.2' });
     const task = await client.submit('pay', {}, { budget: { usd: 1 }, timeoutMs: 1000, retry: { base_ms: 1 } });
     await client.result(task);
     expect([held.length, (await client.budgets.get(task)).reserved]).toEqual([3, {}]);

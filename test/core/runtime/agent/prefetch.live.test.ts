@@ -124,7 +124,7 @@ it('returns tasks that wait behind a long one, and another agent runs them', asy
       await w.client.result(await w.client.submit('work', {}));
       return w.redis.hget(keysFor(w.prefix).openings('work'), 'ann');
     },
-    (openings) => Number(/^1 1 \S+ (\d+)$/.exec(openings ?? '')?.[1]) >= 5,
+    (openings) => Number(/^0?1 1 \S+ (\d+)$/.exec(openings ?? '')?.[1]) >= 5,
     { withinMs: 40_000 },
   );
   const clock = stopClock();
