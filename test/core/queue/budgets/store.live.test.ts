@@ -6,7 +6,7 @@ import type { BudgetStore, StoredBudget } from '../../../../src/core/queue/budge
 import { totalOf } from '../../../../src/core/queue/costs/rules.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 
 let live: LiveTasks;
 beforeAll(async () => {
@@ -41,32 +41,28 @@ function draw(chance: Chance, root: string, { round, limits }: StoredBudget): Co
   ]);
 }
 
-it.each(testSeeds(caseCount(6)))(
-  'agree on random commands, and never reserve beyond a limit (seed %i)',
-  async (seed) => {
-    const [redis, memory] = [new RedisBudgetStore(live.redis, live.keys), new MemoryBudgetStore()];
-    const chance = Chance.of(seed, 'budget');
-    const root = `root-${seed}`;
-    const fits = new Set<unknown>();
-    for (const store of [redis, memory])
-      await store.open(root, { usd: 2, constructor: 1000 }, seed % 2 ? 'ask' : 'fail');
-    for (let step = 0; step < 300; step++) {
-      const before = memory.read(root);
-      const command = draw(chance, root, before);
-      const answer = await command(redis);
-      expect(JSON.parse(JSON.stringify([answer]))).toEqual(JSON.parse(JSON.stringify([await command(memory)])));
-      fits.add(answer);
-      const budget = (await redis.find(root))!;
-      expect(new Map(Object.entries(budget.reserved))).toEqual(new Map(Object.entries(memory.read(root).reserved)));
-      const reserved = budget.reserved.usd ?? 0;
-      const open = await redis.reservations(root, 100);
-      expect(reserved).toBeCloseTo(totalOf(open.map(({ amounts }) => ({ used: amounts }))).usd ?? 0, 10);
-      if (reserved > (before.reserved.usd ?? 0))
-        expect(exact(reserved + (budget.spent.usd ?? 0))).toBeLessThanOrEqual(budget.limits.usd!);
-    }
-    expect(fits).toContain('granted');
-  },
-);
+it.each(testSeeds(6))('agree on random commands, and never reserve beyond a limit (seed %i)', async (seed) => {
+  const [redis, memory] = [new RedisBudgetStore(live.redis, live.keys), new MemoryBudgetStore()];
+  const chance = Chance.of(seed, 'budget');
+  const root = `root-${seed}`;
+  const fits = new Set<unknown>();
+  for (const store of [redis, memory]) await store.open(root, { usd: 2, constructor: 1000 }, seed % 2 ? 'ask' : 'fail');
+  for (let step = 0; step < 300; step++) {
+    const before = memory.read(root);
+    const command = draw(chance, root, before);
+    const answer = await command(redis);
+    expect(JSON.parse(JSON.stringify([answer]))).toEqual(JSON.parse(JSON.stringify([await command(memory)])));
+    fits.add(answer);
+    const budget = (await redis.find(root))!;
+    expect(new Map(Object.entries(budget.reserved))).toEqual(new Map(Object.entries(memory.read(root).reserved)));
+    const reserved = budget.reserved.usd ?? 0;
+    const open = await redis.reservations(root, 100);
+    expect(reserved).toBeCloseTo(totalOf(open.map(({ amounts }) => ({ used: amounts }))).usd ?? 0, 10);
+    if (reserved > (before.reserved.usd ?? 0))
+      expect(exact(reserved + (budget.spent.usd ?? 0))).toBeLessThanOrEqual(budget.limits.usd!);
+  }
+  expect(fits).toContain('granted');
+});
 
 it('keeps the reservations at least as long as the budget that counts them', async () => {
   const store = new RedisBudgetStore(live.redis, live.keys);

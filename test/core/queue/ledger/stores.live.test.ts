@@ -13,7 +13,6 @@ import type { Journal } from '../../../../src/core/queue/journal/store.js';
 import { deleteKeys } from '../../../support/delete-keys.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
-import { caseCount } from '../../../support/seeds.js';
 import { TcpProxy } from '../../../support/tcp-proxy.js';
 import { aCharge, anyCharge, KEYS, sumOf } from '../costs/store.suite.js';
 
@@ -181,7 +180,7 @@ describeWithPostgres('with PostgreSQL', () => {
         }
       }
     });
-    await fc.assert(property, { numRuns: caseCount(6) });
+    await fc.assert(property, { numRuns: 6 });
   });
 
   it('reports estimated usage apart, from Redis and from PostgreSQL', async () => {

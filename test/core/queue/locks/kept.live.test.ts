@@ -4,7 +4,7 @@ import { RedisLockStore } from '../../../../src/core/queue/locks/redis-store.js'
 import { findDeadlock } from '../../../../src/core/queue/tasks/deadlocks/detector.js';
 import type { Verdict } from '../../../../src/core/queue/tasks/store-types.js';
 import { liveTasks } from '../../../support/live-tasks.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { Chance } from '../../../support/task-commands.js';
 import { aContext, aTask, CANCEL, DIE, retry } from '../../../support/task-stage.js';
 import { testKeptLocks } from './kept.suite.js';
@@ -134,7 +134,7 @@ async function stateOf({ locks, store }: KeptWorld) {
 }
 
 /** The last one frees a lock without waiters before any call has detected a restart. */
-const SEEDS = [...testSeeds(caseCount(6)), 541_302];
+const SEEDS = [...testSeeds(6), 541_302];
 
 it.each(SEEDS)('matches the memory stores, and never has conflicting holders (seed %i)', async (seed) => {
   const chance = new Chance(seed);

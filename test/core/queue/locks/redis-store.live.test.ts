@@ -5,7 +5,7 @@ import { openRedis } from '../../../../src/base/redis/client.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { RECOVERY, TICKET } from '../../../../src/core/queue/locks/keys.js';
 import { RedisLockStore } from '../../../../src/core/queue/locks/redis-store.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { sharedRedisUrl } from '../../../support/shared-servers.js';
 import { testKeys } from '../../../support/test-keys.js';
 import { testCircles } from './circles.suite.js';
@@ -73,7 +73,7 @@ testLockStore(liveWorld);
 describe('a store that lost recent writes', () => testRecovery(liveWorld));
 describe('deadlocks', () => testCircles(liveWorld));
 
-it.each(testSeeds(caseCount(3)))('never has two exclusive holders or a decreasing token (seed %i)', (seed) =>
+it.each(testSeeds(3))('never has two exclusive holders or a decreasing token (seed %i)', (seed) =>
   keepsTheRule(liveWorld, seed, 40),
 );
 

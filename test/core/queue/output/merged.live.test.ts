@@ -7,7 +7,7 @@ import { OutputWriter } from '../../../../src/core/queue/output/writer.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { scripted, toolOf } from '../../../integrations/ai/scripted.js';
 import { eventually } from '../../../support/eventually.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { type World, world } from '../../../support/world.js';
 import { entriesOf } from './reading.js';
 
@@ -48,54 +48,51 @@ describe.each([
   ['Redis', () => w.client],
   ['memory', () => memory],
 ])('in %s', (_, clientOf) => {
-  it.each(testSeeds(caseCount(3)))(
-    'readers get the same entries after a merge, from every cursor (seed %i)',
-    async (seed) => {
-      const client = clientOf();
-      const chance = new Chance(seed);
-      const endRecords = recordEnder();
-      const talk = workflow(capability(`talk-${seed}`), async (depth, flow) => {
-        const { context } = flow;
-        const speak = (name: string) => {
-          let fails = chance.one([true, false, false]);
-          const output = { page: `${name} ’"\n`.repeat(200) };
-          const act = async () => {
-            for (let n = chance.from(12, 20); n > 0; n--) {
-              await context.emit(aChunk(chance));
-              if (n % 4 === 0 || chance.one([true, false])) await endRecords();
-            }
-            if (fails) {
-              fails = false;
-              throw new Error('try again');
-            }
-            await context.emit({ type: 'tool-output-available', toolCallId: name, output });
-            return output;
-          };
-          return flow.step(name, act, { retry: { base_ms: 1 } });
+  it.each(testSeeds(3))('readers get the same entries after a merge, from every cursor (seed %i)', async (seed) => {
+    const client = clientOf();
+    const chance = new Chance(seed);
+    const endRecords = recordEnder();
+    const talk = workflow(capability(`talk-${seed}`), async (depth, flow) => {
+      const { context } = flow;
+      const speak = (name: string) => {
+        let fails = chance.one([true, false, false]);
+        const output = { page: `${name} ’"\n`.repeat(200) };
+        const act = async () => {
+          for (let n = chance.from(12, 20); n > 0; n--) {
+            await context.emit(aChunk(chance));
+            if (n % 4 === 0 || chance.one([true, false])) await endRecords();
+          }
+          if (fails) {
+            fails = false;
+            throw new Error('try again');
+          }
+          await context.emit({ type: 'tool-output-available', toolCallId: name, output });
+          return output;
         };
-        await speak('alone');
-        await Promise.all([speak('left'), speak('right'), depth === 0 && flow.task('below', `talk-${seed}`, 1)]);
-      });
-      const running = await agent(`ann-${seed}`, talk, { concurrency: 4 }).start(client);
-      const { id } = await client.submit(`talk-${seed}`, 0);
-      await client.result(id);
-      await running.stop();
-      const read = async (tree: boolean) => {
-        const all = await entriesOf(client, id, { tree });
-        return [all, ...(await Promise.all(all.map(({ cursor }) => entriesOf(client, id, { tree, after: cursor }))))];
+        return flow.step(name, act, { retry: { base_ms: 1 } });
       };
-      const before = JSON.stringify([await read(false), await read(true)]);
-      await Promise.all([mergeAll(client), mergeAll(client)]);
-      expect(JSON.stringify([await read(false), await read(true)]) === before).toBe(true);
-      // The first page may have only the discarded chunks of a failed try.
-      const pageAfter = (after: number) =>
-        client.instance.ports.output.read({ channel: 'chunks', id, partition: 0, after, since: 0 }).then(Object);
-      const pages = [await pageAfter(0)];
-      while (pages.at(-1).more) pages.push(await pageAfter(pages.at(-1).next));
-      expect(JSON.stringify(pages)).toMatch(/"parts":\[\d+,\d+,\d+,\d/);
-      expect(JSON.stringify(pages)).not.toContain('alone ’');
-    },
-  );
+      await speak('alone');
+      await Promise.all([speak('left'), speak('right'), depth === 0 && flow.task('below', `talk-${seed}`, 1)]);
+    });
+    const running = await agent(`ann-${seed}`, talk, { concurrency: 4 }).start(client);
+    const { id } = await client.submit(`talk-${seed}`, 0);
+    await client.result(id);
+    await running.stop();
+    const read = async (tree: boolean) => {
+      const all = await entriesOf(client, id, { tree });
+      return [all, ...(await Promise.all(all.map(({ cursor }) => entriesOf(client, id, { tree, after: cursor }))))];
+    };
+    const before = JSON.stringify([await read(false), await read(true)]);
+    await Promise.all([mergeAll(client), mergeAll(client)]);
+    expect(JSON.stringify([await read(false), await read(true)]) === before).toBe(true);
+    // The first page may have only the discarded chunks of a failed try.
+    const pageAfter = (after: number) =>
+      client.instance.ports.output.read({ channel: 'chunks', id, partition: 0, after, since: 0 }).then(Object);
+    const pages = [await pageAfter(0)];
+    while (pages.at(-1).more) pages.push(await pageAfter(pages.at(-1).next));
+    expect(JSON.stringify(pages)).toMatch(/"parts":\[\d+,\d+,\d+,\d/);
+    expect(JSON.stringify(pages)).not.toContain('alone ’');
+  });
 });
 
 describe('an ordinary request', () => {

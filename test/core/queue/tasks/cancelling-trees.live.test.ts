@@ -7,7 +7,7 @@ import type { NewTask } from '../../../../src/core/queue/tasks/store-types.js';
 import { type RedisUser, redisUsers } from '../../../../src/modules/tenancy/server-users/redis-users.js';
 import { play } from '../../../support/both-stores.js';
 import { liveTasks } from '../../../support/live-tasks.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { Chance, RUNS, randomStep, SINGLES, type Step } from '../../../support/task-commands.js';
 import { aContext, aRunOf, CANCEL } from '../../../support/task-stage.js';
 
@@ -43,17 +43,14 @@ function* stepsWithMarks(chance: Chance, model: TaskModel): Generator<Step> {
   yield { commands: [...model.sweeps].map(([root, until]) => ({ do: 'finishSweep', root, until, keepsMarks: false })) };
 }
 
-it.each(testSeeds(caseCount(6)))(
-  'the scripts and the model agree on sequence %i with cancelled trees',
-  async (seed) => {
-    let steps: Generator<Step> | undefined;
-    const disagreement = await play((model) => {
-      steps ??= stepsWithMarks(new Chance(seed), model);
-      return steps.next().value;
-    });
-    expect(disagreement).toBeUndefined();
-  },
-);
+it.each(testSeeds(6))('the scripts and the model agree on sequence %i with cancelled trees', async (seed) => {
+  let steps: Generator<Step> | undefined;
+  const disagreement = await play((model) => {
+    steps ??= stepsWithMarks(new Chance(seed), model);
+    return steps.next().value;
+  });
+  expect(disagreement).toBeUndefined();
+});
 
 it('a Redis user without access to marks still claims tasks and cancels runs, but not trees', async () => {
   const live = await liveTasks();

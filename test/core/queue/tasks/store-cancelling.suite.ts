@@ -1,7 +1,7 @@
 // TaskStore contract tests for cancelled trees: what a mark covers, what it prevents, and how long it is kept.
 import { SWEEP_DELAY_MS, SWEEP_LEASE_MS } from '../../../../src/core/queue/tasks/cancellation/store.js';
 import { MAX_ANCESTORS } from '../../../../src/core/queue/tasks/contract.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { aContext, aTask, CANCEL, COMPLETE, DIE, RETENTION, retry, type Stage } from '../../../support/task-stage.js';
 import { checkRandomTree } from './random-trees.js';
 
@@ -139,7 +139,7 @@ export function testCancellingTrees(stage: () => Stage): void {
       expect(await store.dueSweeps(10)).toMatchObject([{ root: 'top' }]);
     });
 
-    it.each(testSeeds(caseCount(8)))('stops exactly its subtree in random tree %i, despite crashes', async (seed) => {
+    it.each(testSeeds(8))('stops exactly its subtree in random tree %i, despite crashes', async (seed) => {
       await checkRandomTree(stage().store, stage().world.pass, seed);
       expect(await stage().world.stored()).toEqual([]);
     });

@@ -1,7 +1,7 @@
 // TaskStore contract tests for order keys and debounced submissions.
 import { prepareTask } from '../../../../src/core/queue/tasks/prepare.js';
 import { MAX_PER_ORDER_KEY } from '../../../../src/core/queue/tasks/rules/order.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { Chance } from '../../../support/task-commands.js';
 import {
   aContext,
@@ -110,7 +110,7 @@ export function testOrder(stage: () => Stage): void {
     });
 
     // The model: per key, the task that has the turn, and the numbers of the others in ascending order.
-    it.each(testSeeds(caseCount(6)))('behave like one sorted list per key (seed %i)', async (seed) => {
+    it.each(testSeeds(6))('behave like one sorted list per key (seed %i)', async (seed) => {
       const { store, world } = stage();
       const chance = new Chance(seed);
       const lists = new Map<string, number[]>(['p', 'q', 'r'].map((key) => [key, []]));

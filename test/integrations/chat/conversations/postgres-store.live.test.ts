@@ -7,7 +7,7 @@ import { PostgresConversationStore } from '../../../../src/integrations/chat/con
 import { RedisConversationStore } from '../../../../src/integrations/chat/conversations/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
+import { testSeeds } from '../../../support/seeds.js';
 import { compareWithModel } from './model.js';
 import { testConversationStore } from './store.suite.js';
 import { addAnswered, completed, KEPT, named, newTurn } from './stored.js';
@@ -53,7 +53,7 @@ describeWithPostgres('when PostgreSQL is added', () => {
   });
   afterEach(() => s.close());
 
-  it.each(testSeeds(caseCount(4)))('nothing changes for callers, seed %d', (seed) =>
+  it.each(testSeeds(4))('nothing changes for callers, seed %d', (seed) =>
     compareWithModel(seed, s.clock, (step) => (step < 200 ? s.inRedis : s.store)),
   );
 
