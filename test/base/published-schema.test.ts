@@ -10,7 +10,6 @@ import { textPart, valueFrom } from '../../src/interfaces/api/a2a/parts.js';
 import { objectWith } from '../../src/interfaces/api/mcp/schemas.js';
 import { inputOf } from '../../src/interfaces/api/mcp/tools.js';
 import { fieldsOf } from '../../src/interfaces/dashboard/schema-form.js';
-import { caseCount } from '../support/seeds.js';
 
 /** A schema, and values that it probably accepts. */
 type Sample = readonly [schema: z.ZodType, values: readonly unknown[]];
@@ -112,7 +111,7 @@ it.each(['input', 'output'] as const)('accepts every %s of a generated schema', 
       expect([value, check(value), checkInClient({ value })]).toEqual([value, [], true]);
     }
   });
-  fc.assert(property, { numRuns: LEAVES.length + caseCount(150), examples: LEAVES.map((leaf): [Recipe] => [leaf]) });
+  fc.assert(property, { numRuns: 150, examples: LEAVES.map((leaf): [Recipe] => [leaf]) });
   expect(accepted).toBeGreaterThan(400);
 });
 
