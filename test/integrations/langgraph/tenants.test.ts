@@ -3,7 +3,6 @@ import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import { InMemoryCache } from '@langchain/langgraph-checkpoint';
 import { agent, type Client, capability, connect } from '../../../src/index.js';
 import { contextOf, graphCapability, MusterSaver } from '../../../src/integrations/langgraph/index.js';
-import { withBaseLevel } from '../../support/level.js';
 
 const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => a.concat(b), default: () => [] }) });
 const builder = new StateGraph(State).addNode('listen', () => ({})).addEdge(START, 'listen');
@@ -30,7 +29,6 @@ beforeAll(async () => {
       const { thread, word } = input as { thread: string; word: string };
       return say(saver, thread, word);
     }),
-    capability('common').handle((word) => say(new MusterSaver(client), 'common', word as string)),
     graphCapability('graph', builder.compile()),
     graphCapability('cached', cached()),
     graphCapability('nested', new StateGraph(State).addNode('inner', cached()).addEdge(START, 'inner').compile()),
@@ -65,11 +63,12 @@ it("does not open the thread of another tenant's task by its id", async () => {
   expect(await chat('bits', task.id, 'b')).toEqual(['b']);
 });
 
-withBaseLevel(() => {
-  it('without the option, a program outside a task reads what the task of a tenant wrote', async () => {
-    await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
-    expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
-  });
+it('with defaults 0.2 and no option, a program outside a task reads what the task of a tenant wrote', async () => {
+  const common = capability('common').handle((word) => say(new MusterSaver(client), 'common', word as string));
+  const earlier = await agent('earlier', common, { defaults: '0.2' }).start(client);
+  await client.result(await client.submit('common', 'inside', { tenant: 'acme' }));
+  await earlier.stop();
+  expect(await say(new MusterSaver(client), 'common', 'outside')).toEqual(['inside', 'outside']);
 });
 
 it.each(['cached', 'nested'])("a node's cache serves only the tenant that has filled it: %s", async (name) => {
