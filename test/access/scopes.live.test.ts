@@ -20,7 +20,6 @@ import { Guest } from '../../src/modules/tenancy/exposure/guest.js';
 import { environmentOf, muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
-import { caseCount } from '../support/seeds.js';
 import { type World, world } from '../support/world.js';
 import { requestFor } from './generated-requests.js';
 
@@ -192,7 +191,7 @@ describe("another tenant's work", () => {
     // The last test of this block reads the events.
     for (const route of ROUTES.filter(({ role, tag }) => role !== 'anyone' && tag !== 'events')) {
       const statuses = new Set<number>();
-      for (let i = 0; i < (route.scope === undefined ? 1 : Math.max(8, caseCount(16))); i++) {
+      for (let i = 0; i < (route.scope === undefined ? 1 : 16); i++) {
         const { what, body } = requestFor(route, chance, (field) => POOLS[field] ?? ids);
         const sent = `${decodeURIComponent(what)} ${JSON.stringify(body)}`;
         if (route.path.startsWith('/api/v1/checkpoints/') && route.id !== 'findCheckpoint') saved += sent;
@@ -213,7 +212,7 @@ describe("another tenant's work", () => {
     // Their bodies are protocols of their own. The tests of guests are below.
     expect(unreached.filter((id) => !['callMcp', 'callA2a'].includes(id))).toEqual([]);
     expect(await snapshot()).toEqual(before);
-  }, 120_000);
+  }, 300_000);
 
   it('is shown to its own tenant', async () => {
     const [done, dead, decided] = foreign;

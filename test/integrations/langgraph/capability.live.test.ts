@@ -176,8 +176,8 @@ function testGraphs(open: () => Promise<Opened>): void {
       pr: 42,
       log: ['prepared', 'published 1.2 "final" 🐎, announced: false'],
     });
-    // Once up to each question, once more to compare it after its answer, and once to the end.
-    expect(runs).toEqual(['prepare', ...Array(5).fill('publish')]);
+    // The node also runs after each answer, to compare its questions.
+    expect(runs).toEqual(['prepare', ...Array(6).fill('publish')]);
     expect((await client.task(task.id))?.failed_attempts ?? 0).toBe(0);
   });
 

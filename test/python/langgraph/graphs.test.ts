@@ -284,6 +284,8 @@ describe('models', () => {
     expect(stage.model.calls).toHaveLength(1);
     await stage.client.budgets.raise(asking.id, { tokens: 100_000 });
     expect((await stage.reaches(asking, 'completed')).cost).toMatchObject({ tokens: 45_015 });
-    expect([stage.model.calls.length, await stage.text(asking)]).toEqual([4, '']);
+    // The stream has only the request for more budget, and its answer.
+    const texts = applyEntries(await stage.entries(asking)).filter(({ data }) => typeof data === 'string');
+    expect([stage.model.calls.length, texts]).toEqual([4, []]);
   });
 });
