@@ -256,7 +256,7 @@ describe('changed code without keys, with defaults 0.2', () => {
   let latest: Stage;
   beforeAll(async () => {
     latest = s;
-    s = await stage({ MUSTER_DEFAULTS: '0.2' });
+    s = await stage({ MUSTER_DEFAULTS: '0.2' }, { MUSTER_PREFIX: 'earlier' });
   });
   afterAll(async () => {
     await s.close();
