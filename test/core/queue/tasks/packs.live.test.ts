@@ -88,7 +88,8 @@ it('an agent that is busy with a long task leaves the rest of its pack to others
   await w.join(
     'ann',
     capability('work').handle(() => results(rest)),
-    { concurrency: 1 },
+    // With defaults 0.3, this wait would lend the agent's slot.
+    { concurrency: 1, defaults: '0.2' },
   );
   await w.until('task.started', { task: long });
   await w.join('bob', echo);
@@ -103,7 +104,7 @@ it('a pause holds for the rest of a pack', async () => {
     await setPaused(w.client.instance, 'work', true);
     await eventually(
       () => w.redis.hget(`${w.keyPrefix}:openings:work`, 'ann'),
-      (openings) => openings?.startsWith('0 ') === true,
+      (openings) => /^0+ /.test(openings ?? ''),
     );
   });
   await w.join('ann', work, { concurrency: 1, drain: 'push' });
