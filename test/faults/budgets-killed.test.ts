@@ -53,8 +53,9 @@ it('uses the budget up without exceeding it, including what the dead agent had r
   await doomed.kill();
   await untilSpent(LIMIT);
   expect(await client.runOutcome(rest)).toMatchObject({ status: 'failed' });
-  expect(await client.runState(rest.id)).toMatchObject({ done: 900, failed: 600 });
-  expect([most, reserved()]).toEqual([LIMIT, 400]);
+  // The dead agent's reservations are charged as estimates, so no other task gets them.
+  expect(await client.runState(rest.id)).toMatchObject({ done: 900, failed: 700 });
+  expect([most, reserved()]).toEqual([LIMIT, 300]);
   const budget = await client.budgets.get(run);
   expect([budget.spent, budget.reserved]).toEqual([{ usd: LIMIT }, {}]);
 });

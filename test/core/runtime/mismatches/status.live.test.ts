@@ -31,7 +31,7 @@ async function deployAndAsk(settings: Settings): Promise<void> {
     for (const task of [order, refund, renewal]) await w.until('task.suspended', { task: task! });
     await old.stop();
     await w.join('new', [
-      code('order', 'pay\u001b[2J'),
+      code('order', 'pay\u001b[2J', { strict: false }),
       code('refund', 'pay', { strict: true }),
       code('renewal', 'charge', { version: '2' }),
     ]);
