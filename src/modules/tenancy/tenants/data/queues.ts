@@ -1,4 +1,6 @@
 // The stage of a walk that removes a tenant's task messages from RabbitMQ.
+
+import { causeCode } from '../../../../base/bus/amqp-errors.js';
 import { CLASSES, ingestQueue } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import {
@@ -104,6 +106,10 @@ async function siftQueue(
 ): Promise<void> {
   const { bus } = instance.ports;
   if ((await bus.inspect(queue)) === undefined) return;
+  // A manager deletes an unused queue once it is empty, which can happen during the walk.
+  const unlessDeleted = (error: unknown): undefined => {
+    if (causeCode(error) !== 404) throw error;
+  };
   const held: Delivery[] = [];
   const examine = async (delivery: Delivery): Promise<void> => {
     const { message } = delivery;
@@ -134,7 +140,7 @@ async function siftQueue(
     for (let left = 1, isFirst = true; left > 0; isFirst = false) {
       const batch: Delivery[] = [];
       for (; left > 0 && batch.length < BATCH; left--) {
-        const delivery = await bus.get(queue);
+        const delivery = await bus.get(queue).catch(unlessDeleted);
         if (delivery === undefined) left = 0;
         else {
           if (isFirst && batch.length === 0) left += delivery.behind;
