@@ -14,7 +14,7 @@ import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import { AttemptBudget, type CallReservation } from '../../core/runtime/agent/attempt/budget.js';
 import type { Context } from '../../core/runtime/agent/attempt/context.js';
 import { throughOutages } from '../../core/runtime/agent/durable/outage.js';
-import type { RequestContext } from '../../core/runtime/agent/responder.js';
+import type { RequestContext } from '../../core/runtime/agent/request-context.js';
 import { Answers, DEFAULT_TTL_MS } from './cache.js';
 import type { CallOptions } from './candidates.js';
 import { identityOf } from './endpoint.js';
