@@ -18,7 +18,7 @@ const LAYERS = [
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
   below('core/queue', 'tasks admission limits schedules output'),
-  ...below('core/queue', 'formats dead-letters'),
+  ...below('core/queue', 'formats subscriptions dead-letters'),
   ...below('core/runtime', 'artifacts workflows mismatches outcomes'),
   below('core', 'stores.ts instance.ts'),
   'core/runtime/agent',

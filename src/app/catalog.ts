@@ -18,7 +18,6 @@ import type * as breakerMetrics from '../core/queue/breakers/metrics.js';
 import * as budgetErrors from '../core/queue/budgets/errors.js';
 import * as letterErrors from '../core/queue/dead-letters/errors.js';
 import type * as letterMetrics from '../core/queue/dead-letters/metrics.js';
-import * as subscriptionErrors from '../core/queue/events/errors.js';
 import type * as eventMetrics from '../core/queue/events/metrics.js';
 import * as limitErrors from '../core/queue/limits/errors.js';
 import type * as limitMetrics from '../core/queue/limits/metrics.js';
@@ -29,6 +28,8 @@ import * as registryErrors from '../core/queue/registry/errors.js';
 import type * as registryMetrics from '../core/queue/registry/metrics.js';
 import * as requestErrors from '../core/queue/requests/errors.js';
 import * as scheduleErrors from '../core/queue/schedules/errors.js';
+import * as subscriptionErrors from '../core/queue/subscriptions/errors.js';
+import type * as subscriptionMetrics from '../core/queue/subscriptions/metrics.js';
 import * as taskErrors from '../core/queue/tasks/errors.js';
 import type * as taskMetrics from '../core/queue/tasks/metrics.js';
 import { InputUnavailable } from '../core/queue/values/errors.js';
@@ -216,6 +217,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('../core/queue/dead-letters/metrics.js'),
     require('../modules/collaboration/sessions/metrics.js'),
     require('../core/queue/events/metrics.js'),
+    require('../core/queue/subscriptions/metrics.js'),
     require('../modules/collaboration/votes/metrics.js'),
     require('../core/queue/blobs/metrics.js'),
     require('../modules/storage/archive/metrics.js'),
@@ -248,6 +250,7 @@ export interface GaugeSources
     lockMetrics.LockSources,
     letterMetrics.LetterSources,
     eventMetrics.EventSources,
+    subscriptionMetrics.SubscriptionSources,
     autonomyMetrics.AutonomySources,
     triggerMetrics.TriggerSources,
     generalMetrics.GeneralSources {}

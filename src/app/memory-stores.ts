@@ -23,6 +23,7 @@ import { MemoryOutputStore } from '../core/queue/output/memory-store.js';
 import { MemoryAgentStore } from '../core/queue/registry/memory-store.js';
 import { MemoryRegistryWorld } from '../core/queue/registry/memory-world.js';
 import { MemoryScheduleStore } from '../core/queue/schedules/memory-store.js';
+import { MemorySubscriptionStore } from '../core/queue/subscriptions/memory-store.js';
 import { useAgents } from '../core/queue/tasks/memory/assign.js';
 import { useLocks } from '../core/queue/tasks/memory/locks.js';
 import { MemoryTaskWorld } from '../core/queue/tasks/memory/store.js';
@@ -105,6 +106,7 @@ export class MemoryWorld {
   /** @deprecated Use `ManualWorld.client`. */
   readonly workflows: MemoryWorkflowStore;
   readonly mismatches: MemoryMismatchStore;
+  readonly subscriptions: MemorySubscriptionStore;
   /** @deprecated Use `ManualWorld.client`. */
   readonly threads: MemoryThreadStore;
   /** @deprecated Use `ManualWorld.client`. */
@@ -191,6 +193,7 @@ export class MemoryWorld {
     this.syncs = new MemorySyncStore(this.clock, retention);
     this.workflows = new MemoryWorkflowStore(this.clock);
     this.mismatches = new MemoryMismatchStore(this.clock);
+    this.subscriptions = new MemorySubscriptionStore(this.clock);
     this.threads = new MemoryThreadStore(this.clock, retention);
     this.throughput = new MemoryThroughputStore(this.clock);
     this.autonomy = new MemoryAutonomyStore(this.clock);
@@ -265,6 +268,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     syncs: world.syncs,
     workflows: world.workflows,
     mismatches: world.mismatches,
+    subscriptions: world.subscriptions,
     threads: world.threads,
     throughput: world.throughput,
     autonomy: world.autonomy,

@@ -92,7 +92,8 @@ interface ReaderDeps {
 export function storeReader({ config, ports, values }: ReaderDeps): StoreReader {
   const { schedules, bus } = ports;
   const broker = async () => (bus.state === 'ready' || bus.state === 'blocked' ? bus.state : 'unreachable');
-  return { ...ports, config, values, now: () => schedules.now(), broker };
+  const inspectQueues = (queues: readonly string[]) => Promise.all(queues.map((queue) => bus.inspect(queue)));
+  return { ...ports, config, values, now: () => schedules.now(), broker, inspectQueues };
 }
 
 /** @internal */
@@ -198,6 +199,11 @@ function storesOn(connections: StoreConnections): Stores {
       const { RedisLockStore } =
         require('../core/queue/locks/redis-store.js') as typeof import('../core/queue/locks/redis-store.js');
       return new RedisLockStore(redis, subscriber, keys);
+    }),
+    subscriptions: atFirstUse(() => {
+      const { RedisSubscriptionStore } =
+        require('../core/queue/subscriptions/redis-store.js') as typeof import('../core/queue/subscriptions/redis-store.js');
+      return new RedisSubscriptionStore(redis, keys);
     }),
     letters: atFirstUse(() => {
       const { RedisDeadLetterStore } =

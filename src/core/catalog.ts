@@ -16,6 +16,7 @@ import { costKeys } from './queue/costs/keys.js';
 import { letterEvents } from './queue/dead-letters/events.js';
 import { letterKeys } from './queue/dead-letters/keys.js';
 import { replayKeys } from './queue/dead-letters/replays/keys.js';
+import { messageEvents } from './queue/events/events.js';
 import { eventKeys } from './queue/events/keys.js';
 import { formatKeys } from './queue/formats/keys.js';
 import { journalKeys } from './queue/journal/keys.js';
@@ -31,6 +32,8 @@ import { requestEvents } from './queue/requests/events.js';
 import { requestKeys } from './queue/requests/keys.js';
 import { scheduleEvents } from './queue/schedules/events.js';
 import { scheduleKeys } from './queue/schedules/keys.js';
+import { subscriptionEvents } from './queue/subscriptions/events.js';
+import { subscriptionKeys } from './queue/subscriptions/keys.js';
 import { taskEvents } from './queue/tasks/events.js';
 import { taskKeys } from './queue/tasks/keys.js';
 import { mismatchKeys } from './runtime/mismatches/keys.js';
@@ -50,6 +53,7 @@ export const CORE_KEYS = {
   ...journalKeys,
   ...ledgerKeys,
   ...eventKeys,
+  ...subscriptionKeys,
   ...accessKeys,
   ...requestKeys,
   ...blobKeys,
@@ -72,6 +76,8 @@ export const CORE_EVENTS = {
   ...scheduleEvents,
   ...registryEvents,
   ...requestEvents,
+  ...subscriptionEvents,
+  ...messageEvents,
   ...breakerEvents,
   ...lockEvents,
   ...letterEvents,

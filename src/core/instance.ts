@@ -4,7 +4,7 @@
 import { Memoized } from '../base/async/memoized.js';
 import { reportFailure } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
-import type { Bus } from '../base/bus/port.js';
+import type { Bus, OutgoingMessage } from '../base/bus/port.js';
 import { Closed } from '../base/errors/errors.js';
 import { readCapabilities } from '../base/names.js';
 import type { ClientTls } from '../base/net/tls.js';
@@ -18,8 +18,11 @@ import { watchGates } from './queue/admission/gate-watch.js';
 import type { Blobs } from './queue/blobs/blobs.js';
 import { Breakers } from './queue/breakers/breakers.js';
 import { limitsOf } from './queue/breakers/capability.js';
+import { Listeners } from './queue/events/listeners.js';
+import { Losses } from './queue/events/losses.js';
 import { EventFeed } from './queue/events/publish.js';
 import type { FeedStore } from './queue/events/store.js';
+import { TopicPublisher } from './queue/events/topics.js';
 import { newestFormat } from './queue/formats/store.js';
 import { currentActor } from './queue/journal/actor.js';
 import type { LockKeeper } from './queue/locks/keeper.js';
@@ -86,7 +89,7 @@ const REGISTRY_EVENTS: ReadonlySet<string> = new Set([
   'queue.resumed',
 ]);
 
-/** How long close() waits for the broker to confirm dispatched tasks; a manager dispatches the rest. */
+/** How long close() waits for the broker to confirm events and dispatched tasks; a manager dispatches the rest. */
 const FLUSH_MS = 5000;
 
 export abstract class CoreInstance {
@@ -121,6 +124,9 @@ export abstract class CoreInstance {
   /** Warns about submitted tasks that no agent can run; undefined if the log level hides warnings. */
   offerWatch: OfferWatch | undefined;
   readonly feed: EventFeed;
+  readonly topics: TopicPublisher;
+  readonly listeners: Listeners;
+  readonly losses: Losses;
   readonly #registryStarted = new Memoized(() => this.#startRegistry());
   #locks: LockKeeper | undefined;
   #blobs: Blobs | undefined;
@@ -236,7 +242,22 @@ export abstract class CoreInstance {
       clock,
       limitsOf: ({ agent, capability }) => limitsOf(this.registry.offered(agent, capability)),
     });
-    this.requests = new Requests({ bus, clock, prefix, instance: id, emitter, names: ports.names, breakers: guard });
+    const { names, random } = ports;
+    this.topics = new TopicPublisher(this);
+    this.listeners = new Listeners(clock, config.MUSTER_DRAIN_MS);
+    this.losses = new Losses(clock, emitter);
+    const publish = (message: OutgoingMessage): Promise<void> => this.topics.send(message);
+    this.requests = new Requests({
+      bus,
+      publish,
+      clock,
+      random,
+      prefix,
+      instance: id,
+      emitter,
+      names,
+      breakers: guard,
+    });
     this.feed = new EventFeed({
       bus,
       clock,
@@ -318,7 +339,7 @@ export abstract class CoreInstance {
   async #startRegistry(): Promise<void> {
     // Otherwise a request to a departed agent would wait for its full timeout, possibly minutes.
     const off = await this.ports.agents.onChange((change) => {
-      if (change.kind === 'left') this.requests.lost(change.instance);
+      if (change.kind === 'left') this.requests.lost(change.instance, change.reason === 'stopped');
     });
     if (this.closed) {
       off();
@@ -349,10 +370,12 @@ export abstract class CoreInstance {
   }
 
   async #close(): Promise<void> {
+    this.listeners.close();
+    this.losses.close();
     await this.offerWatch?.stop();
     await new Promise<void>((resolve) => {
       const cancel = this.ports.clock.after(FLUSH_MS, resolve);
-      void Promise.all([this.dispatcher.flushed(), this.taskQueues.stop()]).then(() => {
+      void Promise.all([this.dispatcher.flushed(), this.taskQueues.stop(), this.topics.flushed()]).then(() => {
         cancel();
         resolve();
       });

@@ -1,7 +1,8 @@
-// The names and attributes of task and request spans, following OpenTelemetry's conventions for messaging and agents.
-// submit -> send (dispatch) and process (attempt), both children of the submit; request -> serve.
+// The names and attributes of spans, following OpenTelemetry's conventions for messaging and agents.
+// submit -> send (dispatch) and process (attempt), both children of the submit; request -> serve; publish -> delivery.
 // No object here starts with a spread: adding fields to such a copy takes V8 ten times as long.
 import type { Attributes } from '@opentelemetry/api';
+import type { IncomingMessage } from '../base/bus/port.js';
 import { PRIORITIES, type Priority, type PriorityClass } from '../base/priority.js';
 import { redactText } from '../base/telemetry/redact.js';
 import {
@@ -12,6 +13,8 @@ import {
   isRecording,
   isTracing,
   newTraceparent,
+  type RootSpan,
+  startRootSpan,
   tagSpan,
   traceIdOf,
   withSpan,
@@ -189,6 +192,41 @@ export function serveSpan<T>(
   const attributes = (): Attributes => Object.assign(ofRequest(request, 'process'), ofAgent(agent));
   return withSpan('server', `process ${request.exchange}`, traceparent, attributes, run, { detached: true });
 }
+
+/** Publishes an event inside the span `send <exchange>`. `run` gets the traceparent for its headers, like requestSpan(). */
+export function publishSpan<T>(
+  { id, topic, exchange }: { readonly id: string; readonly topic: string; readonly exchange: string },
+  parent: string | undefined,
+  run: (traceparent: string | undefined) => T,
+): T {
+  if (!isTracing()) return run(parent);
+  const from = currentTraceparent() === undefined ? parent : undefined;
+  const attributes = (): Attributes => ({
+    'messaging.message.id': id,
+    'muster.topic': topic,
+    ...messaging('send', 'send', exchange),
+  });
+  return withSpan('producer', `send ${exchange}`, from, attributes, run, { leaf: true });
+}
+
+/** Calls a subscription's handler inside the span `process <subscription>`, a child of the publisher's span. */
+export function deliverySpan<T>(subscription: string, message: IncomingMessage, attempt: number, run: () => T): T {
+  if (!isTracing()) return run();
+  const { traceparent } = message.headers;
+  const attributes = (): Attributes => ({
+    'messaging.message.id': message.messageId,
+    'messaging.destination.subscription.name': subscription,
+    'muster.topic': message.type,
+    'muster.event.attempt': attempt,
+    ...messaging('process', 'process', message.queue),
+  });
+  const parent = typeof traceparent === 'string' ? traceparent : undefined;
+  return withSpan('consumer', `process ${subscription}`, parent, attributes, run, { detached: true });
+}
+
+/** The span `submit <exchange>` for a task that another program has published without a trace context. */
+export const publishedTaskSpan = (task: TracedTask, exchange: string): RootSpan | undefined =>
+  startRootSpan('producer', `submit ${exchange}`, Object.assign(messaging('submit', 'create', exchange), ofTask(task)));
 
 /** The events that traceEvents() currently needs. */
 export const tracedEvents = (event: EmittedName): boolean => event.startsWith('task.') && isRecording();

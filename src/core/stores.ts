@@ -1,5 +1,6 @@
 // The stores that the core uses. app/stores.ts adds those of the modules, and opens them all.
 
+import type { QueueState } from '../base/bus/port.js';
 import type { ExpiringStore } from '../base/expiring.js';
 import type { Config } from '../base/process/config.js';
 import type { MemoryUse } from '../base/redis/memory.js';
@@ -22,6 +23,7 @@ import type { OutputStore } from './queue/output/store.js';
 import type { PendingWork } from './queue/pending-work/indexes.js';
 import type { AgentStore } from './queue/registry/store.js';
 import type { ScheduleStore } from './queue/schedules/store.js';
+import type { SubscriptionStore } from './queue/subscriptions/store.js';
 import type { TaskStore } from './queue/tasks/store.js';
 import type { Values } from './queue/values/values.js';
 import type { MismatchStore } from './runtime/mismatches/store.js';
@@ -59,6 +61,7 @@ export interface CoreStores extends ModuleReads {
   readonly formats: FormatStore;
   readonly breakers: BreakerStore;
   readonly locks: LockStore;
+  readonly subscriptions: SubscriptionStore;
   readonly letters: DeadLetterStore;
   readonly replays: ReplayStore;
   readonly journal: Journal;
@@ -97,6 +100,8 @@ export interface Reading {
   /** Ms since 1970 on the Redis clock, for comparison with stored times. */
   now(): Promise<number>;
   broker(): Promise<'ready' | 'blocked' | 'unreachable'>;
+  /** The state of each queue, which is undefined if it does not exist. Rejects with BROKER_UNAVAILABLE. */
+  inspectQueues(queues: readonly string[]): Promise<readonly (QueueState | undefined)[]>;
 }
 
 export interface CoreReader extends CoreStores, Reading {}

@@ -52,6 +52,20 @@ export const SCENARIOS: readonly Scenario[] = [
     result: [{ updates: 1 }, 'completed', 2, ['completed']],
   },
   {
+    title: 'an ordered subscription handles each event once',
+    stores: ['subscriptions'],
+    async handle({ client, attempt }, self) {
+      const heard: unknown[] = [];
+      const options = { durable: `orders-${attempt}`, concurrency: 1, replace: true };
+      const subscription = await client.subscribe('order.*', ({ data }) => void heard.push(data), options);
+      for (const n of [1, 2]) await client.publish('order.paid', n);
+      await until(self, async () => heard.length >= 2);
+      await subscription.cancel();
+      return heard;
+    },
+    result: [1, 2],
+  },
+  {
     title: 'a thread stores each message once',
     stores: ['threads'],
     async handle({ client }) {

@@ -78,6 +78,7 @@ export async function quietSince(w: World, breaker: string): Promise<number> {
     w.events.some(
       (record) =>
         'attempt' in record &&
+        'task' in record &&
         record.task === task &&
         (record.attempt > attempt || (record.attempt === attempt && record.event !== 'task.started')),
     );

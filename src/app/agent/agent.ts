@@ -1,8 +1,10 @@
 // A running agent: joins the registry, takes tasks and requests for its capabilities, and shuts down gracefully.
 
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
+import { excusingCaller } from '../../base/async/running-handlers.js';
 import { reportFailure } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
+import { within } from '../../base/bus/within.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { hasReplaced } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
@@ -13,6 +15,7 @@ import { type Cancel, sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
+import { KeptBroadcasts } from '../../core/queue/requests/kept-broadcasts.js';
 import { TaskCancelled } from '../../core/queue/tasks/errors.js';
 import { rescueAll } from '../../core/queue/tasks/recovery/rescuer.js';
 import { type AgentOptions, cardOf } from '../../core/runtime/agent/agent-options.js';
@@ -35,6 +38,8 @@ import type { Instance } from '../instance.js';
 const MAX_WAITING = 10_000;
 /** Two reaper rounds, after which the reaper has rescued the tasks of this instance and removed it. */
 const REAPED_MS = 2500;
+/** How long a stop waits for the broker to delete a queue that also expires. */
+const CLEAN_UP_MS = 1000;
 
 /** An agent that has joined the fleet. See docs/guides/agents.md. */
 export class RunningAgent {
@@ -48,6 +53,7 @@ export class RunningAgent {
   readonly #intake: Intake;
   readonly #lease: Lease;
   readonly #responder: Responder;
+  readonly #broadcasts: KeptBroadcasts;
   readonly #draining: Draining;
   readonly #closePorts: () => Promise<void>;
   #offs: Cancel[] = [];
@@ -131,18 +137,23 @@ export class RunningAgent {
       redis: ports.redis,
       onLost: (why) => void this.#rejoin(why),
     });
+    this.#broadcasts = new KeptBroadcasts(instance);
     this.#responder = new Responder({
       ...ports,
       agentId: id,
       prefix,
       emitter,
+      losses: instance.losses,
       offers: this.#offers,
       maxConcurrent: options.requests ?? Math.max(16, this.#capacity),
+      // A stated limit is never exceeded.
+      reserveP0: options.requests === undefined ? (options.reserveP0 ?? 0) : 0,
       workspaceRoot: config.WORKSPACE_DIR,
       defaults,
       log,
       client: this.client,
       isDraining: () => this.#draining.on,
+      isFirstCopy: (...copy) => this.#broadcasts.isFirstCopy(...copy),
     });
   }
 
@@ -180,7 +191,7 @@ export class RunningAgent {
     await declareAgentQueues(this.#instance, this.id, names);
     this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
     mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
-    await waitForAll([this.#intake.gates.start(), this.#join()]);
+    await waitForAll([this.#intake.gates.start(), this.#join(), this.#broadcasts.start()]);
     // Subscribe after joining, not concurrently. The round trip gives the join notification time to reach the clients
     // in this process, so that a request sent right after start() finds the agent.
     this.#offs.push(
@@ -200,7 +211,13 @@ export class RunningAgent {
     );
     this.#lease.start();
     await waitForAgentQueues(this.#instance, this.id, names);
-    this.#offSignals = endOnSignal({ kind: 'agent', config, stop: () => this.stop(), busy: () => this.busy });
+    this.#offSignals = endOnSignal({
+      kind: 'agent',
+      config,
+      stop: () => this.stop(),
+      busy: () => this.busy,
+      handlers: () => this.#responder.handlers.count + this.#instance.listeners.running,
+    });
     await this.#intake.start();
     // A signal may have stopped the agent already.
     if (this.#stopping === undefined) this.#intake.open();
@@ -334,15 +351,18 @@ export class RunningAgent {
     return this.#instance;
   }
 
-  /** Stops taking tasks and requests. Resolves when all running tasks have finished. */
-  async drain(): Promise<void> {
-    await this.#draining.begin();
-    await this.#settled(Number.POSITIVE_INFINITY);
+  /** Stops taking tasks and requests. Resolves when the running ones have finished. */
+  drain(): Promise<void> {
+    return excusingCaller(this.#draining.begin().then(() => this.#idle(Number.POSITIVE_INFINITY)));
   }
 
   /** Resumes taking tasks after drain(). */
   resume(): void {
     if (this.#stopping === undefined) this.#draining.end();
+  }
+
+  async #idle(ms: number): Promise<void> {
+    await Promise.all([this.#settled(ms), this.#responder.handlers.idle(this.#instance.ports.clock, ms)]);
   }
 
   #settled(ms: number): Promise<void> {
@@ -358,28 +378,32 @@ export class RunningAgent {
   }
 
   /**
-   * Drains for up to MUSTER_DRAIN_MS, hands back the tasks that are still running (without using up an attempt), leaves
-   * the registry and disconnects. A task that runs steps is handed back as soon as its running steps have finished.
+   * Waits up to MUSTER_DRAIN_MS for running tasks, requests and listeners, hands back the tasks that are still running
+   * (without using up an attempt), leaves the registry and disconnects. A task that runs steps is handed back as soon as
+   * its running steps have finished.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#leave(this.#instance.config.MUSTER_DRAIN_MS);
-    return this.#stopping;
+    return excusingCaller(this.#stopping);
   }
 
   async #leave(drainMs: number): Promise<void> {
-    const { ports, emitter } = this.#instance;
+    const { ports, emitter, listeners } = this.#instance;
     // If a step fails, for example because the broker is down, the remaining steps must run or the process would never
     // exit.
     const step = (loop: string, action: () => Promise<unknown>): Promise<unknown> =>
       action().catch((error) => reportFailure(emitter, loop, error));
     this.#responder.stop();
+    listeners.stopDurable();
+    const broadcastsStopped = step('stop broadcasts', () => this.#broadcasts.stop());
     const closed = step('stop intake', () => this.#intake.close());
     this.#grace = { since: ports.clock.monotonic(), ms: drainMs };
     this.#stopRequested.abort();
     await closed;
-    await this.#settled(drainMs);
+    await this.#idle(drainMs);
     this.#intake.runner.handBackAll(new Error(`Agent '${this.id}' is stopping.`));
-    await this.#settled(6000);
+    if (!this.#responder.handlers.isIdle) this.#responder.abandon();
+    await Promise.all([this.#idle(6000), listeners.stop(), within(ports.clock, CLEAN_UP_MS, broadcastsStopped)]);
     await step('give back', () => this.#intake.release(this.#joinedAt !== 0));
     for (const off of this.#offs) off();
     await step('stop lease', () => this.#lease.stop());
@@ -390,6 +414,7 @@ export class RunningAgent {
       emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: this.#ending });
     });
     leaveAgentQueues(this.#instance, this.id, [...this.#offers.keys()]);
+    this.#responder.close();
     await step('close', () => this.#instance.close());
     await step('close connections', () => this.#closePorts());
     this.#offSignals();

@@ -1,6 +1,7 @@
 // The SDK client, created by connect(). It submits tasks, waits for results, sends requests, and publishes and
 // subscribes to events. Handlers get one as `context.client`, which propagates the trace and root of their task.
 
+import { excusingCaller } from '../../base/async/running-handlers.js';
 import { exchangeName } from '../../base/bus/topology.js';
 import { type Calls, directCalls } from '../../base/calls.js';
 import { Closed, InvalidInput } from '../../base/errors/errors.js';
@@ -17,13 +18,7 @@ import { type BreakerOptions, underBreaker } from '../../core/queue/breakers/dep
 import type { Amounts } from '../../core/queue/budgets/contract.js';
 import type { CostQuery } from '../../core/queue/costs/client.js';
 import type { CostReport } from '../../core/queue/costs/contract.js';
-import {
-  publishTopic,
-  type Subscribed,
-  subscribe,
-  type TopicHandler,
-  tenantPassedOn,
-} from '../../core/queue/events/topics.js';
+import { type TopicHandler, tenantPassedOn } from '../../core/queue/events/topics.js';
 import { Limits } from '../../core/queue/limits/client.js';
 import type { Locks } from '../../core/queue/locks/client.js';
 import type { LockHolder } from '../../core/queue/locks/keeper.js';
@@ -35,8 +30,12 @@ import { candidatesFor } from '../../core/queue/requests/candidates.js';
 import type { ResponseEvent } from '../../core/queue/requests/contract.js';
 import { candidateOf } from '../../core/queue/requests/delivery.js';
 import { RequestFailed } from '../../core/queue/requests/errors.js';
+import { isPersistent } from '../../core/queue/requests/persistence.js';
+import type { Candidate } from '../../core/queue/requests/reply.js';
 import { REQUEST_OPTIONS, type RequestOptions, type SentOptions } from '../../core/queue/requests/requests.js';
 import type { Schedules } from '../../core/queue/schedules/client.js';
+import type { Subscribed, SubscribeOptions } from '../../core/queue/subscriptions/subscribe.js';
+import { checkData, type Topic, type TypedEvent } from '../../core/queue/subscriptions/topic.js';
 import type { Budgets } from '../../core/queue/tasks/budget/client.js';
 import type { Cancelled, CancelledTree } from '../../core/queue/tasks/cancellation/sweep.js';
 import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
@@ -738,7 +737,11 @@ export class Client {
     checkOptions('request', options, REQUEST_OPTIONS);
     const { requests, config } = this.#instance;
     if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
-    const candidates = await candidatesFor(this.#instance, target, action, options.strategy);
+    const priority = options.priority ?? this.#origin?.priority;
+    // An agent may have a slot in reserve, and orders the requests that wait.
+    const includesFull = options.wait === true || (priority !== undefined && toPriority(priority) === 'P0');
+    const find = () => candidatesFor(this.#instance, target, action, options.strategy, includesFull);
+    const candidates = isPersistent(options) ? find : await find();
     const about = {
       id: '',
       action,
@@ -767,12 +770,14 @@ export class Client {
         'The request',
         `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
       );
-    const { timeoutMs, priority = this.#origin?.priority, correlationId, signal } = options;
+    const { timeoutMs, priority = this.#origin?.priority, correlationId, signal, wait, retry } = options;
     return {
       timeoutMs,
       priority,
       correlationId,
       signal,
+      wait,
+      retry,
       traceparent,
       hops,
       asked: asked + 1,
@@ -800,7 +805,12 @@ export class Client {
     const agents = targets === 'all' ? registry.byCapability(action) : targets.map((target) => registry.get(target));
     const present = agents.filter((agent) => agent !== undefined && agent.status !== 'offline') as AgentRecord[];
     const candidates = present.map(candidateOf);
-    const answer = await this.#instance.requests.gather(action, parameters, candidates, this.#requestOptions(options));
+    const current = (earlier: Candidate): Candidate => {
+      const agent = registry.get(earlier.agentId);
+      return agent === undefined ? earlier : candidateOf(agent);
+    };
+    const sent = this.#requestOptions(options);
+    const answer = await this.#instance.requests.gather(action, parameters, candidates, sent, current);
     await this.marks.read(answer.untrusted);
     const absent =
       targets === 'all'
@@ -809,7 +819,10 @@ export class Client {
     return { ...answer, silent: [...answer.silent, ...absent].sort() };
   }
 
-  /** Sends a message to every agent, without waiting. Agents that do not offer the action ignore it. */
+  /**
+   * Sends a message to every agent, and resolves once RabbitMQ has it, without waiting for them. Agents that do not
+   * offer the action ignore it.
+   */
   async broadcast(
     action: string,
     parameters: unknown = {},
@@ -817,9 +830,10 @@ export class Client {
   ): Promise<void> {
     this.#checkOpen();
     checkOptions('broadcast', options, { exclude: true, ...REQUEST_OPTIONS });
+    if (options.retry) throw InvalidInput('The broadcast', "it has no replies to retry; use gather('all', ...)");
     if (this.marks.mark) await this.#checkGuard(action, this.marks.mark);
     const traceparent = options.traceparent ?? currentTraceparent() ?? this.#origin?.traceparent;
-    this.#instance.requests.broadcast(
+    await this.#instance.requests.broadcast(
       action,
       parameters,
       options.exclude ?? [],
@@ -827,34 +841,53 @@ export class Client {
     );
   }
 
-  /** Publishes an event to a topic, such as 'build.finished'. Succeeds even if there are no subscribers. */
-  async publish(topic: string, data: unknown): Promise<void> {
+  /**
+   * Publishes an event to a topic, such as 'build.finished', or to one declared with topic(). Resolves once RabbitMQ has
+   * confirmed it, even if there are no subscribers. After CONFIRM_TIMEOUT it is unknown whether it was published.
+   */
+  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>): Promise<void>;
+  publish(topic: string, data: unknown): Promise<void>;
+  async publish(topic: string | Topic, data: unknown): Promise<void> {
     this.#checkOpen();
+    if (typeof topic === 'object') checkData(topic, data);
     const { mark: untrusted, tenant } = this.marks;
-    await publishTopic(this.#instance, topic, data, { root: this.#origin?.root, tenant, untrusted });
+    const { root, traceparent } = this.#origin ?? {};
+    const name = typeof topic === 'object' ? topic.name : topic;
+    await this.#instance.topics.publish(name, data, { root, tenant, untrusted, traceparent });
   }
 
   /**
-   * Subscribes to every event whose topic matches the pattern: '*' matches one word, and '#' any number. With a
-   * `durable` name, events are retained while no subscriber is connected, and are distributed among the subscribers
-   * that share the name. With `root`, any task or run of a tree, only the events of that tree are delivered.
+   * Subscribes to declared topics, or to every event whose topic matches a pattern: '*' matches one word, and '#' any
+   * number. With `root`, any task or run of a tree, only the events of that tree are delivered. See
+   * docs/guides/events.md.
    */
-  async subscribe(
-    pattern: string,
+  subscribe<Out>(
+    topics: Topic<unknown, Out> | readonly Topic<unknown, Out>[],
+    handler: (event: TypedEvent<Out>) => void | Promise<void>,
+    options?: SubscribeOptions & { root?: TaskHandle | RunHandle | string },
+  ): Promise<Subscribed>;
+  subscribe(
+    pattern: string | readonly string[],
     handler: TopicHandler,
-    options: { durable?: string; root?: TaskHandle | RunHandle | string } = {},
+    options?: SubscribeOptions & { root?: TaskHandle | RunHandle | string },
+  ): Promise<Subscribed>;
+  async subscribe(
+    pattern: string | Topic | readonly (string | Topic)[],
+    handler: (event: never) => void | Promise<void>,
+    options: SubscribeOptions & { root?: TaskHandle | RunHandle | string } = {},
   ): Promise<Subscribed> {
     this.#checkOpen();
-    checkOptions('subscribe', options, { durable: true, root: true });
+    checkOptions('subscribe', options, { durable: true, concurrency: true, retry: true, replace: true, root: true });
     const { root, durable } = options;
-    const hear: TopicHandler = this.marks.listener(handler, {
+    const hear: TopicHandler = this.marks.listener(handler as TopicHandler, {
       isShared: durable !== undefined,
       tenantOf: (event) => tenantPassedOn(event, this.#instance.modules.eventNames),
     });
-    if (root === undefined) return subscribe(this.#instance, pattern, hear, options);
-    const { subscribeToTree } =
-      require('../../core/queue/tasks/tree-view/subscribe.js') as typeof import('../../core/queue/tasks/tree-view/subscribe.js');
-    return subscribeToTree(this.#instance, pattern, hear, { root: runIdOf(root), durable });
+    // Loaded lazily, since most processes subscribe to nothing.
+    const { subscribe } =
+      require('../../core/queue/subscriptions/subscribe.js') as typeof import('../../core/queue/subscriptions/subscribe.js');
+    const tree = root === undefined ? undefined : runIdOf(root);
+    return subscribe(this.#instance, [pattern].flat(), hear, { ...options, root: tree });
   }
 
   /** Calls an external service under a circuit breaker that all agents share; see Context.breaker. */
@@ -863,9 +896,12 @@ export class Client {
     return underBreaker(this.#instance, name, call, options);
   }
 
-  /** Flushes buffered messages and closes the connections. */
+  /** Waits up to MUSTER_DRAIN_MS for running listeners, flushes buffered messages and closes the connections. */
   close(): Promise<void> {
-    return this.#close();
+    const { listeners, agentId } = this.#instance;
+    // An agent stops its listeners after its tasks, and the client of a handler closes nothing.
+    if (listeners.isEmpty || agentId !== undefined || this.#origin !== undefined) return this.#close();
+    return excusingCaller(listeners.stop().then(this.#close));
   }
 
   #checkOpen(): void {

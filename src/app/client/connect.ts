@@ -12,7 +12,7 @@ import { type Config, loadConfig, settings } from '../../base/process/config.js'
 import { UNSUBSCRIBED } from '../../base/redis/channels.js';
 import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
 import type { LogSink } from '../../base/telemetry/log-sink.js';
-import { systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
+import { type Cancel, systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Emitter } from '../../core/emitter.js';
@@ -69,12 +69,24 @@ export async function openClient(config: Config, options: Pick<ConnectOptions, '
       await instance.close();
       await ports.close();
     };
-    const off = endOnSignal({ kind: 'client', config, stop: close });
-    return new Client(instance, close);
+    const client = new Client(instance, close);
+    const off = endOnSignal({ kind: 'client', config, stop: () => client.close() });
+    drainListenersOnSignal(instance);
+    return client;
   } catch (error) {
     await ports.close();
     throw error;
   }
+}
+
+/** Only while there are any: a program with nothing to finish keeps Node's reaction to signals. */
+function drainListenersOnSignal({ listeners, config }: Instance): void {
+  const stop = async (): Promise<void> => listeners.stopDurable();
+  let off: Cancel | undefined;
+  listeners.onActive = (isActive) => {
+    off?.();
+    off = isActive ? endOnSignal({ kind: 'listeners', config, stop, handlers: () => listeners.running }) : undefined;
+  };
 }
 
 /** Warns of submitted tasks that no agent can take, if the log level includes warnings. */

@@ -1,5 +1,5 @@
 // Graceful shutdown on SIGTERM or Ctrl-C: agents finish or hand back their tasks, then managers and clients close, then
-// the process exits. There is one signal listener, installed only while an agent or manager is running.
+// the process exits. There is one signal listener, installed only while an agent, manager or subscription is running.
 import { isMainThread } from 'node:worker_threads';
 import type { Config } from '../../base/process/config.js';
 import { type EndSignal, exitCodeOf, onSignals } from '../../base/process/signals.js';
@@ -7,12 +7,15 @@ import type { Cancel } from '../../base/time/clock.js';
 import { formatDuration } from '../../core/queue/tasks/rules/waterfall.js';
 
 export interface ShutdownHook {
-  readonly kind: 'agent' | 'manager' | 'client';
+  /** listeners: those of a client, such as its subscriptions. */
+  readonly kind: 'agent' | 'listeners' | 'manager' | 'client';
   readonly config: Pick<Config, 'MUSTER_SIGNALS' | 'MUSTER_DRAIN_MS'>;
   /** Stops the component gracefully. May be called twice. */
   readonly stop: () => Promise<unknown>;
   /** The number of running tasks. */
   readonly busy?: () => number;
+  /** The number of running handlers of requests and events. */
+  readonly handlers?: () => number;
 }
 
 /** At a terminal, a program gets Ctrl-C twice: directly, and from npm. */
@@ -55,12 +58,14 @@ const rule = {
 const isOnlyListener = (name: EndSignal): boolean => process.listenerCount(name) === 1;
 
 async function end(name: EndSignal): Promise<void> {
-  isShuttingDown = true;
   const endsProcess = isOnlyListener(name);
+  // Such a program closes its clients itself. A library that only observes signals ends it if no other listener is left.
+  if (!endsProcess && ![...hooks].some(({ kind }) => kind === 'agent' || kind === 'manager')) return unlisten();
+  isShuttingDown = true;
   if (!endsProcess) setTimeout(unlisten, SAME_MS).unref();
   process.stderr.write(`${shutdownMessage(name, endsProcess)}\n`);
   // Agents first, since their handlers may still submit through clients while they finish.
-  await stopAll('agent');
+  await Promise.all([stopAll('agent'), endsProcess && stopAll('listeners')]);
   if (!endsProcess) await new Promise((resolve) => setTimeout(resolve, CUSTOM_SHUTDOWN_MS).unref());
   for (const kind of ['manager', 'client'] as const) await stopAll(kind);
   isShuttingDown = false;
@@ -77,11 +82,14 @@ function unlisten(): void {
   stopListening = undefined;
 }
 
+const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
+
 function shutdownMessage(name: EndSignal, endsProcess: boolean): string {
   const busy = [...hooks].reduce((sum, hook) => sum + (hook.busy?.() ?? 0), 0);
   const drainMs = Math.max(...[...hooks].map(({ config }) => config.MUSTER_DRAIN_MS));
-  if (busy === 0) return `${name}: stopping; no task is running.`;
-  const tasks = busy === 1 ? '1 task' : `${busy} tasks`;
+  const handlers = [...hooks].reduce((sum, hook) => sum + (hook.handlers?.() ?? 0), 0);
+  if (busy + handlers === 0) return `${name}: stopping; no task is running.`;
+  const running = [...(busy > 0 ? [count(busy, 'task')] : []), ...(handlers > 0 ? [count(handlers, 'handler')] : [])];
   const next = endsProcess ? ' A second signal ends this process immediately.' : '';
-  return `${name}: no new tasks; ${tasks} may finish within ${formatDuration(drainMs)}, then others take over.${next}`;
+  return `${name}: no new tasks; ${running.join(' and ')} may finish within ${formatDuration(drainMs)}, then others take over.${next}`;
 }

@@ -15,7 +15,6 @@ import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { toClass } from '../../base/priority.js';
 import { isStoreFull } from '../../base/redis/memory.js';
-import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
 import { AgentNotFound } from '../../core/queue/registry/errors.js';
@@ -27,6 +26,7 @@ import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/pa
 import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
 import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
+import { submitSpan } from '../../core/spans.js';
 import type { Instance } from '../instance.js';
 import { answerStart } from './on-behalf/start.js';
 
@@ -154,15 +154,15 @@ class Gateway implements Service {
       const spec = decodeRun(message);
       isOrdered = spec.tasks.some(({ order_key }) => order_key !== undefined);
       const header = message.headers.traceparent;
-      const traceparent = spec.traceparent ?? (typeof header === 'string' ? header : newTraceparent(random, true));
+      const given = spec.traceparent ?? (typeof header === 'string' ? header : undefined);
       // The message id serves as the idempotency key, so that a message that is published twice makes one run.
       const key = spec.idempotency_key ?? (spec.id === undefined ? message.messageId : undefined);
-      const accepted = await taskCommands.submissions.submitRun(
-        key === undefined ? spec : { ...spec, idempotency_key: key },
-        {
+      const submit = (traceparent: string) =>
+        taskCommands.submissions.submitRun(key === undefined ? spec : { ...spec, idempotency_key: key }, {
           traceparent,
-        },
-      );
+        });
+      const about = { run: spec.id, tasks: spec.tasks.length, exchange: message.exchange };
+      const accepted = await (given === undefined ? submitSpan(about, random, submit) : submit(given));
       this.#replyAccepted(delivery, accepted);
     } catch (error) {
       // The children of accepted tasks may be behind this run.

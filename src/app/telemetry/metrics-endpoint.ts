@@ -5,6 +5,7 @@ import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import type { SlotReading } from '../../base/telemetry/metrics.js';
 import { countLimited } from '../../core/queue/limits/backlog.js';
+import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { countUnpublished } from '../../modules/views/overview/load.js';
 import type { GaugeSources } from '../catalog.js';
@@ -108,6 +109,15 @@ export async function metricsOf(
             return new Map([...types].map((type) => [type, (runs.get(type) ?? 0) + (workflows.get(type) ?? 0)]));
           },
           deadLetters: () => ports.letters.count(),
+          subscriptions: async () => {
+            const inspect = ports.bus.state === 'connecting' ? undefined : inspecting(ports);
+            return statesOf(
+              await ports.subscriptions.list(),
+              instance.config.MUSTER_PREFIX,
+              ports.clock.now(),
+              inspect,
+            );
+          },
           stoppedTriggers: async () =>
             (await ports.triggers.list()).filter(({ stoppedAt }) => stoppedAt !== undefined).length,
           limits: () => ports.limits.list(),

@@ -32,7 +32,7 @@ const QUORUM_DECLARE_TIMEOUT_MS = 30_000;
  * - check: only report what is missing, for users without the permission to declare.
  * - skip: neither declare nor check.
  *
- * Instance queues are declared in every mode.
+ * The queues of a process are declared in every mode.
  */
 export type TopologyMode = 'create' | 'check' | 'skip';
 
@@ -133,7 +133,7 @@ export class Declarer {
       if (!(await this.#exists(() => this.findExchange(name)))) missing.push(`exchange '${name}'`);
     }
     for (const { name, kind } of queues) {
-      if (kind === 'instance' || this.#seenQueues.has(name)) continue;
+      if (kind !== 'quorum' || this.#seenQueues.has(name)) continue;
       if (!(await this.#exists(async () => (await this.inspect(name)) !== undefined))) missing.push(`queue '${name}'`);
     }
     if (missing.length > 0) throw TopologyMissing(missing.join(', '));
@@ -343,7 +343,7 @@ const exchangeStep = ({ name, type, alternate }: Exchange): Step => [
 ];
 
 const queueStep = (queue: Queue): Step => {
-  const options = queue.kind === 'quorum' ? { durable: true } : { durable: false, exclusive: true };
+  const options = queue.kind === 'instance' ? { durable: false, exclusive: true } : { durable: true };
   const settings = queue.kind === 'quorum' ? { 'x-queue-type': 'quorum', ...queue.arguments } : { ...queue.arguments };
   return [
     'queue.declare',
@@ -378,9 +378,9 @@ const tapSteps = ({ name, exchange, queue, routingKey, unless, to }: Tap): Step[
 
 const keyOf = (binding: Binding): string => Object.values(binding).join('\0');
 
-/** The instance queues of a topology, and their bindings. */
+/** The queues of a topology that belong to this process, and their bindings. */
 function ownedByProcess({ queues, bindings }: Topology): Topology {
-  const own = queues.filter(({ kind }) => kind === 'instance');
+  const own = queues.filter(({ kind }) => kind !== 'quorum');
   const names = new Set(own.map(({ name }) => name));
   return { exchanges: [], queues: own, bindings: bindings.filter(({ queue }) => names.has(queue)) };
 }

@@ -55,6 +55,9 @@ export const requestQueue = (prefix: string, instance: string): string => `${pre
 /** The requests that API processes post to HTTP agents. */
 export const pushQueue = (prefix: string): string => `${prefix}.requests`;
 export const subscriptionQueue = (prefix: string, name: string): string => `${prefix}.sub.${name}`;
+/** Named like a subscription of the instance, which its RabbitMQ user may declare. */
+export const keptBroadcastsQueue = (prefix: string, instance: string): string =>
+  subscriptionQueue(prefix, `${instance}-bcasts`);
 
 /** The exchange and the queue of one level of the delay ladder. */
 export const delayName = (prefix: string, level: number): string => `${prefix}.delay.${level}`;
@@ -93,6 +96,8 @@ export const requestKeys = (instance: string): readonly string[] =>
 export const pushKey = (instance: string): string => `request.push.${instance}`;
 export const instanceOfPushKey = (key: string): string | undefined =>
   key.startsWith(pushKey('')) ? key.slice(pushKey('').length) : undefined;
+/** The key by which retries return to a subscription. One word, so that it matches no other binding. */
+export const subscriptionKey = (name: string): string => `sub:${name.replaceAll('.', ':')}`;
 export const eventKey = (event: string): string => `event.${event}`;
 /** The key on the dead-letter exchange for a message that cannot be read. `where`: the kind of queue it came from. */
 export const malformedKey = (where: string): string => `malformed.${where}`;

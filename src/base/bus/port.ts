@@ -21,7 +21,7 @@ export interface OutgoingMessage {
   readonly timestamp?: number;
   readonly headers?: Readonly<Record<string, HeaderValue>>;
   /**
-   * Transient messages (requests, replies, events) are lost when the broker restarts. Default true; false for send().
+   * Transient messages (requests, replies, Muster's own events) are lost when the broker restarts. Default true; false for send().
    */
   readonly persistent?: boolean;
 }
@@ -111,8 +111,11 @@ export interface Topology {
   readonly exchanges: readonly { readonly name: string; readonly type: ExchangeType; readonly alternate?: string }[];
   readonly queues: readonly {
     readonly name: string;
-    /** quorum: durable and replicated. instance: classic, exclusive to this connection, deleted with it. */
-    readonly kind: 'quorum' | 'instance';
+    /**
+     * quorum: durable and replicated. instance: classic, exclusive to this connection, deleted with it. lingering:
+     * classic and durable; it belongs to one process, and outlives its connection until `x-expires`.
+     */
+    readonly kind: 'quorum' | 'instance' | 'lingering';
     readonly arguments?: Readonly<Record<string, string | number | boolean>>;
   }[];
   readonly bindings: readonly { readonly exchange: string; readonly queue: string; readonly routingKey: string }[];

@@ -1,4 +1,4 @@
-// Unconfirmed sending of transient messages: requests, replies and events.
+// Unconfirmed sending of transient messages: requests and Muster's own events.
 //
 // The broker refuses a message by closing the channel, which loses the messages sent after it. So a message that is
 // larger than any accepted so far, or is the first to its exchange, holds back the others until the broker has read it.

@@ -16,6 +16,7 @@ import {
   ingestQueue,
   instanceKey,
   instanceQueue,
+  keptBroadcastsQueue,
   LEVELS,
   lettersQueue,
   malformedKey,
@@ -28,6 +29,8 @@ import {
   resultQueue,
   STORED_HEADER,
   submitQueue,
+  subscriptionKey,
+  subscriptionQueue,
   tapName,
   taskKey,
   taskQueue,
@@ -65,6 +68,7 @@ export {
   rescueQueue,
   resultQueue,
   submitQueue,
+  subscriptionKey,
   subscriptionQueue,
   taskKey,
   taskQueue,
@@ -86,6 +90,7 @@ const INBOX_EXPIRES_MS = 24 * 3_600_000;
 // If a process stops reading, old requests must not fill the broker's memory.
 const INSTANCE_MAX_LENGTH = 100_000;
 const REQUESTS_MAX_LENGTH = 10_000;
+const BROADCASTS_MAX_BYTES = 64 * 1024 * 1024;
 const REQUESTS_EXPIRE_MS = 5 * 60_000;
 /** How long a request waits for an HTTP agent to claim it. */
 export const UNCLAIMED_MS = 5000;
@@ -408,6 +413,64 @@ export function broadcastTopology(prefix: string, instance: string): Topology {
     bindings: [{ exchange: exchangeName(prefix, 'request'), queue, routingKey: BROADCAST_KEY }],
   };
 }
+
+/** A second copy of an agent's broadcasts, for the time in which it reconnects. */
+export function keptBroadcastsTopology(prefix: string, instance: string, expiresMs: number): Topology {
+  const queue = keptBroadcastsQueue(prefix, instance);
+  const limits = { 'x-max-length': REQUESTS_MAX_LENGTH, 'x-max-length-bytes': BROADCASTS_MAX_BYTES };
+  const exchange = exchangeName(prefix, 'request');
+  return {
+    exchanges: [],
+    queues: [
+      { name: queue, kind: 'lingering', arguments: { 'x-queue-type': 'classic', 'x-expires': expiresMs, ...limits } },
+    ],
+    bindings: [BROADCAST_KEY, ''].map((routingKey) => ({ exchange, queue, routingKey })),
+  };
+}
+
+/** The queue of a durable subscription. With `expiresMs`, it is deleted after that time without a consumer. */
+export function subscriptionTopology(
+  prefix: string,
+  name: string,
+  patterns: readonly string[],
+  expiresMs?: number,
+): Topology {
+  const queue = subscriptionQueue(prefix, name);
+  const expiry = expiresMs !== undefined && { 'x-expires': expiresMs };
+  const settings = { ...taskQueueArguments(prefix, malformedKey('subscription')), ...expiry };
+  return {
+    exchanges: [],
+    queues: [{ name: queue, kind: 'quorum', arguments: settings }],
+    bindings: eventBindings(prefix, queue, patterns),
+  };
+}
+
+/** The binding by which retries return to a durable subscription. */
+export const subscriptionReturns = (prefix: string, name: string): Topology => ({
+  exchanges: [],
+  queues: [],
+  bindings: [
+    {
+      exchange: deliverExchange(prefix),
+      queue: subscriptionQueue(prefix, name),
+      routingKey: `#.${subscriptionKey(name)}`,
+    },
+  ],
+});
+
+/** The queue of a subscription that ends with its connection. */
+export function transientSubscriptionTopology(prefix: string, name: string, patterns: readonly string[]): Topology {
+  const queue = subscriptionQueue(prefix, name);
+  const settings = { 'x-queue-type': 'classic', 'x-max-length': INSTANCE_MAX_LENGTH, 'x-overflow': 'drop-head' };
+  return {
+    exchanges: [],
+    queues: [{ name: queue, kind: 'instance', arguments: settings }],
+    bindings: eventBindings(prefix, queue, patterns),
+  };
+}
+
+const eventBindings = (prefix: string, queue: string, patterns: readonly string[]): Topology['bindings'] =>
+  patterns.map((pattern) => ({ exchange: exchangeName(prefix, 'event'), queue, routingKey: eventKey(pattern) }));
 
 /**
  * The requests and broadcasts that one instance of an HTTP agent claims, through any API process. Those that it does not

@@ -187,6 +187,18 @@ export function withSpan<T>(
   ) as T;
 }
 
+export interface RootSpan {
+  readonly traceparent: string | undefined;
+  /** A span that is never ended is not exported. */
+  end(): void;
+}
+
+/** Begins a trace that may turn out not to be needed. Undefined without an SDK. */
+export function startRootSpan(kind: Kind, name: string, attributes: Attributes): RootSpan | undefined {
+  const span = activeTracer()?.startSpan(name, { kind: api.SpanKind[KINDS[kind]], attributes }, api.ROOT_CONTEXT);
+  return span && { traceparent: formatTraceparent(span.spanContext()), end: () => span.end() };
+}
+
 /** Adds a span for something that has already ended, as a child of `traceparent`. `from` and `to`: ms since 1970. */
 export function addPastSpan(
   name: string,

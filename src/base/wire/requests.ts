@@ -65,6 +65,7 @@ const finding: BodyAliases = {
 export const REQUEST_ALIASES: Readonly<Record<string, BodyAliases>> = {
   AgentRegistration: card,
   AgentRequest: { envelope: 'request', aliases: { to: 'target', capability: 'action' } },
+  Gathering: { aliases: { target_agents: 'targets' } },
   RequestOutcome: { envelope: 'response', widened: { error: { type: 'string', schema: errorInText } } },
   NewSession: {},
   Joining: {},

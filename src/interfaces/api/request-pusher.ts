@@ -1,6 +1,7 @@
 // Posts requests to `<base_url>/agent-request` of HTTP agents, and relays their responses. The API processes share one
 // queue of such requests, and consume it once they know of an HTTP agent that serves requests. A request is posted at
-// most once. The queue also gets the requests that an agent failed to claim, which are declined here.
+// most once. The queue also gets the requests that an agent failed to claim, which are declined here, and
+// such broadcasts, which are offered again.
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { z } from 'zod';
@@ -8,14 +9,23 @@ import type { Instance } from '../../app/instance.js';
 import { inputCheckOf } from '../../app/manager/on-behalf/input-check.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
+import { COPY_HEADER } from '../../base/bus/names.js';
 import type { IncomingMessage, Subscription } from '../../base/bus/port.js';
-import { instanceOfPushKey, pushedRequestsTopology, pushQueue, UNCLAIMED_MS } from '../../base/bus/topology.js';
+import {
+  exchangeName,
+  instanceOfPushKey,
+  pushedRequestsTopology,
+  pushQueue,
+  requestKey,
+  UNCLAIMED_MS,
+} from '../../base/bus/topology.js';
 import { Closed, TimedOut } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { agentOf } from '../../base/instances.js';
 import { readJson } from '../../base/json/parse.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../../base/net/addresses.js';
 import { webhookHeaders } from '../../base/net/webhook-signature.js';
+import { toClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { errorInText } from '../../base/wire/agent-events.js';
 import { type Watch, watch } from '../../core/queue/events/watch.js';
@@ -23,9 +33,13 @@ import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import { responseEvent } from '../../core/queue/requests/contract.js';
 import { isPushed, requestDelivery } from '../../core/queue/requests/delivery.js';
 import { BAD_RESPONSE, LOST } from '../../core/queue/requests/reply.js';
+import { RequestSlots, type Waiter } from '../../core/queue/requests/slots.js';
+import { termsIn } from '../../core/queue/requests/terms.js';
+import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import {
   admit,
   busy,
+  isBroadcastFor,
   type Outcome,
   type RelayedRequest,
   readRequest,
@@ -36,6 +50,9 @@ import {
 const MAX_POSTS = 1000;
 /** As for an SDK agent, the limit is the agent's capacity if that is greater. */
 const MIN_POSTS_PER_AGENT = 16;
+/** An unclaimed broadcast is offered for five minutes. */
+const MAX_OFFERS = 300_000 / UNCLAIMED_MS;
+const OFFERS_HEADER = 'x-muster-offers';
 const MAX_TIMEOUT_MS = 3_600_000;
 /** With these statuses, the agent has not started the action. */
 const NOT_STARTED = new Set([401, 403, 404, 405, 429, 501, 503]);
@@ -50,8 +67,9 @@ export class RequestPusher {
   readonly #instance: Instance;
   readonly #rules: AddressRules;
   readonly #watch: Watch;
-  /** Each post in progress, with its agent. */
-  readonly #posts = new Map<Promise<void>, string>();
+  readonly #posts = new Set<Promise<void>>();
+  /** By instance, while it has posts in progress. */
+  readonly #slots = new Map<string, RequestSlots>();
   readonly #abandon = new AbortController();
   #unsubscribe: Cancel | undefined;
   #consumer: Subscription | undefined;
@@ -72,8 +90,12 @@ export class RequestPusher {
   async stop(ms: number): Promise<void> {
     this.#isStopped = true;
     await this.#detach();
-    const cancel = this.#instance.ports.clock.after(ms, () => this.#abandon.abort(Closed('The API')));
-    await Promise.all(this.#posts.keys());
+    for (const slots of this.#slots.values()) slots.refuseRequests();
+    const cancel = this.#instance.ports.clock.after(ms, () => {
+      for (const slots of this.#slots.values()) slots.refuseBroadcasts();
+      this.#abandon.abort(Closed('The API'));
+    });
+    while (this.#posts.size > 0) await Promise.all(this.#posts);
     cancel();
   }
 
@@ -117,43 +139,72 @@ export class RequestPusher {
     if (holder === undefined) {
       if (relayed.request.target_agent !== '*') return;
       const offering = (await this.#instance.agents()).byCapability(relayed.request.action);
-      for (const agent of offering) if (isPushed(agent) && agent.status !== 'offline') this.#push(agent, relayed);
+      for (const agent of offering)
+        if (isPushed(agent) && agent.status !== 'offline') this.#push(agent, relayed, message);
       return;
     }
     const id = agentOf(holder);
     const agent = await this.#instance.ports.agents.find(id, holder);
     const decline = (why: string): void => respondOrReport(this.#instance, id, relayed.reply_to, busy(id, why));
+    // It is unknown whether an agent that has left would have run a broadcast.
+    if (agent?.instance !== holder && message.replyTo === undefined) return;
     if (agent?.instance !== holder) decline('it has left');
-    else if (isPushed(agent)) this.#push(agent, relayed);
+    else if (!isPushed(agent) && relayed.request.target_agent === '*') await this.#offerAgain(agent, relayed, message);
+    else if (isPushed(agent)) this.#push(agent, relayed, message);
     else decline(`it did not claim the request within ${UNCLAIMED_MS / 1000} s`);
   }
 
-  #push(agent: AgentRecord, relayed: RelayedRequest): void {
-    const { agent_id: id, capabilities } = agent;
+  /** The agent may be reconnecting. */
+  async #offerAgain(agent: AgentRecord, { request }: RelayedRequest, message: IncomingMessage): Promise<void> {
+    const { ports, config, losses } = this.#instance;
+    if (!isBroadcastFor(agent, request)) return;
+    const offers = Number(message.headers[OFFERS_HEADER] ?? 1);
+    if (agent.status === 'offline' || !(offers < MAX_OFFERS))
+      return losses.add({ kind: 'broadcast', name: request.action, reason: 'unclaimed', agent: agent.agent_id });
+    const copy = copyOf({ message }, exchangeName(config.MUSTER_PREFIX, 'request'), requestKey(agent.instance));
+    // The agent may have got it in a claim that it could not acknowledge.
+    await ports.bus.publish({
+      ...copy,
+      headers: { ...copy.headers, [OFFERS_HEADER]: offers + 1, [COPY_HEADER]: ports.clock.now() },
+    });
+  }
+
+  #push(agent: AgentRecord, relayed: RelayedRequest, message: IncomingMessage): void {
+    const { agent_id: id, instance, capabilities, capacity } = agent;
     if (!admit(this.#instance, agent, relayed, inputCheckOf(capabilities))) return;
     const reply = (outcome: Outcome): void => respondOrReport(this.#instance, id, relayed.reply_to, outcome);
     const url = new URL(agent.base_url!);
     url.pathname = `${url.pathname.replace(/\/+$/, '')}/agent-request`;
-    const refusal = this.#refusal(agent, url);
+    const refusal = this.#refusal(url);
     if (refusal !== undefined) {
       reply(busy(id, refusal));
       return;
     }
-    const post = this.#post(agent, url, relayed).then((outcome) => {
-      this.#posts.delete(post);
-      reply(outcome);
-    });
-    this.#posts.set(post, id);
+    const limit = Math.max(MIN_POSTS_PER_AGENT, capacity);
+    const slots = this.#slots.get(instance) ?? new RequestSlots(this.#instance.ports.clock, limit);
+    this.#slots.set(instance, slots);
+    const waiter: Waiter = {
+      priority: toClass(relayed.request.priority),
+      start: (release) => {
+        const post = this.#post(agent, url, relayed).then((outcome) => {
+          this.#posts.delete(post);
+          reply(outcome);
+          release();
+          if (slots.isIdle) this.#slots.delete(instance);
+        });
+        this.#posts.add(post);
+      },
+      refuse: (why) =>
+        reply(busy(id, why === 'full' ? `it is already handling ${limit} requests` : 'the API is stopping')),
+    };
+    if (relayed.request.target_agent === '*') slots.broadcast(waiter, message.body.length);
+    else slots.request(waiter, termsIn(message.headers));
   }
 
-  #refusal({ agent_id: id, capacity }: AgentRecord, url: URL): string | undefined {
+  #refusal(url: URL): string | undefined {
     const problem = urlProblem(url.href, this.#rules);
     if (problem !== undefined) return `its base_url is not allowed: ${problem}`;
-    if (this.#posts.size >= MAX_POSTS) return `the API is already posting ${MAX_POSTS} requests`;
-    const running = [...this.#posts.values()].filter((agent) => agent === id).length;
-    return running >= Math.max(MIN_POSTS_PER_AGENT, capacity)
-      ? `it is already handling ${running} requests`
-      : undefined;
+    return this.#posts.size >= MAX_POSTS ? `the API is already posting ${MAX_POSTS} requests` : undefined;
   }
 
   /** Never rejects. Nothing of a body that is not a response event reaches the caller, since any server may send it. */

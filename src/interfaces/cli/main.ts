@@ -39,6 +39,7 @@ import { registerSearch } from './commands/search/definition.js';
 import { registerSessions } from './commands/session/definition.js';
 import { registerStatus } from './commands/status/definition.js';
 import { registerSubmit } from './commands/submit/definition.js';
+import { registerSubscriptions } from './commands/subscription/definition.js';
 import { registerTasks } from './commands/task/definition.js';
 import { registerTenants } from './commands/tenant/definition.js';
 import { registerTestServer } from './commands/test-server/definition.js';
@@ -72,6 +73,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerAgents,
     registerQueues,
     registerEvents,
+    registerSubscriptions,
     registerLimits,
     registerBudgets,
     registerTenants,

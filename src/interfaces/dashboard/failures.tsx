@@ -5,6 +5,7 @@ import type { DeadLetter, DeadLetterGroup, LetterChange } from '../../core/queue
 import { withoutStepIds } from '../../core/queue/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
 import './failures.css';
+import { capabilitiesOf } from '../../core/queue/dead-letters/rules/groups.js';
 import type { listDeadLetters } from '../operations/dead-letters.js';
 import { Ago, WithData } from './components.js';
 import { count } from './format.js';
@@ -59,7 +60,7 @@ export function Failures() {
         return (
           <>
             <h1>
-              {count(total, 'task')} failed with {count(sorted.length, 'distinct error')}.
+              {count(total, nounOf(sorted))} failed with {count(sorted.length, 'distinct error')}.
             </h1>
             {progress}
             <div class="groups">
@@ -76,7 +77,7 @@ export function Failures() {
                         <strong>{group.code}</strong>
                         <span class="gist">{withoutStepIds(group.message)}</span>
                         <span class="soft">
-                          {group.capabilities.join(', ')}, <Ago at={group.last_seen} />
+                          {receiversOf(group)}, <Ago at={group.last_seen} />
                           {group.superseded !== undefined && `, ${group.superseded.toLocaleString('en')} superseded`}
                         </span>
                       </span>
@@ -105,6 +106,14 @@ export function Failures() {
     </WithData>
   );
 }
+
+const nounOf = (groups: readonly DeadLetterGroup[]): string => {
+  const ofEvents = groups.filter(({ subscriptions }) => subscriptions !== undefined).length;
+  return ofEvents === 0 ? 'task' : ofEvents === groups.length ? 'event' : 'message';
+};
+
+const receiversOf = (group: DeadLetterGroup): string =>
+  [...capabilitiesOf(group), ...(group.subscriptions ?? []).map((name) => `subscription ${name}`)].join(', ');
 
 const Nothing = () => (
   <>
@@ -149,7 +158,7 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
       <dl class="facts">
         <dt>Capability</dt>
         <dd>
-          {group.capabilities.join(', ')}
+          {receiversOf(group)}
           {group.agents.length > 0 && `, on ${group.agents.join(', ')}`}
         </dd>
         <dt>Seen</dt>
@@ -177,15 +186,18 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
           return (
             <div class="letters">
               <ul class="rows" aria-label="Dead letters">
-                {items.map(({ id, task, path, capability, died_at: at, superseded }) => (
-                  <li key={id} class={id === chosen || task === chosen ? 'chosen' : ''}>
-                    <button type="button" class="link" title={id} data-row onClick={() => choose(id)}>
-                      <span>{path ?? capability}</span> <Ago at={at} />
-                      <span class="mono soft">{shortId(id)}</span>
-                      {superseded && <span class="soft">superseded</span>}
-                    </button>
-                  </li>
-                ))}
+                {items.map(
+                  ({ id, task, path, capability, subscription, routing_key: key, died_at: at, superseded }) => (
+                    <li key={id} class={id === chosen || task === chosen ? 'chosen' : ''}>
+                      <button type="button" class="link" title={id} data-row onClick={() => choose(id)}>
+                        <span>{path ?? (subscription === undefined ? capability : key?.replace(/^event\./, ''))}</span>{' '}
+                        <Ago at={at} />
+                        <span class="mono soft">{shortId(id)}</span>
+                        {superseded && <span class="soft">superseded</span>}
+                      </button>
+                    </li>
+                  ),
+                )}
                 {next !== undefined && (
                   <li>
                     <button type="button" onClick={() => setQuery({ shown: `${Math.min(1000, shown * 5)}` })}>

@@ -1,4 +1,4 @@
-// The fleet screen: agents, pauses, breakers, limits, locks, schedules and the journal of manual changes.
+// The fleet screen: agents, pauses, subscriptions, breakers, limits, locks, schedules and the journal of manual changes.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Breaker } from '../../core/queue/breakers/contract.js';
@@ -6,6 +6,7 @@ import type { Limit } from '../../core/queue/limits/contract.js';
 import type { Lock } from '../../core/queue/locks/contract.js';
 import type { AgentRecord } from '../../core/queue/registry/contract.js';
 import type { Schedule } from '../../core/queue/schedules/contract.js';
+import type { SubscriptionState } from '../../core/queue/subscriptions/contract.js';
 import type { Autonomy } from '../../modules/automation/autonomy/contract.js';
 import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';
@@ -33,6 +34,7 @@ export function Fleet() {
       <Breakers breakers={breakers} />
       <Agents agents={agents} />
       <Queues breakers={breakers.data?.items ?? []} />
+      <Subscriptions />
       <Limits />
       <Locks />
       <Schedules />
@@ -234,6 +236,36 @@ function Breakers({ breakers }: { readonly breakers: Loaded<Page<Breaker>> }) {
           </td>
           <td class="right">
             <CloseBreaker breaker={breaker} reload={breakers.reload} />
+          </td>
+        </tr>
+      )}
+    />
+  );
+}
+
+function Subscriptions() {
+  const subscriptions = useLoad<Page<SubscriptionState>>('/api/v1/subscriptions?limit=200');
+  return (
+    <List
+      title="Subscriptions"
+      of={subscriptions}
+      wide={[3, 4]}
+      head={['Subscription', 'State', ['Backlog', 'right'], 'Patterns', 'Last error']}
+      row={({ name, patterns, backlog = 0, attended, failure }) => (
+        <tr key={name}>
+          <th scope="row">{name}</th>
+          <td>
+            <Mark kind={!attended ? (backlog > 0 ? 'alert' : 'off') : failure ? 'alert' : 'done'} />{' '}
+            {!attended ? 'no subscriber' : failure ? 'retrying' : 'active'}
+          </td>
+          <td class="right">{backlog.toLocaleString('en')}</td>
+          <td>{patterns.join(', ')}</td>
+          <td>
+            {failure && (
+              <>
+                {failure.message ?? failure.code}, attempt {failure.attempt}, <Ago at={failure.at} />
+              </>
+            )}
           </td>
         </tr>
       )}

@@ -35,6 +35,8 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   lock_wait: 'hold',
   trigger_stopped: 'alert',
   notification_failing: 'alert',
+  no_subscriber: 'alert',
+  subscription_failing: 'alert',
   tool_errors: 'alert',
   paused: 'hold',
   limit_blocked: 'hold',
@@ -156,6 +158,9 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
           <ViewLink to={at(['runs', task])} label="View an example" />
         </>
       );
+    case 'no_subscriber':
+    case 'subscription_failing':
+      return <ViewLink to={at(['fleet'])} label="View subscriptions" />;
     case 'tool_errors':
       return <ViewLink to={at(['work'], { capability, text: 'tool error' })} />;
     case 'paused':

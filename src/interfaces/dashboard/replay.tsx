@@ -22,11 +22,12 @@ interface ReplayProps {
 }
 
 export function Replay({
-  group: { fingerprint, count: total, superseded = 0, capabilities, last_seen: until },
+  group: { fingerprint, count: total, superseded = 0, capabilities, subscriptions, last_seen: until },
   reload,
   onReplayed,
 }: ReplayProps) {
   const all = total - superseded;
+  const noun = subscriptions === undefined ? 'task' : 'event';
   const [first, setFirst] = useState(1);
   const [rate, setRate] = useState(50);
   const [to, setTo] = useState('');
@@ -51,7 +52,7 @@ export function Replay({
     setQuery({ replay: id });
   };
   const discard = async (): Promise<void> => {
-    const reason = await ask(`Reason for permanently discarding ${count(total, 'task')}`);
+    const reason = await ask(`Reason for permanently discarding ${count(total, noun)}`);
     if (reason !== undefined) await post('/api/v1/dead-letters/discard', { select, reason }).then(reload);
   };
   if (all === 0)
@@ -67,7 +68,7 @@ export function Replay({
     <div class="replay">
       <p class="sentence">
         {all === 1 ? (
-          'Replay the task'
+          `Replay the ${noun}`
         ) : (
           <>
             Replay <Amount label="How many to replay first" value={first} max={all} set={setFirst} shortcut="r" />{' '}
@@ -76,19 +77,23 @@ export function Replay({
             <Amount label="Tasks per second" value={rate} max={10_000} set={setRate} /> per second
           </>
         )}
-        , as{' '}
-        <input
-          aria-label="Replay as another capability"
-          class="inline"
-          placeholder={capabilities[0]}
-          value={to}
-          onInput={(event) => setTo(event.currentTarget.value)}
-        />
+        {subscriptions === undefined && (
+          <>
+            , as{' '}
+            <input
+              aria-label="Replay as another capability"
+              class="inline"
+              placeholder={capabilities[0]}
+              value={to}
+              onInput={(event) => setTo(event.currentTarget.value)}
+            />
+          </>
+        )}
         .{superseded > 0 && ` Skip ${count(superseded, 'superseded task')}.`}
       </p>
       <p class="actions left">
         <Action
-          label={all === 1 ? 'Replay' : `Replay ${count(all, 'task')}`}
+          label={all === 1 ? 'Replay' : `Replay ${count(all, noun)}`}
           main
           {...(all === 1 && { shortcut: 'r' })}
           run={replay}

@@ -42,6 +42,7 @@ import { type HandoffAsked, Handoffs } from '../../modules/collaboration/handoff
 import { type AttemptTask, AttemptTasks } from './attempt-tasks.js';
 import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
+import { HeldDeliveries } from './held-deliveries.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt, type ReleaseOptions } from './locks.js';
 import { type HeartbeatWait, lostTasks } from './lost-tasks.js';
 import { type HttpOutput, writeOutput } from './output.js';
@@ -70,6 +71,7 @@ export interface AttemptRef {
 
 export class HttpAgents {
   readonly subscriptions: HttpSubscriptions;
+  readonly held: HeldDeliveries;
   readonly #requests: HttpRequests;
   readonly #instance: Instance;
   readonly #claims: HttpClaims;
@@ -81,8 +83,9 @@ export class HttpAgents {
   constructor(instance: Instance) {
     this.#instance = instance;
     const polls = new QueuePolls(instance);
-    this.subscriptions = new HttpSubscriptions(instance, polls);
-    this.#requests = new HttpRequests(instance, polls);
+    this.held = new HeldDeliveries(instance);
+    this.subscriptions = new HttpSubscriptions(instance, polls, this.held);
+    this.#requests = new HttpRequests(instance, polls, this.held);
     this.#attemptTasks = new AttemptTasks(instance.ports);
     this.#budgets = new HttpBudgets(instance);
     this.#claims = new HttpClaims(instance, this.#leaseMs);

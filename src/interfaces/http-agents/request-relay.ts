@@ -4,11 +4,11 @@
 import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
 import type { InputCheck } from '../../app/manager/on-behalf/input-check.js';
-import { reportFailure } from '../../base/async/service.js';
+import { inBackground, reportFailure } from '../../base/async/service.js';
 import { isDirectReply, replyExchange } from '../../base/bus/names.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
-import { errorMessage, errorRecord, withoutStack } from '../../base/errors/record.js';
+import { errorMessage, errorRecord, propertyOf, withoutStack } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
@@ -23,7 +23,9 @@ import { chainOf, type Sponsor, sponsorIn } from '../../core/queue/requests/chai
 import { type RequestEvent, type ResponseEvent, requestEvent } from '../../core/queue/requests/contract.js';
 import { isPushed } from '../../core/queue/requests/delivery.js';
 import { checkSource, RELAYED } from '../../core/queue/requests/mailbox.js';
-import { BUSY } from '../../core/queue/requests/reply.js';
+import { BUSY, refusesForCallback } from '../../core/queue/requests/reply.js';
+import { sendReply } from '../../core/queue/requests/send-reply.js';
+import { termsIn } from '../../core/queue/requests/terms.js';
 import { UntrustedRefused } from '../../core/queue/tasks/errors.js';
 import { chainText, guardOf } from '../../core/queue/tasks/untrusted/rules.js';
 
@@ -31,7 +33,10 @@ import { chainText, guardOf } from '../../core/queue/tasks/untrusted/rules.js';
 const CLOCK_SKEW_MS = 2000;
 const LATE_RESPONSE_MS = 60_000;
 
-export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error' | 'untrusted'>;
+export type Outcome = Pick<ResponseEvent, 'status' | 'result' | 'error' | 'untrusted'> & {
+  readonly retryable?: boolean | undefined;
+  readonly retry_after_seconds?: number | undefined;
+};
 
 export interface RelayedRequest extends Sponsor {
   readonly request: RequestEvent;
@@ -39,6 +44,14 @@ export interface RelayedRequest extends Sponsor {
   readonly reply_to: string;
   readonly traceparent: string;
   readonly chain: string;
+  /** See Terms. */
+  readonly hold_seconds?: number | undefined;
+  readonly waited_seconds?: number | undefined;
+  readonly attempt?: number | undefined;
+  readonly call_id?: string | undefined;
+  /** For a broadcast that the agent must acknowledge. */
+  readonly receipt?: string;
+  readonly may_repeat?: boolean;
 }
 
 const returnAddress = z.strictObject({
@@ -65,7 +78,7 @@ export const busy = (agent: string, why: string): Outcome => ({
 
 /** The request in a message. Undefined if it is none, is malformed, or its caller has stopped waiting. */
 export function readRequest(
-  { ports, config, emitter }: Instance,
+  { ports, config, emitter, losses }: Instance,
   message: IncomingMessage,
 ): RelayedRequest | undefined {
   if (message.type === 'control') return undefined;
@@ -76,10 +89,13 @@ export function readRequest(
       'The request',
     );
     checkSource(config.MUSTER_IDENTITY, config.MUSTER_PREFIX, request.source_agent, message.userId);
+    if (refusesForCallback(losses, undefined, request, message.replyTo !== undefined)) return undefined;
     const since = ports.clock.now();
     // Python writes a time without an offset for both UTC and local time, so such a time does not give the age.
     const createdAt = /(?:Z|[+-]\d\d:?\d\d)$/i.test(request.created_at) ? Date.parse(request.created_at) : since;
-    const waitedMs = Math.max(0, since - createdAt - CLOCK_SKEW_MS) || 0;
+    // Nobody waits for a broadcast without a reply address, so it never expires.
+    const isAwaited = request.target_agent !== '*' || message.replyTo !== undefined;
+    const waitedMs = (isAwaited && Math.max(0, since - createdAt - CLOCK_SKEW_MS)) || 0;
     const timeout_seconds = request.timeout_seconds - waitedMs / 1000;
     if (timeout_seconds <= 0) return undefined;
     const { event_id, source_agent: source, action, untrusted } = request;
@@ -88,17 +104,28 @@ export function readRequest(
     const address = { key: message.replyTo, correlation, request: event_id, source, action, since, untrusted, strict };
     const { traceparent } = message.headers;
     const isTraced = typeof traceparent === 'string' && parseTraceparent(traceparent) !== undefined;
+    const terms = termsIn(message.headers);
     return {
       request: { ...request, timeout_seconds },
       reply_to: Buffer.from(JSON.stringify(address)).toString('base64url'),
       traceparent: isTraced ? traceparent : newTraceparent(ports.random, true),
       chain: chainOf(message.headers, untrusted),
       ...sponsorIn(message.headers),
+      hold_seconds: terms.holdMs && terms.holdMs / 1000,
+      waited_seconds: terms.waitedMs && terms.waitedMs / 1000,
+      attempt: terms.attempt,
+      call_id: terms.call,
     };
   } catch (error) {
     emitter.emit('message.malformed', { queue: 'requests', problem: errorMessage(error) });
     return undefined;
   }
+}
+
+/** Whether it is a broadcast that the agent does not ignore. */
+export function isBroadcastFor(agent: AgentRecord, { target_agent: target, action, exclude }: RequestEvent): boolean {
+  const isExcluded = Array.isArray(exclude) && exclude.some((id) => isProcessOf(agent, String(id)));
+  return target === '*' && !isExcluded && agent.capabilities.some(({ name }) => name === action);
 }
 
 /** Whether the agent gets the request. If not, the caller is told why, unless the agent ignores it as a broadcast. */
@@ -108,9 +135,7 @@ export function admit(
   relayed: RelayedRequest,
   check: InputCheck | undefined,
 ): boolean {
-  const { target_agent: target, action, exclude } = relayed.request;
-  const isExcluded = Array.isArray(exclude) && exclude.some((id) => isProcessOf(agent, String(id)));
-  if (target === '*' && (isExcluded || !agent.capabilities.some(({ name }) => name === action))) return false;
+  if (relayed.request.target_agent === '*' && !isBroadcastFor(agent, relayed.request)) return false;
   const refusal = refusalOf(agent, relayed.request, check);
   if (refusal !== undefined) respondOrReport(instance, agent.agent_id, relayed.reply_to, refusal);
   return refusal === undefined;
@@ -166,11 +191,16 @@ export async function respond(instance: Instance, agent: string, replyTo: string
   const address = returnAddress.safeParse('value' in read ? read.value : undefined).data;
   if (address === undefined) throw InvalidInput('The response', "reply_to: send the request's `reply_to` unchanged");
   const { key, request, source, action, since } = address;
-  const { status, result = null, error } = outcome;
+  const { status, result = null, error, retryable, retry_after_seconds: seconds } = outcome;
   const now = ports.clock.now();
   const duration_ms = Math.max(0, now - since);
   if (error?.code !== BUSY) emitter.emit('request.served', { agent, action, status, duration_ms });
-  if (key === undefined) return;
+  if (key === undefined) {
+    if (error?.code === BUSY) instance.losses.add({ kind: 'broadcast', name: action, reason: 'declined', agent });
+    else if (error != null)
+      emitter.emit('loop.failed', { loop: `broadcast ${action}`, error: redactText(error.message) });
+    return;
+  }
   const response: ResponseEvent = {
     event_type: 'agent_response',
     event_id: ports.names.runId(),
@@ -182,6 +212,7 @@ export async function respond(instance: Instance, agent: string, replyTo: string
       ? { result }
       : { result: result ?? undefined, error: error && { code: error.code, message: redactText(error.message) } }),
     untrusted: address.untrusted ?? outcome.untrusted,
+    ...(!address.strict && { retryable, retry_after_ms: seconds && seconds * 1000 }),
     duration_ms,
     created_at: isoTime(now),
   };
@@ -193,12 +224,17 @@ export async function respond(instance: Instance, agent: string, replyTo: string
     ),
     persistent: false,
     type: 'agent_response',
+    messageId: response.event_id,
     correlationId: address.correlation ?? request,
     headers: { [RELAYED]: true },
   };
-  await new Promise<void>((resolve, reject) =>
-    ports.bus.send(message, (refused) => (refused === undefined ? resolve() : reject(refused))),
-  );
+  await ports.bus.publish(message).catch((refused) => {
+    // The agent repeats the call while the broker is unavailable, but must not wait for a caller that may have exited.
+    if (propertyOf(refused, 'code') !== 'UNROUTABLE') throw refused;
+    if (isDirectReply(key)) return;
+    const limits = { leftMs: LATE_RESPONSE_MS, awaitsCaller: () => true, signal: instance.ending };
+    inBackground(emitter, 'reply', sendReply(ports, message, limits));
+  });
 }
 
 /** Like respond(), where nobody can repeat the call. If it fails, the caller of the request times out. */

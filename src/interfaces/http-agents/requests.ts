@@ -1,28 +1,43 @@
 // The requests that an HTTP agent claims. They wait in a queue of the agent's instance, which any API process can poll.
-// A request is delivered at most once: if the response to a claim is lost, its caller times out.
+// A request is delivered at most once: if the response to a claim is lost, its caller times out. Nobody waits
+// for a broadcast, so the agent can ask to get it again unless it acknowledges its receipt.
 
 import type { Instance } from '../../app/instance.js';
 import { inputCheckOf } from '../../app/manager/on-behalf/input-check.js';
+import { COPY_HEADER } from '../../base/bus/names.js';
 import { claimedRequestsTopology, pushedRequestsTopology, requestQueue } from '../../base/bus/topology.js';
 import { InvalidInput, TopologyMissing } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { forbiddenCapability } from '../../core/queue/access/rules.js';
 import type { AgentCard, AgentRecord } from '../../core/queue/registry/contract.js';
 import { requestDelivery } from '../../core/queue/requests/delivery.js';
+import type { HeldDeliveries } from './held-deliveries.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
-import { admit, keepReturnAddress, type RelayedRequest, readRequest, requestFor } from './request-relay.js';
+import {
+  admit,
+  isBroadcastFor,
+  keepReturnAddress,
+  type RelayedRequest,
+  readRequest,
+  requestFor,
+} from './request-relay.js';
+
+const BROADCAST_ACK_MS = 10_000;
 
 export interface RequestClaim extends PollOptions {
   /** The capabilities that the caller's credentials allow. Default: all. */
   readonly bound?: readonly string[] | undefined;
   readonly validatesInput: boolean;
+  readonly acksBroadcasts?: boolean;
 }
 
 export class HttpRequests {
   readonly #instance: Instance;
   readonly #polls: QueuePolls;
+  readonly #held: HeldDeliveries;
 
-  constructor(instance: Instance, polls: QueuePolls) {
+  constructor(instance: Instance, polls: QueuePolls, held: HeldDeliveries) {
+    this.#held = held;
     this.#instance = instance;
     this.#polls = polls;
   }
@@ -58,10 +73,32 @@ export class HttpRequests {
     // The queue expires if the agent makes no claim for a while.
     const batch = (await take()) ?? (await this.declare(agent, holder).then(take));
     if (batch === undefined) throw TopologyMissing(`the request queue of agent '${id}'`);
-    for (const delivery of batch.deliveries) delivery.ack();
-    batch.release();
-
-    const requests = batch.deliveries.flatMap(({ message }) => readRequest(this.#instance, message) ?? []);
+    const arrived = batch.deliveries.map((delivery) => ({
+      delivery,
+      relayed: readRequest(this.#instance, delivery.message),
+    }));
+    const isHeld = ({ relayed }: (typeof arrived)[number]): boolean =>
+      claim.acksBroadcasts === true && relayed !== undefined && isBroadcastFor(agent, relayed.request);
+    let unsettled = arrived.filter(isHeld).length;
+    if (unsettled === 0) batch.release();
+    const onSettled = (): void => {
+      if (--unsettled === 0) batch.release();
+    };
+    const requests = arrived.flatMap((one): RelayedRequest[] => {
+      const { delivery, relayed } = one;
+      if (!isHeld(one)) {
+        delivery.ack();
+        return relayed === undefined ? [] : [relayed];
+      }
+      const may_repeat = delivery.message.redelivered || COPY_HEADER in delivery.message.headers;
+      return [
+        {
+          ...relayed!,
+          may_repeat,
+          receipt: this.#held.hold({ agent: id, delivery, ackMs: BROADCAST_ACK_MS, onSettled }),
+        },
+      ];
+    });
     if (requests.length === 0) return [];
     // The agent may have been drained during the wait. Requests do not depend on the store, so they survive its outage.
     const draining = await ports.agents.find(id, holder).then(
@@ -69,8 +106,13 @@ export class HttpRequests {
       () => agent.draining,
     );
     const check = claim.validatesInput ? inputCheckOf(capabilities) : undefined;
+    const refused = new Set(
+      requests.filter((relayed) => !admit(this.#instance, { ...agent, draining }, relayed, check)),
+    );
+    const receipts = [...refused].flatMap(({ receipt }) => receipt ?? []);
+    await this.#held.acknowledge({ agent: id, receipts, outcome: 'done' });
     const admitted = requests
-      .filter((relayed) => admit(this.#instance, { ...agent, draining }, relayed, check))
+      .filter((relayed) => !refused.has(relayed))
       .map((relayed) => ({ ...relayed, request: requestFor(agent, relayed.request) }));
     await Promise.all(admitted.map((relayed) => keepReturnAddress(this.#instance, id, relayed)));
     return admitted;

@@ -1,19 +1,20 @@
-// Durable topic subscriptions of HTTP agents. An event stays unacknowledged at the broker until the agent acknowledges
-// it, so it is redelivered if the agent or this process dies. Only the process that holds a delivery can settle it: a
-// receipt names that process, and other processes forward acknowledgements to it.
+// Durable topic subscriptions of HTTP agents, which claim their events and then acknowledge them.
 
 import { eventRecord } from '../../app/contracts.js';
 import type { Instance } from '../../app/instance.js';
-import { onAbort } from '../../base/async/on-abort.js';
+import { inBackground } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
-import { exchangeName, requestKey, subscriptionQueue } from '../../base/bus/topology.js';
+import { Cache } from '../../base/cache.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
-import { encodeBody } from '../../base/json/encode.js';
 import { readJson } from '../../base/json/parse.js';
-import type { Cancel } from '../../base/time/clock.js';
-import { SubscriptionNotFound } from '../../core/queue/events/errors.js';
-import { declareSubscription } from '../../core/queue/events/topics.js';
-import type { AckCommand } from '../../core/queue/requests/mailbox.js';
+import { parseTraceparent } from '../../base/telemetry/tracing.js';
+import { SubscriptionNotFound } from '../../core/queue/subscriptions/errors.js';
+import { idOf } from '../../core/queue/subscriptions/handler.js';
+import { HeldEvent } from '../../core/queue/subscriptions/held-event.js';
+import { CLAIM_EVERY_MS } from '../../core/queue/subscriptions/operate.js';
+import { keyOf, mayRepeat } from '../../core/queue/subscriptions/repeats.js';
+import { declareSubscription, SubscriptionQueue } from '../../core/queue/subscriptions/subscription-queue.js';
+import type { HeldDeliveries } from './held-deliveries.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
 
 /** An agent's own subscription is deleted after this long without a claim, since its id may never be used again. */
@@ -26,59 +27,63 @@ export interface SubscriptionRef {
   readonly shared: boolean;
 }
 
-export interface ClaimedEvent {
-  readonly receipt: string;
-  readonly event: unknown;
+export interface EventContext {
+  readonly id: string;
+  readonly attempt: number;
+  readonly traceparent?: string | undefined;
+  readonly key?: string | undefined;
+  readonly may_repeat: boolean;
 }
 
-interface HeldEvent {
-  readonly agent: string;
-  readonly delivery: Delivery;
-  readonly ackMs: number;
-  readonly onSettled: () => void;
-  cancelTimer: Cancel;
+export interface ClaimedEvents {
+  readonly events: { readonly receipt: string; readonly event: unknown }[];
+  /** By receipt. Not part of `events`, whose items an earlier Python client reads strictly. */
+  readonly deliveries: Record<string, EventContext>;
 }
 
 export class HttpSubscriptions {
   readonly #instance: Instance;
   readonly #polls: QueuePolls;
-  /** By receipt. */
-  readonly #held = new Map<string, HeldEvent>();
+  readonly #held: HeldDeliveries;
+  /** By name: the subscriptions whose latest claim is in the index. */
+  readonly #recent: Cache<SubscriptionQueue>;
 
-  constructor(instance: Instance, polls: QueuePolls) {
+  constructor(instance: Instance, polls: QueuePolls, held: HeldDeliveries) {
     this.#instance = instance;
     this.#polls = polls;
-    instance.mailbox.add({
-      onControl: (command) => {
-        if (command.command === 'ack_events') this.#apply(command);
-      },
-    });
-    onAbort(instance.ending, () => {
-      for (const receipt of this.#held.keys()) this.#settle(receipt, (delivery) => delivery.requeue());
-    });
+    this.#held = held;
+    this.#recent = new Cache(instance.ports.clock, { maxBytes: 1024 * 1024, maxAgeMs: CLAIM_EVERY_MS });
   }
 
   /** Creates the subscription, or adds a pattern to it. Rejects with INVALID_INPUT or TOPOLOGY_MISSING. */
-  async subscribe(ref: SubscriptionRef, pattern: string): Promise<void> {
-    const { ports, config } = this.#instance;
-    const queue = this.#queueOf(ref);
-    const options = { isDurable: true, how: 'once', expiresMs: ref.shared ? undefined : EXPIRES_MS } as const;
-    await declareSubscription(this.#instance, queue, pattern, options);
+  async subscribe(ref: SubscriptionRef, pattern: string, replace: boolean): Promise<void> {
+    const { ports, config, emitter } = this.#instance;
+    const subscription = new SubscriptionQueue(this.#instance, nameOf(ref));
+    const { name, queue } = subscription;
+    const topology = subscription.topology([pattern], ref.shared ? undefined : EXPIRES_MS);
+    await declareSubscription(this.#instance, topology, 'once');
     if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(queue)) === undefined)
       throw TopologyMissing(`queue '${queue}'`);
+    this.#recent.take(name);
+    if (replace) await subscription.replacePatterns([pattern]);
+    else inBackground(emitter, `index of subscription ${name}`, ports.subscriptions.change(name, { bound: [pattern] }));
   }
 
   /** Deletes the subscription with its events. */
-  unsubscribe(ref: SubscriptionRef): Promise<void> {
-    return this.#instance.ports.bus.removeQueue(this.#queueOf(ref));
+  async unsubscribe(ref: SubscriptionRef): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const { name, queue } = new SubscriptionQueue(this.#instance, nameOf(ref));
+    await ports.bus.removeQueue(queue);
+    inBackground(emitter, `index of subscription ${name}`, ports.subscriptions.remove(name));
   }
 
   /** Waits for events, and holds each for `ackMs`. Rejects with SUBSCRIPTION_NOT_FOUND or OVERLOADED. */
-  async claim(ref: SubscriptionRef, options: PollOptions, ackMs: number): Promise<ClaimedEvent[]> {
-    const { id, ports, emitter } = this.#instance;
-    const batch = await this.#polls.take(ref.agent, this.#queueOf(ref), options);
+  async claim(ref: SubscriptionRef, options: PollOptions, ackMs: number): Promise<ClaimedEvents> {
+    const { emitter } = this.#instance;
+    const batch = await this.#polls.take(ref.agent, new SubscriptionQueue(this.#instance, nameOf(ref)).queue, options);
     if (batch === undefined) throw SubscriptionNotFound(ref.name);
-    const claimed: ClaimedEvent[] = [];
+    const subscription = this.#recordClaim(nameOf(ref));
+    const claimed: ClaimedEvents = { events: [], deliveries: {} };
     let unsettled = 0;
     const onSettled = (): void => {
       if (--unsettled === 0) batch.release();
@@ -91,71 +96,43 @@ export class HttpSubscriptions {
         delivery.reject();
         continue;
       }
-      const receipt = `${id}.${ports.names.name(20)}`;
-      delivery.lighten();
-      this.#held.set(receipt, {
-        agent: ref.agent,
-        delivery,
-        ackMs,
-        onSettled,
-        cancelTimer: this.#expire(receipt, ackMs),
-      });
+      const held = new HeldEvent(this.#instance, subscription, delivery);
+      const context = contextOf(delivery, held.attempt);
+      const receipt = this.#held.hold({ agent: ref.agent, delivery, event: held, ackMs, onSettled });
       unsettled += 1;
-      claimed.push({ receipt, event });
+      claimed.events.push({ receipt, event });
+      claimed.deliveries[receipt] = context;
     }
     if (unsettled === 0) batch.release();
     return claimed;
   }
 
-  /** Ignores receipts that have expired, are already settled, or belong to another agent. */
-  async acknowledge(agent: string, receipts: readonly string[], outcome: AckCommand['outcome']): Promise<void> {
-    const { id, ports, config } = this.#instance;
-    const holderOf = (receipt: string): string => receipt.slice(0, receipt.lastIndexOf('.'));
-    for (const holder of new Set(receipts.map(holderOf))) {
-      const own = receipts.filter((receipt) => holderOf(receipt) === holder);
-      const command: AckCommand = { type: 'control', command: 'ack_events', agent, receipts: own, outcome };
-      if (holder === id) {
-        this.#apply(command);
-        continue;
-      }
-      const message = {
-        exchange: exchangeName(config.MUSTER_PREFIX, 'request'),
-        routingKey: requestKey(holder),
-        type: 'control',
-        body: encodeBody(command, 'The acknowledgement'),
-      };
-      await new Promise<void>((resolve, reject) =>
-        ports.bus.send(message, (refused) => (refused === undefined ? resolve() : reject(refused))),
+  #recordClaim(name: string): SubscriptionQueue {
+    const known = this.#recent.get(name);
+    if (known !== undefined) return known;
+    const { ports, emitter } = this.#instance;
+    const subscription = new SubscriptionQueue(this.#instance, name);
+    this.#recent.set(name, subscription, 0);
+    if (!this.#instance.closed)
+      inBackground(
+        emitter,
+        `index of subscription ${name}`,
+        ports.subscriptions.change(name, { claimedAt: ports.clock.now() }),
       );
-    }
+    return subscription;
   }
+}
 
-  #apply({ agent, receipts, outcome }: AckCommand): void {
-    for (const receipt of receipts) {
-      const held = this.#held.get(receipt);
-      if (held?.agent !== agent) continue;
-      if (outcome === 'working') {
-        held.cancelTimer();
-        held.cancelTimer = this.#expire(receipt, held.ackMs);
-      } else if (outcome === 'done') this.#settle(receipt, (delivery) => delivery.ack());
-      else this.#settle(receipt, (delivery) => delivery.requeue(outcome === 'failed' ? 'failed' : undefined));
-    }
-  }
+/** Shared names contain no dot, so they cannot collide with an agent's own. */
+const nameOf = ({ agent, name, shared }: SubscriptionRef): string => (shared ? name : `${agent}.${name}`);
 
-  #expire(receipt: string, ms: number): Cancel {
-    return this.#instance.ports.clock.after(ms, () => this.#settle(receipt, (delivery) => delivery.requeue('failed')));
-  }
-
-  #settle(receipt: string, settle: (delivery: Delivery) => void): void {
-    const held = this.#held.get(receipt)!;
-    this.#held.delete(receipt);
-    held.cancelTimer();
-    settle(held.delivery);
-    held.onSettled();
-  }
-
-  /** Shared names contain no dot, so they cannot collide with an agent's own. */
-  #queueOf({ agent, name, shared }: SubscriptionRef): string {
-    return subscriptionQueue(this.#instance.config.MUSTER_PREFIX, shared ? name : `${agent}.${name}`);
-  }
+function contextOf({ message }: Delivery, attempt: number): EventContext {
+  const { traceparent } = message.headers;
+  return {
+    id: idOf(message),
+    attempt,
+    traceparent: typeof traceparent === 'string' && parseTraceparent(traceparent) ? traceparent : undefined,
+    key: keyOf(message),
+    may_repeat: mayRepeat(message),
+  };
 }

@@ -78,6 +78,12 @@ export const FEATURES: readonly Feature[] = [
     files: () => [require('./queues.js')],
   },
   {
+    tag: 'subscriptions',
+    about: 'Durable subscriptions to topics: their patterns, backlog and failures.',
+    command: 'subscription',
+    files: () => [require('./subscriptions.js')],
+  },
+  {
     tag: 'breakers',
     about: 'Circuit breakers: they stop calls of a capability, an agent or a service that keeps failing.',
     command: 'breaker',

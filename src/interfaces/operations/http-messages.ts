@@ -5,14 +5,17 @@ import { z } from 'zod';
 import { eventRecord } from '../../app/contracts.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { httpAdviceFields, reportedAdvice } from '../../base/errors/reported-advice.js';
 import { json } from '../../base/json/value.js';
 import { agentName, messageId, name, runId, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { errorInText } from '../../base/wire/agent-events.js';
 import { vote } from '../../core/ports/votes/contract.js';
-import { publishTopic } from '../../core/queue/events/topics.js';
 import { responseEvent } from '../../core/queue/requests/contract.js';
 import { ACK_OUTCOMES } from '../../core/queue/requests/mailbox.js';
+import { eventRetryPolicy } from '../../core/queue/subscriptions/contract.js';
+import { judgeEvent } from '../../core/queue/subscriptions/rules.js';
+import { failedWith } from '../../core/queue/tasks/attempts/settle.js';
 import { originOfParent, ownersOfParent } from '../../core/queue/tasks/parent.js';
 import { message } from '../../modules/collaboration/threads/contract.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
@@ -22,6 +25,7 @@ import { operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
 const BUS_ERRORS = ['BROKER_UNAVAILABLE', 'THROTTLED'];
+const CONFIRM_ERRORS = [...BUS_ERRORS, 'CONFIRM_TIMEOUT', 'PUBLISH_NACKED'];
 const ofAgent = ({ agent_id: id }: { readonly agent_id: string }): string => id;
 const params = z.strictObject({ agent_id: agentName });
 
@@ -55,10 +59,17 @@ const respondToRequest = operation({
       result: json.optional(),
       untrusted: responseEvent.shape.untrusted,
       error: z.looseObject({ code: z.string().min(1).max(64), message: z.string().max(2000) }).optional(),
+      retryable: z
+        .boolean()
+        .optional()
+        .meta({ description: 'For a request with `attempt`: whether a retry can succeed.' }),
+      retry_after_seconds: httpAdviceFields.retry_after_seconds.meta({
+        description: 'The minimum wait before a retry.',
+      }),
     }),
   ),
   answer: 'The response was sent. The caller may have stopped waiting.',
-  errors: BUS_ERRORS,
+  errors: CONFIRM_ERRORS,
   ofAgent,
   async run({ client: { instance } }, { agent_id, reply_to, request_id, status, ...outcome }) {
     const address = reply_to ?? (request_id && (await returnAddressOf(instance, agent_id, request_id)));
@@ -85,17 +96,18 @@ const publishEvent = operation({
       parent: taskId.optional().meta({ description: 'The task that publishes it. The event names its root.' }),
     }),
   ),
-  answer: 'The event was sent, whether or not it has subscribers.',
-  errors: [...BUS_ERRORS, 'TASK_NOT_FOUND'],
+  answer: 'RabbitMQ has confirmed the event, whether or not it has subscribers.',
+  errors: [...CONFIRM_ERRORS, 'TASK_NOT_FOUND'],
   owners: ownersOfParent,
   async run({ client, origin }, { topic, data, parent }) {
     const { instance, identity: by } = client;
     const from = parent === undefined ? origin : await originOfParent(instance.ports.tasks, parent, origin);
-    await publishTopic(instance, topic, data, {
+    await instance.topics.publish(topic, data, {
       root: from?.root,
       tenant: from?.tenant,
       by,
       untrusted: from?.untrusted,
+      traceparent: from?.traceparent,
     });
   },
 });
@@ -121,12 +133,26 @@ const subscribe = operation({
     z.strictObject({
       pattern: z.string().meta({ description: "A topic in which '*' matches one word and '#' any number." }),
       shared,
+      replace: z
+        .boolean()
+        .default(false)
+        .meta({ description: 'Remove the patterns that the subscription had before.' }),
     }),
   ),
   answer: 'Matching events are kept from now on.',
   errors: ['BROKER_UNAVAILABLE', 'TOPOLOGY_MISSING'],
-  run: ({ client }, { agent_id: agent, pattern, ...rest }) =>
-    httpAgentsOf(client.instance).subscriptions.subscribe({ agent, ...rest }, pattern),
+  run: ({ client }, { agent_id: agent, pattern, replace, ...rest }) =>
+    httpAgentsOf(client.instance).subscriptions.subscribe({ agent, ...rest }, pattern, replace),
+});
+
+const eventContext = z.strictObject({
+  id: z.string().meta({ description: 'The same in every attempt and replay of the event.' }),
+  attempt: z.int(),
+  traceparent: z.string().optional().meta({ description: "The publisher's trace context." }),
+  key: z.string().optional().meta({ description: 'The same in the repeats that a lost connection causes.' }),
+  may_repeat: z
+    .boolean()
+    .meta({ description: 'If the agent has handled this `key`, it can just acknowledge the event.' }),
 });
 
 const claimEvents = operation({
@@ -146,16 +172,21 @@ const claimEvents = operation({
   ),
   output: gives(
     'ClaimedEvents',
-    z.strictObject({ events: z.array(z.strictObject({ receipt: z.string(), event: eventRecord })) }),
+    z.strictObject({
+      events: z.array(z.strictObject({ receipt: z.string(), event: eventRecord })),
+      deliveries: z.record(z.string(), eventContext).meta({ description: 'By receipt.' }),
+    }),
   ),
   answer: 'The events, or none if the wait timed out.',
   errors: ['SUBSCRIPTION_NOT_FOUND', 'BROKER_UNAVAILABLE', 'OVERLOADED'],
   async run({ client, signal }, { agent_id: agent, max, wait_seconds, ack_seconds, ...rest }) {
     const { subscriptions } = httpAgentsOf(client.instance);
     const options = { max, waitMs: wait_seconds * 1000, signal };
-    return { events: await subscriptions.claim({ agent, ...rest }, options, ack_seconds * 1000) };
+    return subscriptions.claim({ agent, ...rest }, options, ack_seconds * 1000);
   },
 });
+
+const receipt = z.string().regex(/^[\w/-]{1,80}\.[a-z0-9]{20}$/, { error: 'send the `receipt` of an event unchanged' });
 
 const acknowledgeEvents = operation({
   id: 'acknowledgeEvents',
@@ -167,12 +198,10 @@ const acknowledgeEvents = operation({
   input: takes(
     'EventAcknowledgement',
     z.strictObject({
-      receipts: z
-        .array(z.string().regex(/^[\w/-]{1,80}\.[a-z0-9]{20}$/, { error: 'send the `receipt` of an event unchanged' }))
-        .max(100),
+      receipts: z.array(receipt).max(100),
       outcome: z.enum(ACK_OUTCOMES).default('done').meta({
         description:
-          'done: remove the events. failed: deliver them again, up to 20 times. released: return them unhandled. working: restart `ack_seconds`.',
+          'done: remove the events. failed: deliver them again immediately, up to 20 times; `events/fail` waits instead. released: return them unhandled. working: restart `ack_seconds`.',
       }),
     }),
   ),
@@ -180,7 +209,53 @@ const acknowledgeEvents = operation({
   errors: BUS_ERRORS,
   ofAgent,
   run: ({ client }, { agent_id, receipts, outcome }) =>
-    httpAgentsOf(client.instance).subscriptions.acknowledge(agent_id, receipts, outcome),
+    httpAgentsOf(client.instance).held.acknowledge({ agent: agent_id, receipts, outcome }),
+});
+
+const failEvent = operation({
+  id: 'failEvent',
+  path: 'POST /agents/{agent_id}/events/fail',
+  role: 'agent',
+  summary: 'Report that the handler of a claimed event has failed',
+  description: 'The event is retried after a backoff, or becomes a dead letter with this error. Safe to repeat.',
+  params,
+  input: takes(
+    'EventFailure',
+    z.strictObject({
+      receipt,
+      attempt: z.int().min(1).meta({ description: 'From the claim, plus one for each retry with `keep`.' }),
+      error: z.strictObject({
+        code: z.string().min(1).max(64),
+        message: z.string().max(2000),
+        stack: z.string().max(4000).optional(),
+      }),
+      retryable: z.boolean().default(true).meta({ description: 'Set to false to make it a dead letter immediately.' }),
+      retry_after_seconds: httpAdviceFields.retry_after_seconds.meta({
+        description: 'The minimum wait before a retry.',
+      }),
+      classes: httpAdviceFields.classes,
+      retry: eventRetryPolicy.default({}),
+      keep: z.boolean().default(false).meta({
+        description:
+          'The agent keeps the receipt, and retries the event itself after the wait. That preserves the order.',
+      }),
+    }),
+  ),
+  output: gives(
+    'EventVerdict',
+    z.strictObject({
+      retry_in_seconds: z.number().optional().meta({ description: 'Absent if the event becomes a dead letter.' }),
+    }),
+  ),
+  answer: 'The failure was sent.',
+  errors: BUS_ERRORS,
+  ofAgent,
+  async run({ client: { instance } }, { agent_id: agent, receipt, attempt, error, retry, keep, ...advice }) {
+    const verdict = judgeEvent(failedWith(error, reportedAdvice(advice)), retry, attempt, instance.ports.random());
+    const failure = { attempt, verdict, keep };
+    await httpAgentsOf(instance).held.acknowledge({ agent, receipts: [receipt], outcome: 'failed', failure });
+    return verdict.do === 'retry' ? { retry_in_seconds: verdict.afterMs / 1000 } : {};
+  },
 });
 
 const unsubscribe = operation({
@@ -242,6 +317,7 @@ export const operations = [
   subscribe,
   claimEvents,
   acknowledgeEvents,
+  failEvent,
   unsubscribe,
   waitForMessages,
   waitForVotes,

@@ -3,7 +3,6 @@
 from ._agent import Agent
 from ._client import AsyncClient, Client
 from ._context import Context, Reservation, SyncContext, SyncReservation
-from ._delivery import Event
 from ._durable import Declined
 from ._flow import Flow
 from ._limits import Limit
@@ -14,6 +13,7 @@ from ._options import Breaker, Retry, TaskOptions, Unique
 from ._recent import RecentOutcome, describe_outcomes
 from ._schedules import Schedule
 from ._stream import Chunk, Reset
+from ._subscription import Event
 from ._threads import Message
 from ._votes import Ballot, Vote
 from ._waits import Decision

@@ -4,9 +4,11 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from ._delivery import Handler, Subscription, answer_votes, receive_messages
+from ._delivery import Handler, answer_votes, receive_messages
 from ._jobs import Jobs
+from ._options import Retry
 from ._session import Session
+from ._subscription import Event, Subscription
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -20,12 +22,22 @@ class Listeners:
         self._on_message: Handler | None = None
         self._on_vote: Handler | None = None
 
-    def on(self, pattern: str, /, *, group: str | None = None, concurrency: int = 1) -> Callable[[F], F]:
+    def on(
+        self,
+        pattern: str,
+        /,
+        *,
+        group: str | None = None,
+        concurrency: int = 1,
+        retry: Retry | None = None,
+        replace: bool = False,
+    ) -> Callable[[F], F]:
         """Subscribes to the topics that match the pattern, in which "*" is one word and "#" any number.
 
         The handler takes the event's data, or an Event. The subscription is named after the handler, and keeps events
-        while the agent is down. Agents with the same `group` share one subscription instead. An event whose handler
-        raises is delivered again, up to 20 times.
+        while the agent is down. Agents with the same `group` share one subscription instead. With `replace`, the
+        group loses its earlier patterns. An event whose handler raises is retried under `retry`, by default in 20
+        attempts, and then becomes a dead letter. With a `concurrency` of 1, later events wait for it.
         """
         if callable(pattern):
             raise TypeError('on() needs a pattern. Next: write @agent.on("build.*").')
@@ -33,7 +45,9 @@ class Listeners:
         def register(function: F) -> F:
             name = group or function.__name__.strip("_").lower()
             handler = self._handler(function, self._subscriptions.get(name), f"the subscription '{name}'")
-            self._subscriptions[name] = Subscription(handler, pattern, name, group is not None, concurrency)
+            self._subscriptions[name] = Subscription(
+                handler, pattern, name, group is not None, concurrency, retry, replace
+            )
             return function
 
         return register
@@ -59,7 +73,7 @@ class Listeners:
             raise RuntimeError(f"The agent is already running. Next: define '{function.__name__}' before starting it.")
         if existing is not None:
             raise ValueError(f"The agent already has a handler for {what}.")
-        return Handler(function)
+        return Handler(function, (Event,))
 
     async def _subscribe(self, session: Session) -> None:
         for subscription in self._subscriptions.values():

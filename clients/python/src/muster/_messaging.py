@@ -8,6 +8,7 @@ from typing import Any, Literal
 
 from ._attempt import Attempt
 from ._json import present
+from ._options import Retry
 from ._schema import schema_of
 from ._threads import Threads
 from ._time import Duration, seconds
@@ -26,6 +27,10 @@ class Gathered:
     """The error messages, by agent."""
     silent: list[str]
     """The agents that did not reply in time."""
+
+
+def _persistence(wait: bool, retry: Retry | bool) -> dict[str, Any]:
+    return present(wait=wait or None, retry=retry.to_json() if isinstance(retry, Retry) else retry or None)
 
 
 class Messaging:
@@ -60,15 +65,18 @@ class Messaging:
         timeout: Duration = 50,
         priority: str | int | None = None,
         strategy: Strategy | None = None,
+        wait: bool = False,
+        retry: Retry | bool = False,
     ) -> Any:
         """Calls a capability directly, without storing a task, and returns its result as the type `returns`.
 
-        `target` is an agent id, a capability or "any". Raises NoAgentAvailable, RequestFailed or RequestTimeout.
+        `target` is an agent id, a capability or "any". Within `timeout`, `wait` waits for a free agent, and `retry`
+        retries a retryable failure. Raises NoAgentAvailable, RequestFailed or RequestTimeout.
         """
         if target == "*":
             raise ValueError("A request has one target. Next: use gather() or broadcast().")
         body = present(target=target, action=action, parameters=input, priority=priority, strategy=strategy)
-        response = await self._ask("", body, timeout)
+        response = await self._ask("", {**body, **_persistence(wait, retry)}, timeout)
         return schema_of(returns).parse(response.get("result"), f"The result of '{action}'")
 
     async def gather(
@@ -79,9 +87,12 @@ class Messaging:
         *,
         returns: Any = Any,
         timeout: Duration = 50,
+        wait: bool = False,
+        retry: Retry | bool = False,
     ) -> Gathered:
         """Sends a request to several agents, or to all that offer the action, and waits for their replies."""
-        found = await self._ask("/gather", present(targets=targets, action=action, parameters=input), timeout)
+        body = present(targets=targets, action=action, parameters=input)
+        found = await self._ask("/gather", {**body, **_persistence(wait, retry)}, timeout)
         parse = schema_of(returns).parse
         replies = {agent: parse(result, f"The result of '{agent}'") for agent, result in found["replies"].items()}
         return Gathered(replies, found["errors"], found["silent"])
@@ -91,7 +102,10 @@ class Messaging:
         await self._ask("", present(target="*", action=action, parameters=input, exclude=exclude), 50)
 
     async def publish(self, topic: str, data: object = None) -> None:
-        """Publishes an event, such as "build.finished". After a lost response, it may be published twice."""
+        """Publishes an event, such as "build.finished", and returns once RabbitMQ has confirmed it.
+
+        After a lost response, it may be published twice.
+        """
         path = f"/api/v1/topics/{segment(topic)}/events"
         await self._call("POST", path, present(data=data, parent=self._parent))
 

@@ -1,4 +1,4 @@
-"""Answers requests with the handlers of the agent's capabilities. Nothing is stored, and nothing is retried."""
+"""Answers requests and broadcasts with the handlers of the agent's capabilities. Nothing is stored."""
 
 import asyncio
 import time
@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._attempt import Attempt
-from ._failure import error_record
+from ._failure import error_record, failure_of
 from ._jobs import Jobs
 from ._json import present
 from ._session import Session, survive
+from ._slots import Slots
 from ._tracing import span
 from ._transport import log, request_chain
 from ._untrusted import Mark
@@ -18,6 +19,7 @@ from .errors import MusterError, NonRetryable, TaskTimeout
 
 _MIN_CONCURRENCY = 16
 _WAIT = 30
+_MAX_REMEMBERED = 20_000
 _MAX_SECONDS = 7 * 86_400
 _PRIORITIES = {"critical": "P0", "high": "P1", "medium": "P2", "low": "P3"}
 
@@ -25,17 +27,17 @@ _Outcome = dict[str, Any]
 
 
 class RequestAttempt(Attempt):
-    """Lets a handler treat a request as a task with one attempt."""
+    """Lets a handler treat a request as a task."""
 
     def __init__(self, session: Session, claimed: Mapping[str, Any], is_guarded: bool) -> None:
         request = claimed["request"]
         task = {
             "defaults": claimed.get("defaults"),
-            "id": request["event_id"],
+            "id": claimed.get("call_id", request["event_id"]),
             "run": "",
             "key": "",
             "token": 0,
-            "attempt": 1,
+            "attempt": claimed.get("attempt", 1),
             "capability": request["action"],
             "priority": _PRIORITIES.get(request["priority"], request["priority"]),
             "parameters": request["parameters"],
@@ -96,11 +98,13 @@ class Responder:
         self._offers = offers
         self._concurrency = max(_MIN_CONCURRENCY, concurrency)
         self._jobs = jobs
-        self._handlers: set[asyncio.Task[Any]] = set()
+        self._slots = Slots(self._concurrency)
+        self._broadcasts: dict[str, None] = {}
+        """The ids of the latest ones."""
 
     async def run(self) -> None:
         """Claims requests even while the agent is full or stopping, so that their callers can try another agent."""
-        body = {"max": 100, "wait_seconds": _WAIT, "validate_input": False}
+        body = {"max": 100, "wait_seconds": _WAIT, "validate_input": False, "ack_broadcasts": True}
         while True:
             try:
                 answer = await self._session.call("requests/claim", body, wait=_WAIT, retry_for=_WAIT)
@@ -110,27 +114,56 @@ class Responder:
                     await asyncio.Event().wait()
                 await survive(error)
                 continue
+            if receipts := [claimed["receipt"] for claimed in answer["requests"] if "receipt" in claimed]:
+                self._jobs.start(self._acknowledge(receipts))
             for claimed in answer["requests"]:
                 self._accept(claimed)
 
+    async def _acknowledge(self, receipts: list[str]) -> None:
+        await self._session.transport.call(
+            "POST", f"{self._session.path}/events/ack", {"receipts": receipts}, retry_for=_WAIT
+        )
+
     def _accept(self, claimed: Mapping[str, Any]) -> None:
-        if self._session.is_leaving or len(self._handlers) >= self._concurrency:
-            why = "it is stopping" if self._session.is_leaving else f"it is already handling {self._concurrency}"
-            message = f"Agent '{self._session.agent_id}' is not accepting requests: {why}"
-            self._jobs.start(self._respond(claimed, _failed(MusterError(message, code="AGENT_BUSY"))))
+        request = claimed["request"]
+        is_broadcast = request["target_agent"] == "*"
+        if is_broadcast:
+            if claimed.get("may_repeat") and request["event_id"] in self._broadcasts:
+                return
+            self._broadcasts[request["event_id"]] = None
+            if len(self._broadcasts) > _MAX_REMEMBERED:
+                del self._broadcasts[next(iter(self._broadcasts))]
+        if self._session.is_leaving:
+            self._jobs.start(self._decline(claimed, "it is stopping"))
             return
+        priority = _class_of(request["priority"])
+        hold, waited = claimed.get("hold_seconds"), claimed.get("waited_seconds", 0)
+        turn = self._slots.broadcast(priority) if is_broadcast else self._slots.request(priority, hold, waited)
+        self._jobs.start(self._run(claimed, turn, is_broadcast))
+
+    async def _decline(self, claimed: Mapping[str, Any], why: str) -> None:
+        message = f"Agent '{self._session.agent_id}' is not accepting requests: {why}"
+        await self._respond(claimed, _failed(MusterError(message, code="AGENT_BUSY")))
+
+    async def _run(self, claimed: Mapping[str, Any], turn: "asyncio.Future[bool]", is_broadcast: bool) -> None:
+        try:
+            has_slot = await turn
+        except asyncio.CancelledError:
+            log.warning("'%s' was not started, because the agent has stopped.", claimed["request"]["action"])
+            raise
+        if not has_slot:
+            return await self._decline(claimed, f"it is already handling {self._concurrency}")
         # A child process gets the level with the claim.
         claimed = {**claimed, "defaults": self._session.defaults}
         offer = self._offers.get(claimed["request"]["action"])
         attempt = RequestAttempt(self._session, claimed, offer is not None and "untrusted" in offer.record)
-        handler = asyncio.create_task(self._handle(attempt, claimed["chain"]))
-        self._handlers.add(handler)
-        handler.add_done_callback(self._handlers.discard)
-        self._jobs.start(self._serve(claimed, attempt, handler))
+        handler = asyncio.create_task(self._handle(attempt, claimed))
+        handler.add_done_callback(lambda _: self._slots.release(is_broadcast))
+        await self._serve(claimed, attempt, handler)
 
-    async def _handle(self, attempt: Attempt, chain: str) -> _Outcome:
+    async def _handle(self, attempt: Attempt, claimed: Mapping[str, Any]) -> _Outcome:
         action = attempt.task["capability"]
-        request_chain.set(chain)
+        request_chain.set(claimed["chain"])
         attempt.enter()
         try:
             with span(f"serve {action}", attempt.task["traceparent"], {"muster.request.id": attempt.id}):
@@ -140,7 +173,11 @@ class Responder:
                 raise
             if not attempt.stopped.is_set():
                 log.warning("Request '%s' failed.", action, exc_info=error)
-            return _failed(error)
+            if "attempt" not in claimed:
+                return _failed(error)
+            failure = failure_of(error)
+            advice = present(retryable=failure["retryable"], retry_after_seconds=failure.get("retry_after_seconds"))
+            return {**_failed(error), **advice}
         finally:
             attempt.has_ended = True
             attempt.has_returned = not attempt.aborted.done()
@@ -171,6 +208,12 @@ class Responder:
     async def _respond(self, claimed: Mapping[str, Any], outcome: _Outcome) -> None:
         path, body = f"{self._session.path}/requests/respond", {"reply_to": claimed["reply_to"], **outcome}
         await self._session.transport.call("POST", path, body, retry_for=claimed["request"]["timeout_seconds"])
+
+
+def _class_of(priority: object) -> int:
+    """A number, which another program may state, waits as P2."""
+    name = _PRIORITIES.get(str(priority), str(priority))
+    return int(name[1]) if name in _PRIORITIES.values() else 2
 
 
 def _failed(error: BaseException) -> _Outcome:

@@ -24,14 +24,14 @@ def current_traceparent() -> str | None:
 
 
 @contextmanager
-def span(name: str, traceparent: str, attributes: Mapping[str, str | int]) -> Iterator[None]:
-    """Continues the trace of a task."""
+def span(name: str, traceparent: str | None, attributes: Mapping[str, str | int]) -> Iterator[None]:
+    """Continues the trace of a task, request or event. Without a `traceparent`, begins a new one."""
     token = _inherited.set(traceparent)
     try:
         if not _HAS_OPENTELEMETRY:
             yield
             return
-        parent = TraceContextTextMapPropagator().extract({"traceparent": traceparent})
+        parent = TraceContextTextMapPropagator().extract({"traceparent": traceparent or ""})
         with trace.get_tracer("muster").start_as_current_span(name, parent, trace.SpanKind.CONSUMER, attributes):
             yield
     finally:

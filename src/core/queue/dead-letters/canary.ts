@@ -1,6 +1,8 @@
 // The canary of a replay: the first few dead letters, whose outcome decides whether the rest are replayed.
 
 import type { MusterError } from '../../../base/errors/muster-error.js';
+import type { CoreInstance } from '../../instance.js';
+import type { TopicEvent } from '../events/topics.js';
 import { truncateError } from '../tasks/attempts/dead-letter.js';
 import type { TaskOutcome } from '../tasks/contract.js';
 import type { DeadLetter } from './contract.js';
@@ -11,6 +13,7 @@ import { fingerprintOf } from './letter.js';
 export interface ReplayedLetter {
   readonly letter: DeadLetter;
   readonly task: string | undefined;
+  readonly isEvent?: true | undefined;
 }
 
 export interface CanaryResult {
@@ -19,7 +22,8 @@ export interface CanaryResult {
   readonly why?: string;
 }
 
-type End = 'completed' | TaskOutcome;
+/** `failure`: the error of an event. */
+type End = 'completed' | TaskOutcome | { readonly failure: string };
 
 /** Waits for the outcome of a replayed task or run. For a run, reports only whether it completed. */
 export async function waitForEnd(outcomes: LetterDeps['outcomes'], id: string): Promise<End> {
@@ -32,6 +36,32 @@ export async function waitForEnd(outcomes: LetterDeps['outcomes'], id: string): 
   }
 }
 
+/** The outcomes of replayed events, which their subscribers publish. */
+export interface EventEnds {
+  of(letter: DeadLetter): Promise<End>;
+  stop(): Promise<void>;
+}
+
+/** Call it before the events are replayed. */
+export async function watchEventEnds(instance: CoreInstance): Promise<EventEnds> {
+  const { subscribe } = require('../subscriptions/subscribe.js') as typeof import('../subscriptions/subscribe.js');
+  const ends = new Map<string, { readonly end: Promise<End>; readonly resolve: (end: End) => void }>();
+  const entryOf = (id: string) => {
+    if (!ends.has(id)) {
+      let resolve = (_end: End): void => undefined;
+      const end = new Promise<End>((resolveEnd) => {
+        resolve = resolveEnd;
+      });
+      ends.set(id, { end, resolve });
+    }
+    return ends.get(id)!;
+  };
+  const onEnd = ({ letter, error }: TopicEvent): void =>
+    entryOf(String(letter)).resolve(error === undefined ? 'completed' : { failure: String(error) });
+  const { cancel } = await subscribe(instance, ['subscription.replayed'], onEnd, {});
+  return { of: ({ id }) => entryOf(id).end, stop: cancel };
+}
+
 /** Stops the replay unless every task completed in time. */
 export function judgeCanary(
   ends: readonly { readonly letter: DeadLetter; readonly how: End | 'late' }[],
@@ -41,10 +71,10 @@ export function judgeCanary(
   let why: string | undefined;
   for (const { letter, how } of ends) {
     if (how === 'late') canary.undecided += 1;
-    else if (how === 'completed' || how.status === 'completed') canary.completed += 1;
+    else if (how === 'completed' || ('status' in how && how.status === 'completed')) canary.completed += 1;
     else {
       canary.failed += 1;
-      why ??= failureText(letter, how);
+      why ??= 'failure' in how ? `${letter.id} failed again: ${how.failure}` : failureText(letter, how);
     }
   }
   if (canary.undecided > 0) why ??= `${canary.undecided} of the canary tasks did not finish within ${timeoutMs} ms`;

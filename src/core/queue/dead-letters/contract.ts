@@ -81,6 +81,10 @@ export const deadLetter = z.strictObject({
     .string()
     .optional()
     .meta({ description: "Without a task: the kind of queue the message came from, such as 'submit'." }),
+  subscription: z
+    .string()
+    .optional()
+    .meta({ description: 'For an event: the durable subscription that failed on it.' }),
   message_id: z.string().optional(),
   content_type: z.string().optional(),
   bytes: z.int().meta({ description: 'Size of the body in bytes.' }),
@@ -138,6 +142,7 @@ export const letterGroup = gives(
     first_seen: z.string(),
     last_seen: z.string(),
     capabilities: z.array(z.string()),
+    subscriptions: z.array(z.string()).optional().meta({ description: 'Set if the group has events.' }),
     agents: z.array(z.string()),
     versions: z.array(z.string()),
     sample: z.string().meta({ description: 'The id of the newest dead letter, as an example.' }),

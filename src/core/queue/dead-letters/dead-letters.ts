@@ -4,6 +4,7 @@ import type { CoreInstance } from '../../instance.js';
 import { currentActor } from '../journal/actor.js';
 import { reportsOf } from '../tasks/bus-only/reports.js';
 import { type ArrivalOptions, waitForLetters } from './arrivals.js';
+import { watchEventEnds } from './canary.js';
 import type { DeadLetter, ExportedLetter } from './contract.js';
 import { applyAssignment, applyPatch, type Editable, type Edited, edit, openForEdit } from './edit.js';
 import {
@@ -62,7 +63,12 @@ export class DeadLetters {
     const reports = await reportsOf(instance);
     const maxPayload = config.MUSTER_MAX_PAYLOAD;
     const deps = { ...common, workflows, letters, names, journal, outcomes, reports, maxPayload, values, actor };
-    return new DeadLetters(instance, { ...deps, schedules, turns: ports.turns });
+    return new DeadLetters(instance, {
+      ...deps,
+      schedules,
+      turns: ports.turns,
+      watchEventEnds: () => watchEventEnds(instance),
+    });
   }
 
   /** Number of dead tasks that the last selection missed because no manager published or indexed their dead letters. */

@@ -12,6 +12,7 @@ import type { TaskCommands } from '../tasks/commands.js';
 import type { Outcomes } from '../tasks/outcomes.js';
 import type { TaskStore } from '../tasks/store.js';
 import type { Values } from '../values/values.js';
+import type { EventEnds } from './canary.js';
 import type { DeadLetter } from './contract.js';
 import { containsText, type LetterFilter, matches } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
@@ -35,6 +36,8 @@ export interface LetterDeps {
   readonly outcomes: Outcomes;
   /** Handles replayed reports of bus-only agents. */
   readonly reports: Reports;
+  /** For the canary of a replay. */
+  readonly watchEventEnds: () => Promise<EventEnds>;
   readonly prefix: string;
   readonly maxPayload: number;
   readonly values: Values;

@@ -3,14 +3,19 @@
 // copy and the indexer's copy yield the same dead letter, with the same id and time.
 
 import { createHash } from 'node:crypto';
-import { z } from 'zod';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../../base/bus/port.js';
-import { deadLetterQueue, malformedQueue, plainKey } from '../../../base/bus/topology.js';
+import {
+  deadLetterQueue,
+  malformedKey,
+  malformedQueue,
+  plainKey,
+  subscriptionQueue,
+} from '../../../base/bus/topology.js';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
-import { innerErrorsOf } from '../tasks/attempts/dead-letter.js';
-import { type PastAttempt, pastAttempt } from '../tasks/contract.js';
+import { subscriptionName } from '../subscriptions/contract.js';
+import { historyIn, innerErrorsOf } from '../tasks/attempts/dead-letter.js';
 import { decodeTask } from '../tasks/dispatch/read-message.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
@@ -76,6 +81,7 @@ export function readLetter(message: IncomingMessage, queue: string): DeadLetter 
     submitted_at: textHeader(headers, 'x-muster-submitted-at'),
     traceparent: textHeader(headers, 'traceparent'),
     exchange: textHeader(headers, 'x-muster-exchange') ?? textHeader(headers, 'x-first-death-exchange'),
+    subscription: of.source === 'subscription' ? subscriptionOf(message, queue) : undefined,
     message_id: message.messageId,
     content_type: message.contentType,
   };
@@ -91,6 +97,16 @@ export function readLetter(message: IncomingMessage, queue: string): DeadLetter 
     bytes: body.length,
     excerpt: excerptOf(body),
   } as DeadLetter;
+}
+
+const OF_SUBSCRIPTION = malformedKey('subscription');
+
+/** The subscription that an event has left for the dead-letter queue `queue`. RabbitMQ records only its queue. */
+export function subscriptionOf({ headers }: IncomingMessage, queue: string): string | undefined {
+  const before = subscriptionQueue(queue.slice(0, -malformedQueue('').length), '');
+  const from = textHeader(headers, 'x-first-death-queue');
+  const named = textHeader(headers, 'x-muster-subscription');
+  return subscriptionName.safeParse(named ?? (from?.startsWith(before) && from.slice(before.length))).data;
 }
 
 type LetterOrigin = Pick<DeadLetter, 'id' | 'task' | 'reason' | 'error' | 'attempts' | 'history' | 'death' | 'source'>;
@@ -113,7 +129,7 @@ function fromManager(message: IncomingMessage): LetterOrigin | undefined {
     reason: reasonOf(textHeader(headers, 'x-muster-reason')),
     error: errorOf(headers) ?? { code: 'UNKNOWN', message: 'No error was recorded.' },
     attempts: numberHeader(headers, 'x-muster-attempts') ?? 0,
-    history: historyOf(textHeader(headers, 'x-muster-history')),
+    history: historyIn(headers),
     death,
   };
 }
@@ -133,14 +149,17 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
     .slice(0, 20);
   const id = given !== undefined && LETTER_NAME_PATTERN.test(given) ? given : `${COMPUTED_ID}${made}`;
   const reason = reasonOf(broker ?? textHeader(headers, 'x-muster-reason') ?? 'malformed');
-  const isTask = headers['x-muster-given-up'] === true || (broker !== undefined && /\.task\./.test(from));
+  const isEvent = 'x-muster-subscription' in headers;
+  const isTask =
+    headers['x-muster-given-up'] === true ||
+    (broker !== undefined && /\.task\./.test(from) && message.routingKey !== OF_SUBSCRIPTION);
   return {
     id,
     ...(isTask && messageId !== undefined && TASK_ID_PATTERN.test(messageId) ? { task: messageId } : {}),
     reason,
     error: errorOf(headers) ?? brokerError(reason, from, isTask ? whyNoTask(message) : ''),
-    attempts: 0,
-    history: [],
+    attempts: isEvent ? (numberHeader(headers, 'x-muster-attempts') ?? 0) : 0,
+    history: isEvent ? historyIn(headers) : [],
     death: 0,
     source:
       textHeader(headers, 'x-muster-source') ??
@@ -204,18 +223,6 @@ function reasonOf(given: string | undefined): LetterReason {
   return LETTER_REASONS.find((reason) => reason === given) ?? 'unknown';
 }
 
-/** More lenient than the contract, because a later version may add fields to an attempt. */
-const histories = z.object(pastAttempt.shape).array();
-
-function historyOf(given: string | undefined): PastAttempt[] {
-  try {
-    const parsed = histories.safeParse(JSON.parse(given ?? '[]'));
-    return parsed.success ? parsed.data : [];
-  } catch {
-    return [];
-  }
-}
-
 /** The root that a task message names. The blobs of that tree are kept as long as the dead letter. */
 function rootIn(body: Buffer): string | undefined {
   const root = fieldIn(body, 'root');
@@ -251,7 +258,7 @@ export function isNameless({ headers, messageId }: IncomingMessage, { id }: Dead
 
 /** Headers that describe why and where a message was dead-lettered, or that apply only to its first publication. */
 const ADDED_HEADERS =
-  /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|letter|reason|died-at|given-up|source|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
+  /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|letter|reason|died-at|given-up|source|subscription|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
 
 /** The headers that the original sender set. */
 export function ownHeaders({ headers }: IncomingMessage): Headers {
@@ -266,6 +273,7 @@ export function headersOf(letter: DeadLetter): Record<string, HeaderValue> {
     'x-muster-died-at': letter.died_at,
     ...(letter.task !== undefined && letter.death === 0 ? { 'x-muster-given-up': true } : {}),
     ...(letter.source === undefined ? {} : { 'x-muster-source': letter.source }),
+    ...(letter.subscription === undefined ? {} : { 'x-muster-subscription': letter.subscription }),
     'x-muster-error-code': letter.error.code,
     'x-muster-error-message': letter.error.message,
     ...(letter.exchange === undefined ? {} : { 'x-muster-exchange': letter.exchange }),
@@ -287,10 +295,9 @@ export function letterMessage(letter: DeadLetter, body: Buffer): OutgoingMessage
     submitted_at,
     traceparent,
   } = letter;
-  const ofTask: Record<string, HeaderValue> =
-    task === undefined || death === 0
-      ? {}
-      : { 'x-muster-death': death, 'x-muster-attempts': attempts, 'x-muster-history': JSON.stringify(history) };
+  const tried = { 'x-muster-attempts': attempts, 'x-muster-history': JSON.stringify(history) };
+  const ofEvent = letter.subscription !== undefined && tried;
+  const ofTask = task !== undefined && death > 0 && { 'x-muster-death': death, ...tried };
   const given = {
     'x-muster-error-stack': error.stack,
     'x-muster-error-inner': innerErrorsOf(error) || undefined,
@@ -305,7 +312,7 @@ export function letterMessage(letter: DeadLetter, body: Buffer): OutgoingMessage
     exchange: '',
     routingKey: letter.queue,
     body,
-    headers: { ...headersOf(letter), ...ofTask, ...Object.fromEntries(known) },
+    headers: { ...headersOf(letter), ...ofTask, ...ofEvent, ...Object.fromEntries(known) },
     ...(messageId === undefined ? {} : { messageId }),
     ...(run === undefined ? {} : { correlationId: run }),
     contentType: letter.content_type ?? 'application/json',

@@ -1,8 +1,9 @@
 // Replays one dead letter, at most once even if several processes try. A task that is still dead from the same death is
 // redriven. A task without a record is stored again under its id. Any other message goes back to the handler that could
-// not read it, under an idempotent id.
+// not read it, under an idempotent id, and an event to its subscription.
 
 import type { Delivery, IncomingMessage } from '../../../base/bus/port.js';
+import { subscriptionQueue } from '../../../base/bus/topology.js';
 import { BASE_LEVEL, type DefaultsLevel } from '../../../base/defaults.js';
 import { Malformed } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
@@ -11,10 +12,12 @@ import { splitTaskId } from '../../../base/names.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { GRACE_MS } from '../admission/grace.js';
 import { scheduleOfTask } from '../schedules/rules.js';
+import { ATTEMPT_HEADER, REPLAY_HEADER } from '../subscriptions/held-event.js';
 import type { TaskMessage } from '../tasks/contract.js';
 import { decodeRun, decodeTask, eventHeaders, parseBody, translateTask } from '../tasks/dispatch/read-message.js';
 import { placeOf } from '../tasks/lineage.js';
 import { prepareForeign } from '../tasks/prepare.js';
+import { copyOf } from '../tasks/recovery/left-inboxes.js';
 import type { Ancestry } from '../tasks/replay/ancestry.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { replayIfWanted } from '../tasks/replay/superseded.js';
@@ -26,7 +29,7 @@ import { UNTRUSTED_APPROVAL } from '../tasks/untrusted/rules.js';
 import type { DeadLetter } from './contract.js';
 import type { LetterDeps } from './find.js';
 import { parametersOf } from './large-input.js';
-import { ownHeaders } from './letter.js';
+import { ownHeaders, subscriptionOf } from './letter.js';
 import { type Destination, holderText, type PlannedLetter, type PlanOptions } from './plan.js';
 import { planSuperseded } from './rules/plan.js';
 
@@ -35,7 +38,7 @@ import { planSuperseded } from './rules/plan.js';
  * dead letter no longer needs a replay.
  */
 export type ReplayResult =
-  | { readonly outcome: 'done'; readonly task?: string }
+  | { readonly outcome: 'done'; readonly task?: string; readonly isEvent?: true }
   | { readonly outcome: 'refused'; readonly code: string; readonly why: string; readonly isObsolete: boolean };
 
 const refused = (code: string, why: string, isObsolete = false): ReplayResult => ({
@@ -267,6 +270,8 @@ async function resend(
       );
       return { outcome: 'done', task: accepted.run };
     }
+    case 'subscription':
+      return redeliver(deps, letter, message, original && subscriptionOf(original, letter.queue), to);
     case 'result':
       await reports.take({ message } as Delivery);
       return { outcome: 'done' };
@@ -282,6 +287,40 @@ async function resend(
     }
     default:
       throw Malformed('The dead letter', `messages from '${letter.source}' cannot be replayed`);
+  }
+}
+
+/** Through the default exchange, which reaches only this queue, and returns the event if the queue is gone. */
+async function redeliver(
+  { bus, prefix }: LetterDeps,
+  letter: DeadLetter,
+  message: IncomingMessage,
+  inHeaders: string | undefined,
+  to: Destination,
+): Promise<ReplayResult> {
+  // The index of an earlier version lacks the name.
+  const name = letter.subscription ?? inHeaders;
+  if (name === undefined) throw Malformed('The dead letter', 'it names no subscription');
+  if ((to.capability ?? to.agent) !== undefined)
+    return refused('NOT_SUPPORTED', `it is an event, and can only return to the subscription '${name}'`);
+  const { [ATTEMPT_HEADER]: _, ...own } = message.headers;
+  const address = { 'x-muster-exchange': message.exchange, 'x-muster-key': message.routingKey };
+  const headers = { ...own, ...address, [REPLAY_HEADER]: letter.id };
+  try {
+    await bus.publish({ ...copyOf({ message }, '', subscriptionQueue(prefix, name)), appId: 'muster', headers });
+    return { outcome: 'done', isEvent: true };
+  } catch (error) {
+    const { code } = errorRecord(error);
+    if (code === 'UNROUTABLE')
+      return refused(
+        'SUBSCRIPTION_NOT_FOUND',
+        `the subscription '${name}' no longer exists; start its subscriber first`,
+      );
+    if (code !== 'BROKER_REFUSED') throw error;
+    return refused(
+      code,
+      'this RabbitMQ user may not write to subscriptions; replay it in the dashboard or through the API',
+    );
   }
 }
 

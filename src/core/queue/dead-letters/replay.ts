@@ -7,7 +7,7 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
 import { Ancestry, type AncestryStores } from '../tasks/replay/ancestry.js';
 import { retiredText } from '../tasks/rules/of-workflow.js';
-import { judgeCanary, type ReplayedLetter, waitForEnd } from './canary.js';
+import { type EventEnds, judgeCanary, type ReplayedLetter, waitForEnd } from './canary.js';
 import type { DeadLetter } from './contract.js';
 import {
   addToJournal,
@@ -178,7 +178,9 @@ export class Replay {
       let from = 0;
       if (canary > 0) {
         this.#step = 'canary';
-        const first = await this.#replayCanary(plan, chosen, canary);
+        const hasEvents = chosen.some(({ source }) => source === 'subscription');
+        const events = hasEvents ? await this.#deps.watchEventEnds() : undefined;
+        const first = await this.#replayCanary(plan, chosen, canary, events).finally(() => events?.stop());
         outcome = first.verdict;
         from = first.verdict.stopped === undefined ? first.taken : chosen.length;
       }
@@ -228,6 +230,7 @@ export class Replay {
     plan: (letters: readonly DeadLetter[]) => Promise<PlannedLetter[]>,
     chosen: readonly DeadLetter[],
     canary: number,
+    events: EventEnds | undefined,
   ): Promise<{ readonly verdict: Partial<ReplayReport>; readonly taken: number }> {
     const replayed: ReplayedLetter[] = [];
     let taken = 0;
@@ -243,16 +246,20 @@ export class Replay {
     }
     if (replayed.length === 0 && !this.#aborted)
       return { verdict: { stopped: 'canary', why: 'every dead letter was refused, so there is no canary' }, taken };
-    return { verdict: await this.#awaitCanary(replayed), taken };
+    return { verdict: await this.#awaitCanary(replayed, events), taken };
   }
 
-  async #awaitCanary(replayed: readonly ReplayedLetter[]): Promise<Partial<ReplayReport>> {
+  async #awaitCanary(
+    replayed: readonly ReplayedLetter[],
+    events: EventEnds | undefined,
+  ): Promise<Partial<ReplayReport>> {
     this.#step = 'waiting';
     this.#reportProgress();
     const timeoutMs = this.#options.canaryTimeoutMs ?? CANARY_MS;
     const late = this.#sleep(timeoutMs).then(() => 'late' as const);
     const ends = await Promise.all(
-      replayed.map(async ({ letter, task }) => {
+      replayed.map(async ({ letter, task, isEvent }) => {
+        if (isEvent) return { letter, how: await Promise.race([events!.of(letter), late]) };
         if (task === undefined) return { letter, how: 'completed' as const };
         return { letter, how: await Promise.race([waitForEnd(this.#deps.outcomes, task), late]) };
       }),
@@ -276,7 +283,7 @@ export class Replay {
         if (answer.outcome === 'done') {
           this.#done += 1;
           if (one.needsApproval) this.#awaitingApproval += 1;
-          replayed.push({ letter, task: answer.task });
+          replayed.push({ letter, task: answer.task, isEvent: answer.isEvent });
           if (answer.task !== undefined) this.#options.onReplayed?.(letter, answer.task);
           over.push(letter);
           emitter.emit('letter.redriven', { letter: letter.id, capability: letter.capability });

@@ -5,6 +5,7 @@ import { name, runId, taskId } from '../../../base/names.js';
 import { flag, tenantFilter } from '../../../base/paging.js';
 import { timestamp } from '../../../base/time/timestamp.js';
 import { takes } from '../../../base/validation/named-schemas.js';
+import { subscriptionName } from '../subscriptions/contract.js';
 import { LETTER_REASONS } from './contract.js';
 import type { LetterFilter } from './rules/filter.js';
 
@@ -18,6 +19,7 @@ export const letterParams = z.strictObject({
 
 const common = {
   capability: name.optional().meta({ description: "'unknown' selects messages that name no capability." }),
+  subscription: subscriptionName.optional().meta({ description: 'Only the events of this durable subscription.' }),
   tenant: tenantFilter,
   reason: z.enum(LETTER_REASONS).optional(),
   fingerprint: z

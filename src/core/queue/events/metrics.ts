@@ -1,5 +1,7 @@
 // Metrics of live events.
-import { gauge, type Now, readingFrom } from '../../../base/telemetry/define-metric.js';
+import type { Counts } from '../../../base/telemetry/define-event.js';
+import { counter, gauge, type Now, readingFrom } from '../../../base/telemetry/define-metric.js';
+import { LOSS_KINDS, LOSS_REASONS, type messageEvents } from './events.js';
 
 /** The protocols for live events. */
 const STREAM_KINDS = ['sse', 'websocket'] as const;
@@ -25,3 +27,12 @@ export const streamsAllowed = gauge(
   {},
   read('streams', ({ most }) => [[{}, most]]),
 );
+export const messagesDropped = counter(
+  'muster_messages_dropped_total',
+  'Events, broadcasts and requests that were not handled. With the reason `disconnected`, interruptions.',
+  { kind: LOSS_KINDS, reason: LOSS_REASONS },
+);
+
+export const counts: Counts<typeof messageEvents> = {
+  'message.dropped': ({ kind, reason, count }, m) => m.add(messagesDropped, { kind, reason }, count),
+};

@@ -23,6 +23,8 @@ const LOCAL: ReadonlySet<EmittedName> = new Set([
   'registry.lookup',
   'http.served',
   'loop.failed',
+  // A subscriber of all events would receive one for each that it handles.
+  'subscription.handled',
   'bus.state',
   'store.state',
 ]);
@@ -75,12 +77,6 @@ export class EventFeed {
     return open;
   }
 
-  /** The number for the next event of this process. */
-  number(): number {
-    this.#number += 1;
-    return this.#number;
-  }
-
   #forward(record: EmittedRecord): void {
     const kind = this.#kinds.get(record.event);
     if (kind === undefined) return;
@@ -112,7 +108,7 @@ export class EventFeed {
       exchange: exchangeName(prefix, 'event'),
       routingKey: eventKey(record.event),
       body: Buffer.from(JSON.stringify(record)),
-      headers: { [EVENT_NUMBER]: this.number() },
+      headers: { [EVENT_NUMBER]: ++this.#number },
       persistent: false,
       mandatory: true,
       type: record.event,

@@ -1,15 +1,18 @@
-// Publishing and subscribing by topic: the exchange `muster.event`, which also carries Muster's own events.
+// Publishes the events of programs on the exchange `muster.event`, which also carries Muster's own events.
+//
+// Invariant: publish() resolves only after the broker has confirmed the event.
 
-import { reportFailure } from '../../../base/async/service.js';
-import type { Topology } from '../../../base/bus/port.js';
-import { eventKey, exchangeName, subscriptionQueue } from '../../../base/bus/topology.js';
-import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
+import { Backlog } from '../../../base/async/backlog.js';
+import type { OutgoingMessage } from '../../../base/bus/port.js';
+import { eventKey, exchangeName } from '../../../base/bus/topology.js';
+import { InvalidInput, PayloadTooLarge, Throttled } from '../../../base/errors/errors.js';
+import { propertyOf } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
-import { isTopic, isTopicPattern, limitKey, NAME_PATTERN } from '../../../base/names.js';
-import { primaryNamesOf } from '../../../base/wire/events.js';
+import { isTopic, limitKey } from '../../../base/names.js';
 import type { CoreInstance } from '../../instance.js';
+import { publishSpan } from '../../spans.js';
 import type { Untrusted } from '../tasks/untrusted/contract.js';
-import { announceSubscriber, EVENT_NUMBER } from './publish.js';
+import { EVENT_NUMBER } from './publish.js';
 import { RESERVED_NAMES } from './rules.js';
 
 export interface TopicEvent {
@@ -30,13 +33,10 @@ export interface TopicEvent {
   readonly [field: string]: unknown;
 }
 /**
- * May be async. With a durable subscription, the event is acked when the handler returns, and redelivered if it throws.
+ * May be async. With a durable subscription, the event is acknowledged when the handler returns, and retried if it
+ * throws.
  */
 export type TopicHandler = (event: TopicEvent) => void | Promise<void>;
-export interface Subscribed {
-  /** Stops receiving events. */
-  cancel(): Promise<void>;
-}
 
 /**
  * The tenant of the work that reacts to an event. Muster's own events pass none on: an alert about a spent budget must
@@ -48,126 +48,113 @@ export const tenantPassedOn = (
 ): string | undefined =>
   tenant === undefined || ownEvents.includes(event) ? undefined : limitKey.safeParse(tenant).data;
 
-export async function publishTopic(
-  instance: CoreInstance,
-  topic: string,
-  data: unknown,
-  about: Pick<TopicEvent, 'root' | 'tenant' | 'by' | 'untrusted'> = {},
-): Promise<void> {
+/** Throws INVALID_INPUT. */
+export function checkTopic(topic: string): void {
   if (!isTopic(topic)) {
     throw InvalidInput(
       'The topic',
       `${JSON.stringify(topic.slice(0, 40))}: use lower-case words joined by dots, at most 200 characters`,
     );
   }
-  if (instance.modules.eventNames.includes(topic))
-    throw InvalidInput('The topic', `'${topic}' is one of Muster's own events`);
   if (RESERVED_NAMES.includes(topic)) throw InvalidInput('The topic', `'${topic}' is reserved for the event feed`);
-  const { ports, config, id } = instance;
-  const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, ...about, data };
-  const body = encodeBody(event, 'The event');
-  if (body.length > config.MUSTER_MAX_PAYLOAD)
-    throw PayloadTooLarge('The event', body.length, config.MUSTER_MAX_PAYLOAD);
-  // Persistent, since a durable subscription may store it. Not mandatory, since having no subscriber is not an error.
-  const message = {
-    exchange: exchangeName(config.MUSTER_PREFIX, 'event'),
-    routingKey: eventKey(topic),
-    body,
-    headers: { [EVENT_NUMBER]: instance.feed.number() },
-    type: topic,
-  };
-  await new Promise<void>((resolve, reject) =>
-    ports.bus.send(message, (refused) => (refused === undefined ? resolve() : reject(refused))),
-  );
 }
 
-export async function subscribe(
-  instance: CoreInstance,
-  pattern: string,
-  handler: TopicHandler,
-  options: { durable?: string },
-): Promise<Subscribed> {
-  if (options.durable !== undefined && !NAME_PATTERN.test(options.durable))
-    throw InvalidInput('The subscription', `'${options.durable}' is not a name`);
-  const { ports, config, id, emitter } = instance;
-  const queue = subscriptionQueue(config.MUSTER_PREFIX, options.durable ?? `${id}-${ports.names.name(6)}`);
-  const durable = options.durable !== undefined;
-  await declareSubscription(instance, queue, pattern, { isDurable: durable });
-  const subscription = await ports.bus.consume(
-    queue,
-    durable ? { prefetch: 32 } : { prefetch: 0, noAck: true },
-    (delivery) => {
-      const hear = async (): Promise<void> => {
-        try {
-          await handler(JSON.parse(delivery.message.body.toString()) as TopicEvent);
-          if (durable) delivery.ack();
-        } catch (error) {
-          reportFailure(emitter, `subscription ${pattern}`, error);
-          if (durable) delivery.requeue('failed');
-        }
-      };
-      void hear();
-    },
-  );
-  return {
-    async cancel() {
-      await subscription.cancel();
-      if (!durable) await ports.bus.removeQueue(queue);
-    },
-  };
+/** The bus has one buffer for all unconfirmed messages, and a burst of events must leave room for tasks and replies. */
+const MAX_UNCONFIRMED = { maxItems: 500, maxBytes: 16 * 1024 * 1024 };
+const MAX_WAITING = { maxItems: Number.POSITIVE_INFINITY, maxBytes: 64 * 1024 * 1024 };
+/** These errors concern one message. Any other would meet the waiting ones too, each after its own timeout. */
+const OF_ONE_MESSAGE: readonly unknown[] = ['MESSAGE_REFUSED', 'BROKER_REFUSED', 'PAYLOAD_TOO_LARGE', 'INVALID_INPUT'];
+/**
+ * These events and Muster's own take different channels, so they arrive in any order. The feed follows each as a series
+ * of its own, because their numbers are far apart (followNumber in rules.ts).
+ */
+export const FIRST_NUMBER = 2 ** 40;
+
+interface Publication {
+  readonly message: OutgoingMessage;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
 }
 
-interface SubscriptionOptions {
-  readonly isDurable: boolean;
-  /** The broker deletes a durable queue that has had no consumer for this long. */
-  readonly expiresMs?: number | undefined;
-  /** See Bus.declare. */
-  readonly how?: 'once';
-}
+export type EventOrigin = Pick<TopicEvent, 'root' | 'tenant' | 'by' | 'untrusted'> & { readonly traceparent?: string };
 
-/** Declares the queue of a subscription, and asks all processes to publish their events. Rejects with INVALID_INPUT. */
-export async function declareSubscription(
-  instance: CoreInstance,
-  queue: string,
-  pattern: string,
-  { isDurable, expiresMs, how }: SubscriptionOptions,
-): Promise<void> {
-  if (!isTopicPattern(pattern)) {
-    throw InvalidInput(
-      'The pattern',
-      `${JSON.stringify(pattern.slice(0, 40))}: use words joined by dots, '*' for one word, '#' for any number`,
+export class TopicPublisher {
+  readonly #instance: CoreInstance;
+  readonly #waiting = new Backlog<Publication>(MAX_WAITING);
+  #unconfirmed = 0;
+  #unconfirmedBytes = 0;
+  #number = FIRST_NUMBER;
+  #onFlushed: (() => void) | undefined;
+
+  constructor(instance: CoreInstance) {
+    this.#instance = instance;
+  }
+
+  /** Rejects with INVALID_INPUT, PAYLOAD_TOO_LARGE, or an error of Bus.publish. Having no subscriber is not an error. */
+  async publish(topic: string, data: unknown, { traceparent: parent, ...about }: EventOrigin = {}): Promise<void> {
+    const { ports, config, id, modules } = this.#instance;
+    checkTopic(topic);
+    if (modules.eventNames.includes(topic)) throw InvalidInput('The topic', `'${topic}' is one of Muster's own events`);
+    const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, ...about, data };
+    const body = encodeBody(event, 'The event');
+    if (body.length > config.MUSTER_MAX_PAYLOAD)
+      throw PayloadTooLarge('The event', body.length, config.MUSTER_MAX_PAYLOAD);
+    const exchange = exchangeName(config.MUSTER_PREFIX, 'event');
+    const number = ++this.#number;
+    const messageId = `${id}-${(number - FIRST_NUMBER).toString(36)}-${ports.names.name(8)}`;
+    await publishSpan({ id: messageId, topic, exchange }, parent, (traceparent) =>
+      this.send({
+        exchange,
+        routingKey: eventKey(topic),
+        body,
+        headers: traceparent === undefined ? { [EVENT_NUMBER]: number } : { [EVENT_NUMBER]: number, traceparent },
+        type: topic,
+        messageId,
+        appId: 'muster',
+      }),
     );
   }
-  const { ports, config } = instance;
-  const prefix = config.MUSTER_PREFIX;
-  const patterns = config.MUSTER_EVENT_ALIASES === 'on' ? [pattern, ...primaryNamesOf(pattern)] : [pattern];
-  const topology: Topology = {
-    exchanges: [],
-    queues: [
-      isDurable
-        ? {
-            name: queue,
-            kind: 'quorum',
-            arguments: {
-              'x-queue-type': 'quorum',
-              'x-delivery-limit': 20,
-              'x-dead-letter-exchange': exchangeName(prefix, 'dlx'),
-              'x-dead-letter-routing-key': 'malformed.subscription',
-              'x-dead-letter-strategy': 'at-least-once',
-              'x-overflow': 'reject-publish',
-              ...(expiresMs !== undefined && { 'x-expires': expiresMs }),
-            },
-          }
-        : {
-            name: queue,
-            kind: 'instance',
-            arguments: { 'x-queue-type': 'classic', 'x-max-length': 100_000, 'x-overflow': 'drop-head' },
-          },
-    ],
-    bindings: patterns.map((each) => ({ exchange: exchangeName(prefix, 'event'), queue, routingKey: eventKey(each) })),
-  };
-  await ports.bus.declare(topology, how);
-  announceSubscriber(ports.bus, prefix);
-  // This process need not wait for its own broadcast.
-  instance.feed.wanted();
+
+  /** Publishes a message that may have no receiver, in the order of the calls. */
+  send(message: OutgoingMessage): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (!this.#waiting.push({ message, resolve, reject }, message.body.length))
+        throw Throttled(`${this.#waiting.size} events and broadcasts are waiting to be published`);
+      this.#sendWaiting();
+    });
+  }
+
+  /** Resolves once nothing is waiting or unconfirmed. For one caller. */
+  flushed(): Promise<void> | undefined {
+    if (this.#unconfirmed === 0) return undefined;
+    return new Promise((resolve) => {
+      this.#onFlushed = resolve;
+    });
+  }
+
+  #sendWaiting(): void {
+    while (this.#unconfirmed < MAX_UNCONFIRMED.maxItems && this.#unconfirmedBytes < MAX_UNCONFIRMED.maxBytes) {
+      const next = this.#waiting.shift();
+      if (next === undefined) break;
+      void this.#sendOne(next);
+    }
+    if (this.#unconfirmed === 0) this.#onFlushed?.();
+  }
+
+  async #sendOne({ message, resolve, reject }: Publication): Promise<void> {
+    this.#unconfirmed += 1;
+    this.#unconfirmedBytes += message.body.length;
+    try {
+      await this.#instance.ports.bus.publish(message);
+      resolve();
+    } catch (error) {
+      const code = propertyOf(error, 'code');
+      if (code === 'UNROUTABLE') resolve();
+      else if (OF_ONE_MESSAGE.includes(code)) reject(error);
+      else for (const failed of [{ reject }, ...this.#waiting.clear()]) failed.reject(error);
+    }
+    this.#unconfirmed -= 1;
+    this.#unconfirmedBytes -= message.body.length;
+    this.#sendWaiting();
+  }
 }

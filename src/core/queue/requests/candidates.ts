@@ -11,11 +11,13 @@ import { NoAgentAvailable } from './errors.js';
 import type { Candidate } from './reply.js';
 import { explainSkipped, route, STRATEGIES, type Strategy } from './rules.js';
 
+/** `includesFull`: agents without a free slot come last, and decide themselves. Rejects with NO_AGENT_AVAILABLE. */
 export async function candidatesFor(
   instance: CoreInstance,
   target: string,
   action: string,
   strategy: Strategy | undefined,
+  includesFull = false,
 ): Promise<readonly Candidate[]> {
   if (strategy !== undefined && !STRATEGIES.includes(strategy))
     throw InvalidInput('The strategy', `'${strategy}' is not one of ${STRATEGIES.join(', ')}`);
@@ -41,7 +43,11 @@ export async function candidatesFor(
     return known === 0 ? shown : { ...shown, in_flight: agent.in_flight + known };
   });
   const { balance } = requests;
-  const { order, skipped } = route(loaded, balance.routing(strategy, target, action, loaded, ports.random));
+  const routing = balance.routing(strategy, target, action, loaded, ports.random);
+  const { order: free, skipped } = route(loaded, routing);
+  const full = includesFull && skipped.full ? loaded.filter((agent) => agent.in_flight >= agent.capacity) : [];
+  const withRoom = full.map((agent) => ({ ...agent, capacity: agent.in_flight + 1 }));
+  const order = full.length === 0 ? free : [...free, ...route(withRoom, routing).order];
   if (order.length === 0) {
     const wanted = target === 'any' ? action : target;
     const isUnknown = wanted !== action && registry.byCapability(wanted).length === 0;

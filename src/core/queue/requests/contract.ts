@@ -1,6 +1,7 @@
 // The schemas of messages other than tasks: requests, responses, and the reports of bus-only agents.
 
 import { z } from 'zod';
+import { retryPolicy } from '../../../base/async/retry.js';
 import { errorRecord } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { priorityInput } from '../../../base/priority.js';
@@ -46,6 +47,9 @@ export const responseEvent = z.looseObject({
   created_at: z.string(),
 });
 export type ResponseEvent = z.infer<typeof responseEvent>;
+
+/** No limit applies to a request, and every failure counts as an attempt. */
+export const requestRetryPolicy = retryPolicy.omit({ max_rate_limited: true, pause_limit: true });
 
 const WORDS: ReadonlySet<unknown> = new Set(['critical', 'high', 'medium', 'low']);
 const isName = (value: unknown): boolean => typeof value === 'string' && value.length > 0 && value.length <= 128;

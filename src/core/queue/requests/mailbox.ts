@@ -103,7 +103,12 @@ export class Mailbox {
     );
   }
 
-  #receive(message: IncomingMessage): void {
+  /** Takes a message of KeptBroadcasts. The mailbox gets it too, and reports it if it is malformed. */
+  receiveCopy(message: IncomingMessage): void {
+    if (message.type !== 'control') this.#receive(message, true);
+  }
+
+  #receive(message: IncomingMessage, isCopy = false): void {
     const { routingKey, exchange } = message;
     // A broadcast from another exchange belongs to another installation on this virtual host: see BROADCAST_KEY.
     const isBroadcast = routingKey === '' || routingKey === BROADCAST_KEY;
@@ -130,12 +135,13 @@ export class Mailbox {
         default: {
           const request = readBody(isUsualRequest, requestEvent, body, 'The request');
           checkSource(this.#deps.identity, this.#deps.prefix, request.source_agent, message.userId);
+          if (isCopy && request.target_agent !== '*') break;
           for (const handlers of this.#handlers) handlers.onRequest?.(request, message);
         }
       }
     } catch (error) {
       // Transient messages have no dead-letter queue. The sender times out, and this event informs the operator.
-      this.#deps.emitter.emit('message.malformed', { queue: 'instance', problem: errorMessage(error) });
+      if (!isCopy) this.#deps.emitter.emit('message.malformed', { queue: 'instance', problem: errorMessage(error) });
     }
   }
 

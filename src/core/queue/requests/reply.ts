@@ -2,8 +2,10 @@
 
 import { type ErrorRecord, errorRecord, isNamedIn } from '../../../base/errors/record.js';
 import { type CountedResult, showsOutage } from '../breakers/counted.js';
-import type { ResponseEvent } from './contract.js';
+import type { Losses } from '../events/losses.js';
+import type { RequestEvent, ResponseEvent } from './contract.js';
 import { RequestTimeout } from './errors.js';
+import { EXPIRED, type Terms } from './terms.js';
 
 /** The error code of an agent that is full, draining or stopping. The caller tries the next agent. */
 export const BUSY = 'AGENT_BUSY';
@@ -11,6 +13,21 @@ export const BUSY = 'AGENT_BUSY';
 /** The error codes of a pushed request whose connection broke, or whose answer was not a response event. */
 export const LOST = 'AGENT_LOST';
 export const BAD_RESPONSE = 'BAD_RESPONSE';
+
+/**
+ * Only the API posts to a `callback_url`, and it sends none to agents. In a message from another program it is refused:
+ * with a reply address the request is still served, and otherwise nobody could receive its result.
+ */
+export function refusesForCallback(
+  losses: Losses,
+  agent: string | undefined,
+  request: RequestEvent,
+  hasReplyTo: boolean,
+): boolean {
+  if (request.callback_url == null) return false;
+  losses.add({ kind: hasReplyTo ? 'callback' : 'request', name: request.action, reason: 'refused', agent });
+  return !hasReplyTo;
+}
 
 /** An agent that may get the request. */
 export interface Candidate {
@@ -37,6 +54,7 @@ export interface SentRequest {
   readonly timeoutMs: number;
   /** Whether the agent had the caller's full timeout, as the first candidate or one of several called concurrently. */
   readonly isWhole: boolean;
+  readonly terms?: Terms | undefined;
 }
 
 /** Whether a pushed request ended without a response event from the agent. */
@@ -53,7 +71,8 @@ export function countedResult(reply: Reply, { candidate, action, timeoutMs, isWh
   const { status, error } = reply;
   if (status === 'success') return ['succeeded'];
   const { code = 'ERROR', message = 'no message' } = error ?? {};
-  if (code === BUSY || code === NOT_OFFERED || (status === 'timeout' && !isWhole)) return ['released'];
+  if (code === BUSY || code === NOT_OFFERED || code === EXPIRED || (status === 'timeout' && !isWhole))
+    return ['released'];
   // A response has no `retryable`, so only the class of its error can declare a deliberate failure.
   const record = (error ?? { code, message }) as ErrorRecord;
   if (isNamedIn(['NonRetryableError', 'NOT_RETRYABLE'], record) && !showsOutage(record)) return ['succeeded'];

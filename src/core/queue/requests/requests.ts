@@ -3,12 +3,14 @@
 
 import { InFlightMap } from '../../../base/async/in-flight-map.js';
 import { onAbort } from '../../../base/async/on-abort.js';
-import type { Bus } from '../../../base/bus/port.js';
+import type { RetryPolicy } from '../../../base/async/retry.js';
+import type { Bus, HeaderValue, OutgoingMessage } from '../../../base/bus/port.js';
 import { broadcastAddress, exchangeName, instanceKey, pushKey, requestKeys } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
+import { propertyOf } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
 import { type PriorityInput, toPriority, toWord } from '../../../base/priority.js';
-import { type Cancel, type Clock, isoTime, type Names } from '../../../base/time/clock.js';
+import { type Cancel, type Clock, isoTime, type Names, type Random } from '../../../base/time/clock.js';
 import type { NamesOf } from '../../../base/validation/options.js';
 import { strictRequest, uuidOf } from '../../../base/wire/agent-events.js';
 import type { Emitter } from '../../emitter.js';
@@ -18,8 +20,10 @@ import type { RequestBreakers } from './breakers.js';
 import type { Sponsor } from './chain.js';
 import type { RequestEvent, ResponseEvent } from './contract.js';
 import { NoAgentAvailable, RequestFailed, RequestTimeout } from './errors.js';
+import { isPersistent, persist } from './persistence.js';
 import { BUSY, type Candidate, countedResult, isUnanswered, LOST, type Reply, type SentRequest } from './reply.js';
 import type { Strategy } from './rules.js';
+import { addTerms, EXPIRED, type Terms } from './terms.js';
 
 export const DEFAULT_REQUEST_TIMEOUT_MS = 300_000;
 export interface RequestOptions {
@@ -35,6 +39,13 @@ export interface RequestOptions {
   readonly traceparent?: string;
   /** Stops waiting for the reply when aborted. The agent may continue working. */
   readonly signal?: AbortSignal;
+  /** Waits for a free agent within `timeoutMs`, by priority. Default: false, which rejects with NO_AGENT_AVAILABLE. */
+  readonly wait?: boolean;
+  /**
+   * Retries a retryable failure, or the loss of the agent, within `timeoutMs`. The action must be safe to repeat. `true`
+   * means three attempts. Default: false.
+   */
+  readonly retry?: boolean | Omit<RetryPolicy, 'max_rate_limited' | 'pause_limit'>;
 }
 
 export const REQUEST_OPTIONS: NamesOf<RequestOptions> = {
@@ -44,9 +55,13 @@ export const REQUEST_OPTIONS: NamesOf<RequestOptions> = {
   strategy: true,
   traceparent: true,
   signal: true,
+  wait: true,
+  retry: true,
 };
 
 const REQUEST = 'agent_request';
+/** An agent sends its last replies before it leaves, but the notice comes through another server. */
+const LAST_REPLY_MS = 1000;
 
 /** Caps the timeout at the longest timer, since JSON cannot represent Infinity. */
 const timeoutOf = ({ timeoutMs = DEFAULT_REQUEST_TIMEOUT_MS }: RequestOptions): number =>
@@ -61,21 +76,24 @@ export interface SentOptions extends RequestOptions, Sponsor {
   readonly untrusted?: Untrusted | undefined;
 }
 
-function headersOf({
-  traceparent,
-  hops = 0,
-  asked = 1,
-  tenant,
-  payer,
-}: SentOptions): Record<string, string | number> | undefined {
-  if ((traceparent ?? tenant) === undefined && hops === 0 && asked === 1) return undefined;
-  return {
-    ...(traceparent === undefined ? {} : { traceparent }),
-    ...(hops === 0 ? {} : { 'x-muster-hops': hops }),
-    ...(asked === 1 ? {} : { 'x-muster-asked': asked }),
-    ...(tenant === undefined ? {} : { 'x-muster-tenant': tenant }),
-    ...(payer === undefined ? {} : { 'x-muster-payer': payer }),
-  };
+function headersOf({ traceparent, hops = 0, asked = 1, tenant, payer }: SentOptions): Record<string, HeaderValue> {
+  const headers: Record<string, HeaderValue> = {};
+  if (traceparent !== undefined) headers.traceparent = traceparent;
+  if (hops !== 0) headers['x-muster-hops'] = hops;
+  if (asked !== 1) headers['x-muster-asked'] = asked;
+  if (tenant !== undefined) headers['x-muster-tenant'] = tenant;
+  if (payer !== undefined) headers['x-muster-payer'] = payer;
+  return headers;
+}
+
+/** The agents to try, or a function that finds them for each round. */
+type Candidates = readonly Candidate[] | (() => Promise<readonly Candidate[]>);
+
+interface Call {
+  readonly target: string;
+  readonly action: string;
+  readonly parameters: unknown;
+  readonly options: SentOptions;
 }
 
 interface Pending {
@@ -87,7 +105,10 @@ interface Pending {
 
 export interface RequestsDeps {
   readonly bus: Bus;
+  /** Resolves once the broker has confirmed a broadcast. */
+  readonly publish: (message: OutgoingMessage) => Promise<void>;
   readonly clock: Clock;
+  readonly random: Random;
   readonly prefix: string;
   /** This process, whose queue gets the replies. */
   readonly instance: string;
@@ -117,9 +138,14 @@ export class Requests {
     this.#pending.get(response.request_id)?.done(response);
   }
 
-  /** Called when an instance was lost: its pending requests will not be answered. */
-  lost(instance: string): void {
-    for (const pending of [...this.#pending.values()]) if (pending.instance === instance) pending.done('lost');
+  /** Called when an instance has left: its pending requests will not be answered. */
+  lost(instance: string, hasStopped = false): void {
+    const own = [...this.#pending.values()].filter((pending) => pending.instance === instance);
+    const fail = (): void => {
+      for (const pending of own) pending.done('lost');
+    };
+    if (hasStopped && own.length > 0) this.#deps.clock.after(LAST_REPLY_MS, fail);
+    else fail();
   }
 
   /** How many requests of this process an agent is handling. */
@@ -136,51 +162,79 @@ export class Requests {
     target: string,
     action: string,
     parameters: unknown,
-    candidates: readonly Candidate[],
+    candidates: Candidates,
     options: SentOptions,
   ): Promise<ResponseEvent> {
-    const timeoutMs = timeoutOf(options);
     const { clock, emitter } = this.#deps;
     const started = clock.monotonic();
-    const finish = (status: 'success' | 'error' | 'timeout') =>
-      emitter.emit('request.answered', { target, action, status, duration_ms: clock.monotonic() - started });
+    let status: ResponseEvent['status'] = 'error';
     emitter.emit('request.sent', { target, action });
-    const refusals: string[] = [];
+    try {
+      const response = await this.#call({ target, action, parameters, options }, candidates);
+      ({ status } = response);
+      return response;
+    } catch (error) {
+      if (propertyOf(error, 'code') === RequestTimeout.code) status = 'timeout';
+      throw error;
+    } finally {
+      emitter.emit('request.answered', { target, action, status, duration_ms: clock.monotonic() - started });
+    }
+  }
+
+  #call(call: Call, candidates: Candidates): Promise<ResponseEvent> {
+    const timeoutMs = timeoutOf(call.options);
+    if (typeof candidates !== 'function') return this.#tryEach(call, candidates, timeoutMs);
+    return persist(this.#deps, call.options, timeoutMs, async (leftMs, terms) => {
+      if (this.#stopped !== undefined) throw this.#stopped;
+      const found = await candidates();
+      // No agent holds the request while another may be free.
+      const holdMs = found.length > 1 && terms.holdMs !== undefined ? undefined : terms.holdMs;
+      const lastTry = holdMs === terms.holdMs ? undefined : terms;
+      return this.#tryEach(call, found, leftMs, { ...terms, holdMs }, lastTry);
+    });
+  }
+
+  /** With `lastTry`, the first agent that has refused is tried once more with these terms. */
+  async #tryEach(
+    { target, action, parameters, options }: Call,
+    candidates: readonly Candidate[],
+    timeoutMs: number,
+    terms?: Terms,
+    lastTry?: Terms,
+  ): Promise<ResponseEvent> {
+    const { clock, breakers } = this.#deps;
+    const started = clock.monotonic();
+    const refusals = new Map<Candidate, string>();
     let blocked: Candidate | undefined;
-    for (const candidate of candidates) {
+    for (let i = 0; i <= candidates.length; i++) {
+      const candidate = candidates[i] ?? (lastTry && refusals.keys().next().value);
+      if (candidate === undefined) break;
       const left = timeoutMs - (clock.monotonic() - started);
-      const isWhole = candidate === candidates[0];
-      const sent = { candidate, action, parameters, timeoutMs: left, isWhole };
+      const isWhole = i === 0 && terms?.waitedMs === undefined;
+      const sent = {
+        candidate,
+        action,
+        parameters,
+        timeoutMs: left,
+        isWhole,
+        terms: i < candidates.length ? terms : lastTry,
+      };
       const response = left <= 0 ? 'timeout' : await this.#sendUnderBreaker(sent, options);
-      if (response === 'blocked') {
-        blocked ??= candidate;
-        continue;
-      }
-      if (response === 'timeout') {
-        finish('timeout');
-        throw RequestTimeout(target, action, timeoutMs);
-      }
-      if (response === 'aborted') {
-        finish('error');
-        throw options.signal?.reason;
-      }
-      if (response === 'returned') continue;
+      if (response === 'timeout') throw RequestTimeout(target, action, timeoutOf(options));
+      if (response === 'aborted') throw options.signal?.reason;
       if (response === 'lost') {
-        finish('error');
         const why = 'the agent was lost before it replied. It may have done the work';
         throw RequestFailed(target, action, why, { details: { code: LOST, agent: candidate.agentId } });
       }
-      if (response.status !== 'success' && response.error?.code === BUSY) {
-        refusals.push(response.error.message);
-        continue;
-      }
-      finish(response.status);
-      return response;
+      if (response === 'blocked') blocked ??= candidate;
+      if (typeof response === 'string') continue;
+      const { status, error } = response;
+      if (status === 'success' || (error?.code !== BUSY && error?.code !== EXPIRED)) return response;
+      refusals.set(candidate, error.message);
     }
-    finish('error');
-    if (blocked !== undefined && refusals.length === 0)
-      throw this.#deps.breakers.refusal({ capability: action, agent: blocked.agentId });
-    throw NoAgentAvailable(target, explainRefusals(candidates.length, refusals));
+    if (blocked !== undefined && refusals.size === 0)
+      throw breakers.refusal({ capability: action, agent: blocked.agentId });
+    throw NoAgentAvailable(target, explainRefusals(candidates.length, [...refusals.values()]));
   }
 
   #sendUnderBreaker(sent: SentRequest, options: SentOptions): Promise<Reply | 'blocked'> {
@@ -188,12 +242,29 @@ export class Requests {
     return this.#deps.breakers.ask(
       of,
       sent.parameters,
-      () => this.#sendOne(sent, options),
+      () => this.#sendInTime(sent, options),
       (reply) => countedResult(reply, sent),
     );
   }
 
-  #sendOne({ candidate, action, parameters, timeoutMs }: SentRequest, options: SentOptions): Promise<Reply> {
+  /**
+   * An agent refuses a request whose deadline has passed on its own clock. If this process is still waiting then, the
+   * clocks differ, and the request is sent again with a deadline on the agent's clock.
+   */
+  async #sendInTime(sent: SentRequest, options: SentOptions): Promise<Reply> {
+    const { clock } = this.#deps;
+    const from = clock.monotonic();
+    const reply = await this.#sendOne(sent, options, clock.now());
+    if (typeof reply === 'string' || reply.error?.code !== EXPIRED) return reply;
+    const timeoutMs = sent.timeoutMs - (clock.monotonic() - from);
+    const agentNow = Date.parse(reply.created_at);
+    if (timeoutMs <= 0) return 'timeout';
+    return Number.isNaN(agentNow) ? reply : this.#sendOne({ ...sent, timeoutMs }, options, agentNow);
+  }
+
+  /** `agentNow`: the time on the agent's clock, as far as it is known. */
+  #sendOne(sent: SentRequest, options: SentOptions, agentNow: number): Promise<Reply> {
+    const { candidate, action, parameters, timeoutMs, terms } = sent;
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const { bus, clock, prefix, instance, names } = this.#deps;
     // The response carries the id that the agent saw, so the UUID is chosen here. SDK agents need none.
@@ -227,7 +298,7 @@ export class Requests {
         type: REQUEST,
         messageId: id,
         replyTo: instanceKey(instance),
-        headers: headersOf(options),
+        headers: addTerms(headersOf(options), { deadline: agentNow + timeoutMs, ...terms }),
       });
       const keys = candidate.isPushed ? [pushKey(candidate.instance)] : requestKeys(candidate.instance);
       let tried = 0;
@@ -247,12 +318,16 @@ export class Requests {
     });
   }
 
-  /** Sends a request to several agents concurrently. Resolves to the replies, errors and agents that did not reply. */
+  /**
+   * Sends a request to several agents concurrently. Resolves to the replies, errors and agents that did not reply.
+   * `current` finds the process that an agent has now, for a request that is repeated.
+   */
   async gather(
     action: string,
     parameters: unknown,
     candidates: readonly Candidate[],
     options: SentOptions,
+    current: (agent: Candidate) => Candidate = (agent) => agent,
   ): Promise<{
     replies: Record<string, unknown>;
     errors: Record<string, string>;
@@ -267,8 +342,11 @@ export class Requests {
     await Promise.all(
       candidates.map(async (candidate) => {
         const sent = { candidate, action, parameters, timeoutMs, isWhole: true };
-        const response = await this.#sendUnderBreaker(sent, options);
         const { agentId: agent } = candidate;
+        const call = { target: agent, action, parameters, options };
+        const response = await (isPersistent(options)
+          ? this.#call(call, async () => [current(candidate)]).catch(withoutReply)
+          : this.#sendUnderBreaker(sent, options));
         if (typeof response !== 'string') untrusted ??= response.untrusted;
         if (response === 'blocked') errors[agent] = this.#deps.breakers.refusal({ capability: action, agent }).message;
         else if (typeof response === 'string' || (candidate.isPresumed && isUnanswered(response))) silent.push(agent);
@@ -279,9 +357,9 @@ export class Requests {
     return { replies, errors, silent: silent.sort(), ...(untrusted && { untrusted }) };
   }
 
-  /** Sends a message to all agents except the excluded ones, without waiting. */
-  broadcast(action: string, parameters: unknown, exclude: readonly string[], options: SentOptions): void {
-    const { bus, clock, prefix, instance, names } = this.#deps;
+  /** Sends a message to all agents except the excluded ones. Resolves once the broker has confirmed it. */
+  broadcast(action: string, parameters: unknown, exclude: readonly string[], options: SentOptions): Promise<void> {
+    const { publish, clock, prefix, instance, names } = this.#deps;
     const event = requestEventOf(
       uuidOf(names.runId()),
       instance,
@@ -292,10 +370,9 @@ export class Requests {
       options,
       clock.now(),
     );
-    bus.send({
+    return publish({
       ...broadcastAddress(prefix),
       body: encodeBody({ ...strictRequest(event), exclude }, 'The broadcast'),
-      persistent: false,
       type: REQUEST,
       messageId: event.event_id,
       headers: headersOf(options),
@@ -307,6 +384,14 @@ export class Requests {
     this.#off();
     for (const pending of [...this.#pending.values()]) pending.done(error);
   }
+}
+
+/** What the error of a repeated request means for gather(). Rethrows one that concerns all agents. */
+function withoutReply(error: unknown): 'blocked' | 'timeout' {
+  const code = propertyOf(error, 'code');
+  if (code === 'CIRCUIT_OPEN') return 'blocked';
+  if (code === RequestTimeout.code || code === NoAgentAvailable.code || code === RequestFailed.code) return 'timeout';
+  throw error;
 }
 
 function explainRefusals(candidates: number, refusals: readonly string[]): string {

@@ -32,7 +32,10 @@ export interface AgentOptions {
   readonly fetchMode?: DrainMode;
   /** The older name of `fetchMode`; ignored if both are set. Unrelated to `drain()` and graceful shutdown. */
   readonly drain?: DrainMode;
-  /** How many requests are handled concurrently, in addition to tasks. Default: the greater of 16 and `concurrency`. */
+  /**
+   * How many requests and broadcasts are handled concurrently, in addition to tasks. Default: the greater of 16 and
+   * `concurrency`, and `reserveP0` more for P0.
+   */
   readonly requests?: number;
   /** Tags by which `client.agents` and `muster agent list` can filter agents. */
   readonly tags?: readonly string[];

@@ -9,6 +9,7 @@ import { jsonLoss } from '../../../base/json/loss.js';
 import { publishedSchema } from '../../../base/json/published-schema.js';
 import { name as nameSchema } from '../../../base/names.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { requireZod } from '../../../base/validation/require-zod.js';
 import { validate } from '../../../base/validation/validate.js';
 import { exposure, exposureOption } from '../../ports/exposure/contract.js';
 import { toRecord } from '../../queue/breakers/capability.js';
@@ -19,7 +20,6 @@ import type { CapabilityContract, CapabilityOptions } from '../../queue/tasks/ca
 import { limitKeys } from '../../queue/tasks/contract.js';
 import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
-import { requireZod } from './require-zod.js';
 
 const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   input: true,

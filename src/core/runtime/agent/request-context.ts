@@ -14,6 +14,7 @@ import type { LockOptions } from '../../queue/locks/client.js';
 import type { HeldLock } from '../../queue/locks/keeper.js';
 import { type Chain, chainIn, type Sponsor, sponsorIn } from '../../queue/requests/chain.js';
 import type { RequestEvent } from '../../queue/requests/contract.js';
+import type { Terms } from '../../queue/requests/terms.js';
 import type { ServedRequest } from '../../queue/tasks/budget/requests.js';
 import { UntrustedRefused } from '../../queue/tasks/errors.js';
 import type { Origin } from '../../queue/tasks/origin.js';
@@ -81,7 +82,7 @@ export class RequestContext implements Context {
   readonly key = '';
   readonly labels = {};
   readonly tenant: string | undefined;
-  readonly attempt = 1;
+  readonly attempt: number;
   readonly token = 0;
   readonly agent: string;
   readonly priority: Priority;
@@ -100,11 +101,19 @@ export class RequestContext implements Context {
   #endListeners: (() => void)[] | undefined;
   readonly work: RequestWork = new RequestWork(this);
 
-  constructor(deps: RequestContextDeps, event: RequestEvent, message: IncomingMessage, offer: Offer) {
+  constructor(
+    deps: RequestContextDeps,
+    event: RequestEvent,
+    message: IncomingMessage,
+    offer: Offer,
+    terms: Terms,
+    timeoutMs: number,
+  ) {
     this.#deps = deps;
     this.#offer = offer;
     this.untrusted = event.untrusted;
-    this.id = event.event_id;
+    this.id = terms.call ?? event.event_id;
+    this.attempt = terms.attempt ?? 1;
     this.agent = deps.agentId;
     this.priority = toPriority(event.priority);
     this.log = deps.log;
@@ -112,7 +121,7 @@ export class RequestContext implements Context {
     this.#chain = chainIn(message.headers);
     this.#sponsor = sponsorIn(message.headers);
     this.tenant = this.#sponsor.tenant;
-    this.#deadline = deps.clock.now() + event.timeout_seconds * 1000;
+    this.#deadline = deps.clock.now() + timeoutMs;
     this.#traceparent = typeof given === 'string' ? given : currentTraceparent();
   }
 
@@ -208,7 +217,7 @@ export class RequestContext implements Context {
     );
   }
 
-  // A request has one attempt, and nothing is stored.
+  // Nothing is stored, but all attempts of a request have the same keys.
   readonly once = (async (key: string, act: (idempotencyKey: string) => unknown) =>
     act(`${this.id}/${key}`)) as Context['once'];
 

@@ -20,6 +20,10 @@ const claim = takes(
       description:
         "A request that does not match the capability's `parameters` fails instead of being returned. Set to false if the agent validates inputs itself.",
     }),
+    ack_broadcasts: z.boolean().default(false).meta({
+      description:
+        'Each broadcast has a `receipt`, and is delivered again unless the agent sends that to `events/ack` within 10 s.',
+    }),
   }),
 );
 const claimed = gives(
@@ -38,6 +42,15 @@ const claimed = gives(
           .string()
           .optional()
           .meta({ description: 'The task for which it was sent. Send it as `muster-payer`.' }),
+        hold_seconds: z.number().optional().meta({
+          description:
+            'The caller waits for a free slot. A full agent may hold the request this long before it declines.',
+        }),
+        waited_seconds: z.number().optional().meta({ description: 'How long the caller has waited for a slot.' }),
+        attempt: z.int().optional().meta({ description: 'Set if the caller retries failures.' }),
+        call_id: z.string().optional().meta({ description: 'With `attempt`: the same in all attempts.' }),
+        receipt: z.string().optional().meta({ description: 'With `ack_broadcasts`: acknowledge it on arrival.' }),
+        may_repeat: z.boolean().optional().meta({ description: 'The agent may have received this broadcast before.' }),
         chain: z.string().meta({
           description:
             'Send it as the header `muster-chain` with such calls, so that MUSTER_MAX_HOPS ends cycles and an untrusted request marks them.',
@@ -66,6 +79,7 @@ export const claimRequests = route({
       max: body.max,
       waitMs: body.wait_seconds * 1000,
       validatesInput: body.validate_input,
+      acksBroadcasts: body.ack_broadcasts,
       bound: allowedCapabilities(principal),
       signal,
     });

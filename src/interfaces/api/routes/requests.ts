@@ -9,7 +9,7 @@ import { AGENT_PATTERN, agentName, name, show, taskId } from '../../../base/name
 import { priorityInput } from '../../../base/priority.js';
 import { gives, takes } from '../../../base/validation/named-schemas.js';
 import { selectsStrict, strictResponse, uuidOf } from '../../../base/wire/agent-events.js';
-import { type ResponseEvent, responseEvent } from '../../../core/queue/requests/contract.js';
+import { type ResponseEvent, requestRetryPolicy, responseEvent } from '../../../core/queue/requests/contract.js';
 import { RequestFailed } from '../../../core/queue/requests/errors.js';
 import { STRATEGIES } from '../../../core/queue/requests/rules.js';
 import { originOfParent } from '../../../core/queue/tasks/parent.js';
@@ -34,6 +34,11 @@ const common = {
   }),
   priority: priorityInput.nullish(),
   correlation_id: z.string().min(1).max(128).nullish(),
+  wait: z.boolean().optional().meta({ description: 'Wait for a free agent, by priority, within the timeout.' }),
+  retry: z.union([z.boolean(), requestRetryPolicy]).optional().meta({
+    description:
+      'Retry a retryable failure, or the loss of the agent, within the timeout. `true` means three attempts.',
+  }),
   parent: taskId.optional().meta({ description: 'The task that makes the request, so that MUSTER_MAX_HOPS applies.' }),
 };
 const agentRequest = takes(
@@ -122,7 +127,16 @@ export const requestRoutes: readonly Route[] = [
       200: { description: "The agent's reply.", schema: response },
       202: { description: 'The request was sent. Responses are posted to `callback_url`, if given.', schema: accepted },
     },
-    errors: ['REQUEST_TIMEOUT', 'REQUEST_FAILED', 'NO_AGENT_AVAILABLE', 'CIRCUIT_OPEN', 'OVERLOADED', ...ERRORS],
+    errors: [
+      'REQUEST_TIMEOUT',
+      'REQUEST_FAILED',
+      'NO_AGENT_AVAILABLE',
+      'CIRCUIT_OPEN',
+      'OVERLOADED',
+      'CONFIRM_TIMEOUT',
+      'PUBLISH_NACKED',
+      ...ERRORS,
+    ],
     async handle(given) {
       const { body, signal } = given;
       const isStrict = selectsStrict(given.headers);
@@ -182,6 +196,8 @@ function optionsOf(body: Common, defaultSeconds: number, signal?: AbortSignal) {
     timeoutMs: (body.timeout_seconds ?? defaultSeconds) * 1000,
     priority: body.priority ?? undefined,
     correlationId: body.correlation_id ?? undefined,
+    wait: body.wait,
+    retry: body.retry,
     signal,
   };
 }

@@ -92,6 +92,7 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
           () => 'ready' as const,
           () => 'unreachable' as const,
         ),
+      inspectQueues: (queues) => inspectQueues(config, queues),
     };
     try {
       return await work(stores);
@@ -99,6 +100,17 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
       partitions.close();
     }
   });
+}
+
+async function inspectQueues(config: Config & { readonly AMQP_URL: string }, queues: readonly string[]) {
+  const { openBus } = await import('../../../base/bus/bus.js');
+  const urls = config.AMQP_URL.split(',');
+  const bus = await openBus({ urls, tls: { ...clientTls(config) }, name: 'muster cli', openTimeoutMs: 2000 });
+  try {
+    return await Promise.all(queues.map((queue) => bus.inspect(queue)));
+  } finally {
+    await bus.close();
+  }
 }
 
 /** Opens the stores for a login that may only read: it needs no AMQP_URL, and migrates no table. */

@@ -45,6 +45,8 @@ export class ManualWorld {
       await ports.close();
     });
     return new ManualWorld(clock, world, client, async () => {
+      // Time stands still here, so a wait for a running handler would never end.
+      instance.listeners.close();
       await client.close();
       await manager.stop();
       world.broker.close();

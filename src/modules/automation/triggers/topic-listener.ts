@@ -13,7 +13,7 @@ import { readJson } from '../../../base/json/parse.js';
 import { limitKey, taskId } from '../../../base/names.js';
 import { sleep } from '../../../base/time/clock.js';
 import { EVENT_NUMBER } from '../../../core/queue/events/publish.js';
-import { declareSubscription } from '../../../core/queue/events/topics.js';
+import { declareSubscription, SubscriptionQueue } from '../../../core/queue/subscriptions/subscription-queue.js';
 import { rootOfTask } from '../../../core/queue/tasks/records.js';
 import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/tasks/untrusted/contract.js';
 import { type Blocked, entryOf, type Incoming, isOutage, tryDelivery } from './deliver.js';
@@ -30,13 +30,16 @@ const QUEUE_EXPIRES_MS = 30 * 86_400_000;
 const RECEIPT_MS = 86_400_000;
 const UNREADABLE: Blocked = { obstacle: 'invalid', reason: 'its body cannot be read as JSON' };
 
+const subscriptionOf = ({ spec, queue }: StoredTrigger): string => `trigger.${spec.name}.${queue}`;
+
 export function topicListener(instance: Instance): Service {
   const { ports, config, emitter } = instance;
   const consumers = new Map<string, Consumer>();
 
   const follow = async (queue: string, trigger: StoredTrigger, topic: string, signal: AbortSignal): Promise<void> => {
     if (!consumers.has(queue)) {
-      await declareSubscription(instance, queue, topic, { isDurable: true, expiresMs: QUEUE_EXPIRES_MS });
+      const topology = new SubscriptionQueue(instance, subscriptionOf(trigger)).topology([topic], QUEUE_EXPIRES_MS);
+      await declareSubscription(instance, topology);
       const consumer = new Consumer(instance, trigger.spec.name);
       await consumer.start(queue);
       if (signal.aborted) return consumer.stop();
@@ -53,9 +56,9 @@ export function topicListener(instance: Instance): Service {
   const turn = async (signal: AbortSignal): Promise<void> => {
     const wanted = new Map<string, readonly [StoredTrigger, topic: string]>();
     for (const trigger of await ports.triggers.list()) {
-      const { name, when } = trigger.spec;
+      const { when } = trigger.spec;
       if ('topic' in when)
-        wanted.set(subscriptionQueue(config.MUSTER_PREFIX, `trigger.${name}.${trigger.queue}`), [trigger, when.topic]);
+        wanted.set(subscriptionQueue(config.MUSTER_PREFIX, subscriptionOf(trigger)), [trigger, when.topic]);
     }
     if (signal.aborted) return;
     await waitForAll([
@@ -130,7 +133,9 @@ class Consumer {
   /** Resolves to the time to wait, or to undefined once the event is handled. */
   async #try(message: IncomingMessage): Promise<number | undefined> {
     const { triggers } = this.#instance.ports;
-    const type = message.routingKey.replace(/^event\./, '');
+    // A replayed dead letter has its original key in a header.
+    const key = message.exchange === '' ? message.headers['x-muster-key'] : message.routingKey;
+    const type = String(key).replace(/^event\./, '');
     if (OF_DELIVERIES.includes(type)) return undefined;
     const stored = await triggers.find(this.#name);
     if (stored === undefined || !hasEvents(stored) || !message.queue.endsWith(`.${stored.queue}`)) return undefined;

@@ -201,9 +201,7 @@ export class Threads {
   async listen(handler: (message: Message) => void | Promise<void>): Promise<{ cancel(): void }> {
     const { identity, marks } = this.#deps;
     const deliver = marks.listener((message: MessageRecord) => handler(this.#message(message)));
-    const inbox = new Inbox(this.#instance, identity, deliver);
-    await inbox.start();
-    return { cancel: () => inbox.stop() };
+    return this.#instance.listeners.listen(deliver, (counted) => new Inbox(this.#instance, identity, counted));
   }
 
   /** Sends a message to a thread by its id; see Thread.send. */

@@ -165,9 +165,8 @@ export class Votes {
         if ((error as { code?: unknown }).code !== 'VOTE_OVER') throw error;
       });
     });
-    const watcher = new BallotWatcher(this.#instance, this.#deps.identity, async (vote) => ask(vote));
-    await watcher.start();
-    return { cancel: () => watcher.stop() };
+    const instance = this.#instance;
+    return instance.listeners.listen(ask, (counted) => new BallotWatcher(instance, this.#deps.identity, counted));
   }
 
   /**

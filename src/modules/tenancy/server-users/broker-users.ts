@@ -135,11 +135,14 @@ function otherUser(prefix: string, user: RosterUser): BrokerUser {
       // Since 4.2.6, RabbitMQ shows a queue's length only to users with some permission on it. Write permission does
       // not allow reading its messages.
       const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue)`;
+      // To count and delete durable subscriptions, and to remove their patterns.
+      const subscriptions = `${quoted(prefix)}\\.sub\\.${ID}(\\.${NAME})?`;
       return {
         name,
-        configure: whole(own),
+        configure: whole(own, subscriptions),
         write: whole(
           own,
+          subscriptions,
           counted,
           exchanges(
             prefix,

@@ -1,5 +1,6 @@
 // The schema of the overview: what needs attention, and how busy the fleet is.
 import { z } from 'zod';
+import { subscriptionState } from '../../../core/queue/subscriptions/contract.js';
 
 /** The kinds of problems that need attention. */
 export const NEED_KINDS = [
@@ -15,6 +16,8 @@ export const NEED_KINDS = [
   'lock_wait',
   'trigger_stopped',
   'notification_failing',
+  'no_subscriber',
+  'subscription_failing',
   'server_degraded',
   'tool_errors',
   'paused',
@@ -29,7 +32,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -58,6 +61,7 @@ export const need = z.strictObject({
   action: z.string().optional().meta({ description: 'The id of the action within its session.' }),
   vote: z.string().optional(),
   trigger: z.string().optional(),
+  subscription: z.string().optional(),
   command: z.string().meta({ description: 'The command that fixes the problem or shows details.' }),
 });
 export type Need = z.infer<typeof need>;
@@ -106,5 +110,9 @@ export const overview = z.strictObject({
     description: 'Up to 200 capabilities with activity or a problem. Those with a problem come first, then by name.',
   }),
   idle: z.array(z.string()).meta({ description: 'Up to 200 other capabilities that agents offer.' }),
+  subscriptions: z
+    .array(subscriptionState)
+    .optional()
+    .meta({ description: 'Up to 200 durable subscriptions. Absent if there are none.' }),
 });
 export type Overview = z.infer<typeof overview>;

@@ -20,7 +20,7 @@ interface Seen {
 }
 
 type Known = Positioned &
-  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at' | 'death'> & {
+  Pick<DeadLetter, 'fingerprint' | 'capability' | 'died_at' | 'death' | 'subscription'> & {
     readonly code: string;
     readonly message: string;
     readonly isTask: boolean;
@@ -69,13 +69,14 @@ export class Failures {
     // New index entries are usually among the newest dead letters, so the range is short.
     const range = { since: missing.at(-1)!.diedAt, until: missing[0]!.diedAt };
     for await (const page of letters.all(range)) {
-      for (const { id, task, root, position, fingerprint, capability, died_at, death, error } of page) {
+      for (const { id, task, root, position, fingerprint, capability, died_at, death, error, subscription } of page) {
         const known = { fingerprint, capability, died_at, death, code: error.code, message: error.message };
         found.set(nameOf({ id, diedAt: Date.parse(died_at) }), {
           ...known,
           task,
           root,
           position,
+          subscription,
           isTask: task !== undefined,
         });
       }
@@ -97,6 +98,7 @@ function group(letters: readonly Known[], callers: ReadonlySet<string>): Failure
   return [...groups].map(([fingerprint, all]) => {
     const { code, message, isTask, died_at: lastAt } = all[0]!;
     const capabilities = [...new Set(all.map(({ capability }) => capability))].sort();
+    const subscriptions = all.flatMap(({ subscription }) => subscription ?? []);
     const firstAt = all.at(-1)!.died_at;
     const waiting = all.filter(({ task }) => callers.has(task ?? ''));
     const stuck = all.every(({ death }) => death > 1) && waiting.length === all.length;
@@ -107,6 +109,7 @@ function group(letters: readonly Known[], callers: ReadonlySet<string>): Failure
       code,
       message,
       capabilities,
+      ...(subscriptions.length === all.length && { subscriptions: [...new Set(subscriptions)].sort() }),
       isOfTasks: isTask,
       firstAt,
       lastAt,

@@ -15,6 +15,7 @@ import { type Fleet, MAX_NEEDS, MINUTES, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
 import { readSpentTenants } from './spent-tenants.js';
 import { readReserved } from './stalls.js';
+import { readSubscriptions } from './subscriptions.js';
 
 /** Bounds on the open votes, and on their voters, that are checked for missing ballots. */
 const MAX_VOTES = 200;
@@ -88,9 +89,10 @@ export class FleetReader {
       overviews.countDeferred(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
-    const [running, votes] = await Promise.all([
+    const [running, votes, subscriptions] = await Promise.all([
       overviews.countRunning(busy.map(({ instance }) => instance)),
       votesOf(stores, new Set(records.map(({ agent_id }) => agent_id))),
+      readSubscriptions(stores, nowMs, broker !== 'unreachable'),
     ]);
     return {
       nowMs,
@@ -120,6 +122,7 @@ export class FleetReader {
       votes,
       stopped: triggers.filter(isWatched).filter(({ stoppedAt }) => stoppedAt !== undefined),
       notificationRules,
+      subscriptions,
       minutes,
     };
   }

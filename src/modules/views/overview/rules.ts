@@ -11,6 +11,7 @@ import type { LimitBacklog } from '../../../core/queue/limits/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import { type AgentRecord, busySlots } from '../../../core/queue/registry/contract.js';
 import type { Pause } from '../../../core/queue/registry/store.js';
+import type { SubscriptionState } from '../../../core/queue/subscriptions/contract.js';
 import { labelsText } from '../../../core/queue/tasks/labels.js';
 import { supersededAdvice } from '../../../core/queue/tasks/replay/advice.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
@@ -32,6 +33,7 @@ import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
 import { spentTenantNeed } from './spent-tenants.js';
 import { type Stall, stallsOf } from './stalls.js';
+import { subscriptionNeeds } from './subscriptions.js';
 import { toolErrorNeeds } from './tool-errors.js';
 
 /** The minutes of history per capability, including the current minute. */
@@ -47,6 +49,8 @@ export interface FailureGroup {
   readonly code: string;
   readonly message: string;
   readonly capabilities: readonly string[];
+  /** Set if all of them are events. */
+  readonly subscriptions?: readonly string[];
   /** false for messages that belong to no task. */
   readonly isOfTasks: boolean;
   readonly firstAt: string;
@@ -104,6 +108,7 @@ export interface Fleet {
   readonly votes: readonly WaitingVote[];
   readonly stopped: readonly WatchedTrigger[];
   readonly notificationRules: readonly StoredRule[];
+  readonly subscriptions?: readonly SubscriptionState[];
   /** The throughput of the last MINUTES minutes, by capability. */
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
 }
@@ -145,6 +150,7 @@ export function overviewOf(fleet: Fleet): Overview {
     finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed ?? 0,
     capabilities,
     idle,
+    ...(fleet.subscriptions?.length ? { subscriptions: [...fleet.subscriptions] } : {}),
   };
 }
 
@@ -166,6 +172,8 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   lock_wait: 2,
   trigger_stopped: 1,
   notification_failing: 2,
+  no_subscriber: 2,
+  subscription_failing: 2,
   tool_errors: 3,
   paused: 3,
   limit_blocked: 3,
@@ -201,6 +209,7 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
     ...fleet.stopped.map(stoppedNeed),
     ...fleet.notificationRules.flatMap(notificationNeeds),
+    ...(fleet.subscriptions ?? []).flatMap(subscriptionNeeds),
     ...(fleet.changedCode === undefined ? [] : changedCodeNeeds(fleet.changedCode, fleet.agents)),
     ...unofferedNeeds(fleet, offers),
     ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
@@ -281,10 +290,11 @@ function stalledNeed({ capability, since, free }: Stall, { waiting }: Fleet): Ne
 }
 
 function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet): Need {
-  const { fingerprint, capabilities, lastAt } = group;
-  const names = list(capabilities);
-  const what = `${failuresAreMore ? 'At least ' : ''}${count(group.count, group.isOfTasks ? 'task' : 'message')}`;
-  const died = `${what} of ${names} ${group.isOfTasks ? 'died' : 'could not be used'}`;
+  const { fingerprint, capabilities, subscriptions, lastAt } = group;
+  const names = subscriptions === undefined ? list(capabilities) : `subscription ${list(subscriptions)}`;
+  const noun = group.isOfTasks ? 'task' : subscriptions === undefined ? 'message' : 'event';
+  const what = `${failuresAreMore ? 'At least ' : ''}${count(group.count, noun)}`;
+  const died = `${what} of ${names} ${noun === 'message' ? 'could not be used' : 'died'}`;
   const completed = capabilities.filter((capability) => (successes.get(capability) ?? '') > lastAt);
   const note =
     completed.length > 0
@@ -300,7 +310,8 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
     last_at: lastAt,
     count: group.count,
     ...(failuresAreMore ? { count_is_more: true as const } : {}),
-    ...(capabilities.length === 1 ? { capability: capabilities[0] } : {}),
+    ...(capabilities.length === 1 && subscriptions === undefined ? { capability: capabilities[0] } : {}),
+    ...(subscriptions?.length === 1 && { subscription: subscriptions[0] }),
     fingerprint,
     command: group.instead ?? `muster dlq replay --fingerprint ${fingerprint}${group.count > 1 ? ' --canary 1' : ''}`,
   };

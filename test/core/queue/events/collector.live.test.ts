@@ -6,6 +6,7 @@ import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { FeedCollector } from '../../../../src/core/queue/events/collector.js';
 import { EVENT_NUMBER } from '../../../../src/core/queue/events/publish.js';
 import type { FeedStore } from '../../../../src/core/queue/events/store.js';
+import { FIRST_NUMBER } from '../../../../src/core/queue/events/topics.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
 
@@ -46,12 +47,11 @@ it.each([1, 500, 1_000_000])(
     const source = w.client.instance.id;
     await w.client.publish('my.first', null);
     await kept('my.first');
-    const number = w.client.instance.feed.number() + ahead;
+    const number = FIRST_NUMBER + 1 + ahead;
     announce('my.forged', { event: 'my.forged', source }, { [EVENT_NUMBER]: number });
     await kept('my.forged');
     await w.client.publish('my.last', null);
-    // The sequence number that the forged event used.
-    expect(await kept('my.last')).toEqual(['my.first', 'my.forged', 'gap', 'my.last']);
+    expect(await kept('my.last')).toEqual(['my.first', 'my.forged', 'my.last']);
   },
 );
 

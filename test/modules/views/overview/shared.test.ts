@@ -18,6 +18,7 @@ const stage = () => {
       values: { load: async <T>(record: T) => record, maxBytes: async () => config.MUSTER_MAX_PAYLOAD },
       now: async () => clock.now(),
       broker: async () => 'ready' as const,
+      inspectQueues: async () => [],
     },
   };
 };

@@ -7,6 +7,7 @@ import type { DeadLetter } from '../contract.js';
 export interface LetterFilter {
   readonly ids?: readonly string[];
   readonly capability?: string;
+  readonly subscription?: string;
   readonly tenant?: string;
   readonly reason?: string;
   /** A fingerprint, or a prefix of one. */
@@ -36,6 +37,7 @@ export function matches(letter: DeadLetter, filter: LetterFilter): boolean {
   return (
     (ids === undefined || ids.includes(letter.id) || (letter.task !== undefined && ids.includes(letter.task))) &&
     (capability === undefined || letter.capability === capability) &&
+    (filter.subscription === undefined || letter.subscription === filter.subscription) &&
     (filter.tenant === undefined || letter.tenant === filter.tenant) &&
     (reason === undefined || letter.reason === reason) &&
     (fingerprint === undefined || letter.fingerprint.startsWith(fingerprint)) &&

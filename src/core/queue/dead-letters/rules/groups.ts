@@ -31,6 +31,8 @@ export interface LetterGroup {
   readonly first_seen: string;
   readonly last_seen: string;
   readonly capabilities: readonly string[];
+  /** Set if the group has events. */
+  readonly subscriptions?: readonly string[];
   readonly agents: readonly string[];
   readonly versions: readonly string[];
   /** Id of the newest dead letter, as an example. */
@@ -40,6 +42,10 @@ export interface LetterGroup {
   /** `changed` in structured form. */
   readonly changes: readonly LetterChange[];
 }
+
+/** For display. Events count under the capability 'unknown', and their subscriptions say more. */
+export const capabilitiesOf = ({ capabilities, subscriptions }: Pick<LetterGroup, 'capabilities' | 'subscriptions'>) =>
+  capabilities.filter((capability) => subscriptions === undefined || capability !== 'unknown');
 
 /** Returns the largest group first. */
 export function groupLetters(
@@ -67,7 +73,9 @@ function describe(
     [...new Set(group.map(of).filter((value) => value !== undefined))].sort();
   const capabilities = distinct(({ capability }) => capability);
   const { fingerprint, reason, error } = newest;
-  const changes = capabilities.flatMap((capability) =>
+  const subscriptions = distinct(({ subscription }) => subscription);
+  const ofTasks = distinct((letter) => (letter.subscription === undefined ? letter.capability : undefined));
+  const changes = ofTasks.flatMap((capability) =>
     changesSince(
       capability,
       group.filter((letter) => letter.capability === capability),
@@ -85,6 +93,7 @@ function describe(
     first_seen: oldest.died_at,
     last_seen: newest.died_at,
     capabilities,
+    ...(subscriptions.length > 0 && { subscriptions }),
     agents: distinct(({ agent }) => (agent === undefined ? undefined : agentOf(agent))),
     versions: distinct((letter) => letter.agent_version),
     sample: newest.id,

@@ -99,6 +99,7 @@ export function planLetter(seen: PlanInput): Planned {
       : []),
     ...(offering === 0 &&
     !isRunByManagers(letter.capability) &&
+    letter.source !== 'subscription' &&
     letter.source !== 'submit' &&
     letter.source !== 'result'
       ? [`no online agent offers '${letter.capability}', so the task will wait`]
@@ -108,6 +109,8 @@ export function planLetter(seen: PlanInput): Planned {
   if (task !== undefined) return { deed: 'redrive', says: 'runs again under the same id, with new attempts', ...plan };
   if (letter.task !== undefined)
     return { deed: 'resubmit', says: 'is resubmitted under the same id, because its record was deleted', ...plan };
+  if (letter.subscription !== undefined)
+    return { deed: 'resend', says: `is delivered again to the subscription '${letter.subscription}' only`, ...plan };
   return { deed: 'resend', says: `is reprocessed as a message from '${letter.source ?? 'unknown'}'`, ...plan };
 }
 

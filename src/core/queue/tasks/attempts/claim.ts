@@ -13,9 +13,10 @@ import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { toClass, toPriority } from '../../../../base/priority.js';
 import type { Config } from '../../../../base/process/config.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
-import { newTraceparent } from '../../../../base/telemetry/tracing.js';
+import { isTracing, newTraceparent } from '../../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
+import { publishedTaskSpan } from '../../../spans.js';
 import type { Partitioning } from '../../../stores.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskCommands } from '../commands.js';
@@ -55,6 +56,8 @@ export interface TaskToClaim
   /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
   readonly otherId: string | undefined;
   readonly stated: Stated;
+  /** The message names no trace, so each reader has made up its own `traceparent`. The stored one counts. */
+  readonly isUntraced?: boolean;
 }
 
 /** A subset of Instance. */
@@ -172,8 +175,10 @@ export async function claimTask(
       });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
-        case 'granted':
-          return { grant: answer, message, traceparent, root, hops };
+        case 'granted': {
+          const stored = task.isUntraced && isTracing() ? await storedTrace(deps, id) : undefined;
+          return { grant: answer, message, traceparent: stored ?? traceparent, root, hops };
+        }
         case 'held': {
           const mayBeOwn = claimer.nonce === undefined ? isAnswerLost : answer.second !== true;
           if (!mayBeOwn || answer.by !== holder || claimer.knows(id)) {
@@ -347,6 +352,12 @@ export function announceStart(
   });
 }
 
+/** Never rejects, since the attempt is granted already. */
+async function storedTrace({ ports, emitter }: ClaimDeps, id: string): Promise<string | undefined> {
+  const task = await ports.tasks.find(id).catch((error) => void reportFailure(emitter, 'read trace', error));
+  return task?.traceparent;
+}
+
 // ---------------------------------------------------------------- messages
 
 /** Throws INVALID_INPUT. */
@@ -357,6 +368,7 @@ export function toClaim(
 ): TaskToClaim {
   if (unknown.length > 0) warn(emitter, task.capability, unknown);
   const place = placeOf(id, task);
+  const traceparent = text(headers.traceparent) ?? task.traceparent;
   return {
     id,
     otherId,
@@ -366,7 +378,8 @@ export function toClaim(
     attempt: numberIn(headers['x-muster-attempt'], 1),
     copy: numberIn(headers[COPY_HEADER], 0),
     message: task,
-    traceparent: text(headers.traceparent) ?? task.traceparent ?? newTraceparent(ports.random, true),
+    traceparent: traceparent ?? newTraceparent(ports.random, true),
+    isUntraced: traceparent === undefined,
     root: text(headers['x-muster-root']) ?? place.root,
     hops: countOf(headers, 'x-muster-hops') || place.hops,
   };
@@ -410,7 +423,11 @@ export async function storeTask(
   message: IncomingMessage,
   hasMessage = false,
 ): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
-  const { otherId, stated, traceparent, hops } = task;
+  const { otherId, stated, hops } = task;
+  const { capability, priority } = task.message;
+  const traced = { id: task.id, capability, priority: toClass(priority), attempt: 0 };
+  const span = task.isUntraced ? publishedTaskSpan(traced, message.exchange) : undefined;
+  const traceparent = span?.traceparent ?? task.traceparent;
   const isOwn = message.appId === 'muster';
   // Runs the checks that decodeTask() skips for messages with this app id.
   if (isOwn) parseBody(message);
@@ -423,12 +440,11 @@ export async function storeTask(
       stated,
     );
     if (adopted.outcome === 'deduplicated') return undefined;
-    // For a message without a trace, each reader makes up its own.
-    if (adopted.outcome === 'stored')
-      return {
-        task: { ...task, id, root, traceparent: adopted.earlier?.traceparent ?? traceparent },
-        ready: adopted.ready,
-      };
+    if (adopted.outcome !== 'stored') continue;
+    // Only the reader that has stored the task exports its span.
+    if (adopted.earlier === undefined) span?.end();
+    const stored = adopted.earlier?.traceparent ?? traceparent;
+    return { task: { ...task, id, root, traceparent: stored, isUntraced: false }, ready: adopted.ready };
   }
   throw IdempotencyConflict(task.id);
 }

@@ -1,12 +1,15 @@
-// Builds the dead-letter messages for dead tasks and malformed messages. The body is the original message, byte for
-// byte, plus a level of defaults above 0.2. The reason, the error and the past attempts are in headers.
+// Builds the dead-letter messages for dead tasks, failed events and malformed messages. The body is the original
+// message, byte for byte, plus a level of defaults above 0.2. The reason, the error and the past attempts are in headers.
 
-import type { Bus, Delivery, HeaderValue, OutgoingMessage } from '../../../../base/bus/port.js';
+import { z } from 'zod';
+import type { Bus, Delivery, HeaderValue, IncomingMessage, OutgoingMessage } from '../../../../base/bus/port.js';
 import { exchangeName, malformedKey, taskKey } from '../../../../base/bus/topology.js';
-import { errorRecord, withoutStack } from '../../../../base/errors/record.js';
+import { type ErrorRecord, errorRecord, withoutStack } from '../../../../base/errors/record.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import type { Clock, Names } from '../../../../base/time/clock.js';
-import type { PastAttempt, Task } from '../contract.js';
+import { type PastAttempt, pastAttempt, type Task, type TaskReason } from '../contract.js';
+
+type Headers = Record<string, HeaderValue>;
 
 export interface DeadLetterMalformedDeps {
   readonly bus: Bus;
@@ -36,7 +39,29 @@ export async function deadLetterMalformed(
     return;
   }
   const { code, message: text } = errorRecord(error);
-  const letter = {
+  const letter = letterOf(deps, message, source, {
+    'x-muster-reason': 'malformed',
+    'x-muster-error-code': cut(code, CODE_BYTES),
+    'x-muster-error-message': cut(text, 2000),
+    'x-muster-exchange': message.exchange,
+    'x-muster-key': message.routingKey,
+  });
+  try {
+    await deps.bus.publish(letter);
+  } catch (thrown) {
+    // RabbitMQ refused the copy (too large, for example), but it can still dead-letter the original.
+    if ((thrown as { code?: unknown }).code !== 'MESSAGE_REFUSED') throw thrown;
+    delivery.reject();
+    return;
+  }
+  delivery.ack();
+}
+
+type LetterDeps = Omit<DeadLetterMalformedDeps, 'bus' | 'maxPayload'>;
+
+/** The dead letter for a message that is no task. */
+function letterOf(deps: LetterDeps, message: IncomingMessage, source: string, about: Headers) {
+  return {
     exchange: exchangeName(deps.prefix, 'dlx'),
     routingKey: malformedKey(source),
     body: message.body,
@@ -48,23 +73,35 @@ export async function deadLetterMalformed(
       ...fitting(message.headers),
       'x-muster-letter': `aside-${deps.names.name(16)}`,
       'x-muster-died-at': new Date(deps.clock.now()).toISOString(),
-      'x-muster-reason': 'malformed',
-      'x-muster-error-code': cut(code, CODE_BYTES),
-      'x-muster-error-message': cut(text, 2000),
-      'x-muster-exchange': message.exchange,
-      'x-muster-key': message.routingKey,
       'x-muster-agent': deps.by,
-    },
+      ...about,
+    } as Headers,
   };
-  try {
-    await deps.bus.publish(letter);
-  } catch (thrown) {
-    // RabbitMQ refused the copy (too large, for example), but it can still dead-letter the original.
-    if ((thrown as { code?: unknown }).code !== 'MESSAGE_REFUSED') throw thrown;
-    delivery.reject();
-    return;
-  }
-  delivery.ack();
+}
+
+export interface DeadEvent {
+  readonly subscription: string;
+  readonly reason: TaskReason;
+  readonly error: ErrorRecord;
+  readonly attempts: number;
+  readonly history: readonly PastAttempt[];
+}
+
+/** The dead letter of an event whose handler has failed permanently. */
+export function deadEventMessage(deps: LetterDeps, message: IncomingMessage, dead: DeadEvent): OutgoingMessage {
+  // A retry has passed through the delay ladder, and carries its original address and its history.
+  const { 'x-muster-history': _, ...own } = message.headers;
+  const headers = Object.fromEntries(Object.entries(own).filter(([name]) => !/^x-(first|last)-death-/.test(name)));
+  const letter = letterOf(deps, { ...message, headers }, 'subscription', {
+    'x-muster-subscription': dead.subscription,
+    'x-muster-reason': dead.reason,
+    'x-muster-error-code': cut(dead.error.code, CODE_BYTES),
+    'x-muster-attempts': dead.attempts,
+    'x-muster-exchange': own['x-muster-exchange'] ?? message.exchange,
+    'x-muster-key': own['x-muster-key'] ?? message.routingKey,
+  });
+  addDetails(letter.headers, dead.error, dead.history);
+  return letter;
 }
 
 /**
@@ -127,15 +164,7 @@ export function deadLetterMessage(prefix: string, { task, body, history, death, 
     'x-muster-exchange': exchangeName(prefix, 'task'),
     'x-muster-key': taskKey(task.capability, priority),
   };
-  // In order of importance: each header gets the space that the previous ones left.
-  const add = (name: string, max: number, textWithin: (bytes: number) => string): void => {
-    const text = textWithin(Math.max(0, Math.min(max, HEADER_BYTES - bytesOf(headers) - name.length - PER_HEADER)));
-    if (text !== '') headers[name] = text;
-  };
-  add('x-muster-error-message', MESSAGE_BYTES, (bytes) => cut(error.message, bytes));
-  add('x-muster-error-stack', STACK_BYTES, (bytes) => cut(error.stack ?? '', bytes));
-  add('x-muster-error-inner', INNER_BYTES, (bytes) => innerErrorsOf(error, bytes));
-  add('x-muster-history', HISTORY_BYTES, (bytes) => shortHistory(history, bytes));
+  addDetails(headers, error as ErrorRecord, history);
   return {
     exchange: exchangeName(prefix, 'dlx'),
     routingKey: taskKey(task.capability, priority),
@@ -147,6 +176,30 @@ export function deadLetterMessage(prefix: string, { task, body, history, death, 
     contentType: 'application/json',
     headers,
   };
+}
+
+/** In order of importance: each header gets the space that the previous ones left. */
+function addDetails(headers: Headers, error: ErrorRecord, history: readonly PastAttempt[]): void {
+  const add = (name: string, max: number, textWithin: (bytes: number) => string): void => {
+    const text = textWithin(Math.max(0, Math.min(max, HEADER_BYTES - bytesOf(headers) - name.length - PER_HEADER)));
+    if (text !== '') headers[name] = text;
+  };
+  add('x-muster-error-message', MESSAGE_BYTES, (bytes) => cut(error.message, bytes));
+  add('x-muster-error-stack', STACK_BYTES, (bytes) => cut(error.stack ?? '', bytes));
+  add('x-muster-error-inner', INNER_BYTES, (bytes) => innerErrorsOf(error, bytes));
+  add('x-muster-history', HISTORY_BYTES, (bytes) => shortHistory(history, bytes));
+}
+
+/** More lenient than the contract, because a later version may add fields to an attempt. */
+const histories = z.object(pastAttempt.shape).array();
+
+/** The past attempts in the headers of a dead letter or a retried event, which any client may have set. */
+export function historyIn({ 'x-muster-history': given = '[]' }: IncomingMessage['headers']): PastAttempt[] {
+  try {
+    return histories.safeParse(JSON.parse(String(given))).data ?? [];
+  } catch {
+    return [];
+  }
 }
 
 /** The level is in the body, so that it outlasts the task's record, an export and an import. */
@@ -172,7 +225,7 @@ export function innerErrorsOf(error: unknown, bytes = INNER_BYTES): string {
 }
 
 /** The past attempts as JSON, without stacks and with truncated messages. The oldest are dropped to fit `bytes`. */
-function shortHistory(history: readonly PastAttempt[], bytes: number): string {
+export function shortHistory(history: readonly PastAttempt[], bytes: number): string {
   const kept: PastAttempt[] = [];
   let room = bytes - 2;
   for (const attempt of [...history].reverse()) {

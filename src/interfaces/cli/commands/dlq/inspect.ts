@@ -4,6 +4,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { indentedJson } from '../../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../core/queue/dead-letters/dead-letters.js';
+import { capabilitiesOf } from '../../../../core/queue/dead-letters/rules/groups.js';
 import type { Judged } from '../../../../core/queue/dead-letters/superseded.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
 import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
@@ -31,7 +32,7 @@ export async function dlqList(output: Output, _: Args, options: Options): Promis
       if (found.length === 0) return 'No dead letters.';
       const rows = shown.map((letter) => [
         letter.id,
-        letter.capability,
+        letter.subscription === undefined ? letter.capability : `subscription ${letter.subscription}`,
         letter.superseded ? `${letter.reason} (superseded)` : letter.reason,
         ago(letter.died_at, now),
         String(letter.attempts),
@@ -63,15 +64,15 @@ export async function dlqGroups(output: Output, _: Args, options: Options): Prom
 }
 
 function groupText(group: LetterGroup, now: number): string[] {
-  const { fingerprint, reason, code, message, first_seen, last_seen, capabilities, agents, versions, sample, changed } =
-    group;
+  const { fingerprint, reason, code, message, first_seen, last_seen, agents, versions, sample, changed } = group;
   const head = `${paint.bold(count(group.count, 'dead letter'))}  ${fingerprint}  ${paint.red(code)}: ${oneLine(message)}`;
   const isWanted = group.superseded !== group.count;
   const facts = pairs([
     ['  reason', reason],
     ['  superseded', group.superseded === undefined ? undefined : `${group.superseded}, which a replay skips`],
     ['  seen', `first ${ago(first_seen, now)} ago, last ${ago(last_seen, now)} ago`],
-    ['  capabilities', capabilities.join(', ')],
+    ['  capabilities', capabilitiesOf(group).join(', ') || undefined],
+    ['  subscriptions', group.subscriptions?.join(', ')],
     [
       '  agents',
       agents.length === 0
@@ -154,9 +155,9 @@ function showText(
   return [
     ...pairs([
       ['dead letter', letter.id],
-      ['task', letter.task ?? 'unknown'],
+      letter.subscription === undefined ? ['task', letter.task ?? 'unknown'] : ['subscription', letter.subscription],
       ['name', letter.path],
-      ['capability', letter.capability],
+      ['capability', letter.subscription === undefined ? letter.capability : undefined],
       ['reason', letter.reason],
       ['superseded', letter.superseded?.why],
       ...errorPairs(error),

@@ -11,6 +11,7 @@ import { type Options, text } from '../../program/command.js';
 export function withFilterOptions(command: Command): Command {
   return command
     .option('-c, --capability <name>', "only this capability; 'unknown' selects messages without one")
+    .option('--subscription <name>', 'only events of this durable subscription')
     .option('--tenant <name>', 'only tasks of this tenant')
     .option('-r, --reason <reason>', 'only with this reason')
     .option('-f, --fingerprint <digits>', 'only this failure fingerprint, or a prefix of it')
@@ -34,6 +35,7 @@ export function filterOf(words: readonly (string | undefined)[], options: Option
   const given: Record<string, unknown> = {
     ids: ids.length === 0 ? undefined : ids,
     capability: read('capability', (value) => readName(value, '--capability')),
+    subscription: text(options, 'subscription'),
     tenant: read('tenant', readTenant),
     reason: read('reason', readReason),
     fingerprint: read('fingerprint', readFingerprint),

@@ -9,6 +9,7 @@ import { andLimited } from '../../output/limited.js';
 import { type Output, paint, painted, table } from '../../output/output.js';
 import { EXITS } from '../../program/exits.js';
 import { withStores } from '../../runtime/connections.js';
+import { subscriptionTable } from '../subscription/table.js';
 
 export async function status(output: Output): Promise<number> {
   const seen = await withStores(sharedOverview);
@@ -26,6 +27,7 @@ function linesOf(seen: Overview): string[] {
     ...(left === 0 ? [] : ['', `${left} more are not shown.`]),
     ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities)]),
     ...(idle.length === 0 ? [] : ['', `Idle: ${idle.join(', ')}`]),
+    ...(seen.subscriptions === undefined ? [] : ['', ...subscriptionTable(seen.subscriptions)]),
     ...defaultsLines(seen),
   ];
 }

@@ -1,7 +1,7 @@
 // Checks that a schema is a zod 4 schema. Any other kind would fail later with an obscure error.
 
-import { NotSupported } from '../../../base/errors/errors.js';
-import { propertyOf } from '../../../base/errors/record.js';
+import { NotSupported } from '../errors/errors.js';
+import { propertyOf } from '../errors/record.js';
 
 const INSTALL = "Install it with 'npm install zod@4', and define the schema with that version";
 

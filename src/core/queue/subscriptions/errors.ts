@@ -6,3 +6,8 @@ export const SubscriptionNotFound = defineError(
   { status: 404, retryable: false },
   (name: string) => `The subscription '${name}' does not exist, or has expired. Create it again.`,
 );
+export const SubscriptionInUse = defineError(
+  'SUBSCRIPTION_IN_USE',
+  { status: 409, retryable: false },
+  (name: string, why: string, next: string) => `The subscription '${name}' was not deleted: ${why}. Next: ${next}.`,
+);

@@ -1,0 +1,128 @@
+// An event of a durable subscription, from its delivery until it is settled. The SDK and the API share it.
+//
+// Invariant: the event is acknowledged only after its handler has returned, or after the broker has confirmed its copy
+// in the delay ladder or among the dead letters.
+import { reportFailure } from '../../../base/async/service.js';
+import { COPY_HEADER } from '../../../base/bus/names.js';
+import type { Delivery, HeaderValue } from '../../../base/bus/port.js';
+import { ladderEntrance, subscriptionKey } from '../../../base/bus/topology.js';
+import type { ErrorRecord } from '../../../base/errors/record.js';
+import { isoTime } from '../../../base/time/clock.js';
+import type { CoreInstance } from '../../instance.js';
+import { deadEventMessage, historyIn, shortHistory } from '../tasks/attempts/dead-letter.js';
+import type { PastAttempt } from '../tasks/contract.js';
+import { copyOf } from '../tasks/recovery/left-inboxes.js';
+import type { EventVerdict } from './rules.js';
+import type { SubscriptionQueue } from './subscription-queue.js';
+
+/** The number of the attempt for which a retry was published. */
+export const ATTEMPT_HEADER = 'x-muster-event-attempt';
+/** The dead letter from which the event was replayed. */
+export const REPLAY_HEADER = 'x-muster-replay';
+const HISTORY_BYTES = 2000;
+
+export class HeldEvent {
+  readonly delivery: Delivery;
+  /** The number of the running attempt. */
+  attempt: number;
+  /** It should have become a dead letter, but is back in its queue. */
+  isReturned = false;
+  readonly #instance: CoreInstance;
+  readonly #queue: SubscriptionQueue;
+  /** These two are read early, since the API may free the message. */
+  readonly #hasTenant: boolean;
+  readonly #replayOf: HeaderValue | undefined;
+  #history: readonly PastAttempt[] | undefined;
+  #startedAt: number;
+
+  constructor(instance: CoreInstance, queue: SubscriptionQueue, delivery: Delivery) {
+    this.#instance = instance;
+    this.#queue = queue;
+    this.delivery = delivery;
+    const { headers, body } = delivery.message;
+    this.#hasTenant = body.includes('"tenant":');
+    this.#replayOf = headers[REPLAY_HEADER];
+    const stated = headers[ATTEMPT_HEADER];
+    this.attempt = Number.isSafeInteger(stated) ? Math.max(1, stated as number) : 1;
+    this.#startedAt = instance.ports.clock.now();
+  }
+
+  complete(): void {
+    this.#report('completed');
+    this.delivery.ack();
+  }
+
+  /**
+   * Ends the attempt. Resolves to false if the caller still holds the event and must wait for its retry: because it
+   * `keeps` the event, or because the delay ladder cannot be used. Never rejects.
+   */
+  async fail(verdict: EventVerdict, keeps: boolean): Promise<boolean> {
+    const { emitter, id: agent, ports } = this.#instance;
+    const { attempt } = this;
+    const { error } = verdict;
+    const now = ports.clock.now();
+    emitter.emit('loop.failed', { loop: `subscription ${this.#queue.name}`, error: error.message });
+    this.#report(verdict.do === 'die' ? 'dead' : 'retrying', error);
+    const ended = { attempt, agent, started_at: isoTime(this.#startedAt), ended_at: isoTime(now), error: { ...error } };
+    const history = [...(this.#history ?? historyIn(this.delivery.message.headers)), ended];
+    if (verdict.do === 'die') return this.#bury(verdict, history);
+    this.#history = history;
+    this.attempt += 1;
+    this.#startedAt = now + verdict.afterMs;
+    // The index outlives the erasure of a tenant.
+    const text = !this.#hasTenant && { message: error.message.slice(0, 300) };
+    const retry_at = isoTime(this.#startedAt);
+    this.#queue.recordFailure({ at: isoTime(now), attempt, code: error.code, ...text, retry_at });
+    return !keeps && this.#defer(verdict.afterMs, history);
+  }
+
+  #report(status: 'completed' | 'retrying' | 'dead', error?: ErrorRecord): void {
+    const { emitter, ports } = this.#instance;
+    const { name: subscription } = this.#queue;
+    const duration_ms = Math.max(0, ports.clock.now() - this.#startedAt);
+    emitter.emit('subscription.handled', { subscription, status, attempt: this.attempt, duration_ms });
+    const letter = this.#replayOf;
+    if (typeof letter === 'string' && status !== 'retrying')
+      emitter.emit('subscription.replayed', { subscription, letter, ...(error && { error: error.message }) });
+  }
+
+  async #defer(afterMs: number, history: readonly PastAttempt[]): Promise<boolean> {
+    const { ports, config, emitter } = this.#instance;
+    const { message } = this.delivery;
+    const { exchange, routingKey } = ladderEntrance(config.MUSTER_PREFIX, afterMs, subscriptionKey(this.#queue.name));
+    const { [COPY_HEADER]: _, ...own } = message.headers;
+    const headers: Record<string, HeaderValue> = {
+      'x-muster-exchange': message.exchange,
+      'x-muster-key': message.routingKey,
+      ...own,
+      [ATTEMPT_HEADER]: this.attempt,
+      'x-muster-history': shortHistory(history, HISTORY_BYTES),
+    };
+    try {
+      // A lost delivery is back in the queue, and its copy would run as well.
+      if (!(await this.#queue.openRetries()) || this.delivery.lost) return false;
+      await ports.bus.publish({ ...copyOf(this.delivery, exchange, routingKey), headers });
+    } catch (error) {
+      reportFailure(emitter, `retry in subscription ${this.#queue.name}`, error);
+      return false;
+    }
+    this.delivery.ack();
+    return true;
+  }
+
+  async #bury(verdict: Extract<EventVerdict, { do: 'die' }>, history: readonly PastAttempt[]): Promise<true> {
+    const { ports, config, emitter, id } = this.#instance;
+    const { name: subscription } = this.#queue;
+    const deps = { ...ports, prefix: config.MUSTER_PREFIX, by: id };
+    const about = { subscription, reason: verdict.reason, error: verdict.error, attempts: this.attempt, history };
+    try {
+      await ports.bus.publish(deadEventMessage(deps, this.delivery.message, about));
+      this.delivery.ack();
+    } catch (error) {
+      // The broker dead-letters it instead, without the error. If the delivery is lost, the event comes back.
+      reportFailure(emitter, `dead letter of subscription ${subscription}`, error);
+      this.isReturned = this.delivery.reject() === 'stale';
+    }
+    return true;
+  }
+}

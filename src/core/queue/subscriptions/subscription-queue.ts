@@ -1,0 +1,107 @@
+// The queue of one durable subscription at the broker, and its entry in the index.
+import { inBackground } from '../../../base/async/service.js';
+import type { Topology } from '../../../base/bus/port.js';
+import { subscriptionQueue, subscriptionReturns, subscriptionTopology } from '../../../base/bus/topology.js';
+import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
+import { propertyOf } from '../../../base/errors/record.js';
+import { isTopicPattern } from '../../../base/names.js';
+import { primaryNamesOf } from '../../../base/wire/events.js';
+import type { CoreInstance } from '../../instance.js';
+import { announceSubscriber } from '../events/publish.js';
+import type { SubscriptionFailure } from './contract.js';
+
+/** The binding for retries goes with the queue, which another process may delete and create again. */
+const RETURNS_KNOWN_MS = 5000;
+const FAILURE_EVERY_MS = 1000;
+
+/** The patterns to bind for these, which include the primary names of aliases. Throws INVALID_INPUT. */
+export function boundPatterns({ config }: Pick<CoreInstance, 'config'>, patterns: readonly string[]): string[] {
+  for (const pattern of patterns) {
+    if (typeof pattern === 'string' && isTopicPattern(pattern)) continue;
+    throw InvalidInput(
+      'The pattern',
+      `${JSON.stringify(String(pattern).slice(0, 40))}: use words joined by dots, '*' for one word, '#' for any number`,
+    );
+  }
+  const aliased = config.MUSTER_EVENT_ALIASES === 'on' ? patterns.flatMap(primaryNamesOf) : [];
+  return [...new Set([...patterns, ...aliased])];
+}
+
+/** Declares a subscription's topology, and asks all processes to publish their events. `how`: see Bus.declare. */
+export async function declareSubscription(instance: CoreInstance, topology: Topology, how?: 'once'): Promise<void> {
+  const { ports, config } = instance;
+  await ports.bus.declare(topology, how);
+  announceSubscriber(ports.bus, config.MUSTER_PREFIX);
+  // This process need not wait for its own broadcast.
+  instance.feed.wanted();
+}
+
+export class SubscriptionQueue {
+  readonly name: string;
+  /** Its name at the broker. */
+  readonly queue: string;
+  readonly #instance: CoreInstance;
+  #returns: { readonly isOpen: Promise<boolean>; readonly until: number } | undefined;
+  #failure: { readonly atMs: number; readonly retryAt: string } | undefined;
+
+  constructor(instance: CoreInstance, name: string) {
+    this.#instance = instance;
+    this.name = name;
+    this.queue = subscriptionQueue(instance.config.MUSTER_PREFIX, name);
+  }
+
+  /** `expiresMs`: the broker deletes the queue when it has had no consumer for this long. Throws INVALID_INPUT. */
+  topology(patterns: readonly string[], expiresMs?: number): Topology {
+    const bound = boundPatterns(this.#instance, patterns);
+    return subscriptionTopology(this.#instance.config.MUSTER_PREFIX, this.name, bound, expiresMs);
+  }
+
+  /** Records patterns that are bound, and unbinds all others. */
+  async replacePatterns(patterns: readonly string[]): Promise<void> {
+    const { subscriptions } = this.#instance.ports;
+    await subscriptions.change(this.name, { bound: patterns });
+    const known = (await subscriptions.list()).find(({ name }) => name === this.name)?.patterns ?? [];
+    const stale = known.filter((pattern) => !patterns.includes(pattern));
+    if (stale.length > 0) await this.unbind(stale, patterns);
+  }
+
+  /** The events that are already in the queue stay there. `kept`: the other patterns, which may share a binding. */
+  async unbind(patterns: readonly string[], kept: readonly string[]): Promise<void> {
+    const { bus, subscriptions } = this.#instance.ports;
+    const needed = new Set(this.topology(kept).bindings.map(({ routingKey }) => routingKey));
+    const bindings = this.topology(patterns).bindings.filter(({ routingKey }) => !needed.has(routingKey));
+    await bus.unbind(bindings).catch((error) => {
+      if (propertyOf(error, 'code') !== 'BROKER_REFUSED') throw error;
+      const next = `As an operator, run 'muster subscription unbind ${this.name} PATTERN'`;
+      throw NotSupported(`This RabbitMQ user may not remove ${patterns.join(', ')} from '${this.name}'`, next);
+    });
+    await subscriptions.change(this.name, { unbound: patterns });
+  }
+
+  /** Whether retries can return from the delay ladder. Not where an administrator declares the topology. */
+  openRetries(): Promise<boolean> {
+    const now = this.#instance.ports.clock.monotonic();
+    if (this.#returns === undefined || this.#returns.until <= now)
+      this.#returns = { isOpen: this.#bindReturns(), until: now + RETURNS_KNOWN_MS };
+    return this.#returns.isOpen;
+  }
+
+  async #bindReturns(): Promise<boolean> {
+    const { ports, config, dispatcher } = this.#instance;
+    if (config.MUSTER_TOPOLOGY !== 'create') return false;
+    await dispatcher.openLadder();
+    await ports.bus.declare(subscriptionReturns(config.MUSTER_PREFIX, this.name), 'once');
+    return true;
+  }
+
+  /** For `muster status`. A failure is skipped if a recent one keeps the subscription marked for about as long. */
+  recordFailure(failure: SubscriptionFailure): void {
+    const { ports, emitter } = this.#instance;
+    const last = this.#failure;
+    const atMs = Date.parse(failure.at);
+    const isCovered = last !== undefined && Date.parse(failure.retry_at) < Date.parse(last.retryAt) + FAILURE_EVERY_MS;
+    if (isCovered && atMs < last.atMs + FAILURE_EVERY_MS) return;
+    this.#failure = { atMs, retryAt: failure.retry_at };
+    inBackground(emitter, `index of subscription ${this.name}`, ports.subscriptions.change(this.name, { failure }));
+  }
+}

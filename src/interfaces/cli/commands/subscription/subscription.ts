@@ -1,0 +1,39 @@
+// `muster subscription list|unbind|delete`: manages durable subscriptions.
+import { listSubscriptions } from '../../../../core/queue/subscriptions/operate.js';
+import { count } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { deleteSubscription, unbindPattern } from '../../../operations/subscriptions.js';
+import type { Output } from '../../output/output.js';
+import type { Options } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
+import { subscriptionTable } from './table.js';
+
+type Args = readonly (string | undefined)[];
+
+export async function subscriptionList(output: Output): Promise<number> {
+  return withClient(async ({ instance }) => {
+    const all = await listSubscriptions(instance);
+    output.result(all, () => (all.length === 0 ? 'No durable subscriptions.' : subscriptionTable(all)));
+    return EXITS.ok.code;
+  });
+}
+
+export async function subscriptionUnbind(output: Output, [name, pattern]: Args): Promise<number> {
+  const given = checked(unbindPattern, { name, pattern }, 'The subscription');
+  return withClient(async (client) => {
+    const state = await perform(unbindPattern, cliCaller(client), given);
+    output.result(state, () => subscriptionTable([state]));
+    return EXITS.ok.code;
+  });
+}
+
+export async function subscriptionDelete(output: Output, [name]: Args, options: Options): Promise<number> {
+  const given = checked(deleteSubscription, { name, force: options.force === true }, 'The subscription');
+  return withClient(async (client) => {
+    const deleted = await perform(deleteSubscription, cliCaller(client), given);
+    output.result(deleted, () => `Deleted the subscription ${name} with ${count(deleted.deleted_events, 'event')}.`);
+    return EXITS.ok.code;
+  });
+}
