@@ -77,7 +77,7 @@ it('docs/errors.md explains every reason', () => {
 });
 
 it('docs mention no unknown error code', () => {
-  const known = new Set([...errorTable.keys(), ...Object.keys(settings.shape), 'AGENT_BUSY']);
+  const known = new Set([...errorTable.keys(), ...Object.keys(settings.shape), 'AGENT_BUSY', 'REQUEST_EXPIRED']);
   const unknown = [...read('docs/errors.md').matchAll(/`([A-Z]+(?:_[A-Z]+)+)`/g)]
     .map((match) => match[1]!)
     .filter((code) => !known.has(code) && code !== 'NO_COLOR');
@@ -102,6 +102,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     breakerWindow: 'capability:deploy',
     breakerReporters: 'capability:deploy',
     schedule: 'nightly',
+    subscriptionLeader: 'billing',
     pulse: 'manager-x7k2p9',
     limit: 'model:large',
     using: 'model:large',

@@ -146,7 +146,9 @@ describe('claimed requests', () => {
     await fleet.client.broadcast('sum', {});
     expect(await Promise.all([ask(), ask()])).toEqual(['summer', 'summer']);
     expect(await direct).toContain('did not claim the request');
-    expect(await post(one, `${of('ops/killed')}/requests/claim`, { wait_seconds: 1 })).toEqual({ requests: [] });
+    // The broadcast has no other agent to go to.
+    const { requests } = await post(one, `${of('ops/killed')}/requests/claim`, { max: 10, wait_seconds: 30 });
+    expect(requests).toMatchObject([{ request: { target_agent: '*' } }]);
   });
 
   it('carry a chain that ends a cycle', async () => {

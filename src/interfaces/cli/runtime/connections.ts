@@ -105,7 +105,7 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
 async function inspectQueues(config: Config & { readonly AMQP_URL: string }, queues: readonly string[]) {
   const { openBus } = await import('../../../base/bus/bus.js');
   const urls = config.AMQP_URL.split(',');
-  const bus = await openBus({ urls, tls: { ...clientTls(config) }, name: 'muster cli', openTimeoutMs: 2000 });
+  const bus = await openBus({ urls, tls: { ...clientTls(config) }, name: 'muster-cli', openTimeoutMs: 2000 });
   try {
     return await Promise.all(queues.map((queue) => bus.inspect(queue)));
   } finally {
