@@ -1,4 +1,4 @@
-// Round trips of tracked tasks and requests, compared with plain amqplib.
+// Round trips of tracked tasks, requests and events, compared with plain amqplib.
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { median } = require('../measure.cjs');
 const { expectOnce } = require('../once.cjs');
@@ -83,6 +83,31 @@ async function requests(world, window) {
   return [compared({ figure, unit, muster, raw: directIsFaster ? direct : queue, target, better, others, extra })];
 }
 
+async function events(world) {
+  const stage = world.stage();
+  const ours = await stage.start('events', 'muster/events.cjs', world.settings('bench-events'));
+  const theirs = await stage.start('raw-events', 'raw/events.cjs', {
+    amqpUrl: world.amqpUrl,
+    prefix: 'bench-events-raw',
+  });
+  const span = { ...world.span, window: WINDOW };
+  await warmUp(
+    world,
+    WINDOW,
+    (warm) => ours.ask('events', warm),
+    (warm) => theirs.ask('events', warm),
+  );
+  const { muster, raw, others } = await inTurn(world.rounds, stage, {
+    muster: () => withCpu(stage, span, () => ours.ask('events', span)),
+    raw: () => withCpu(stage, span, () => theirs.ask('events', span)),
+  });
+  const rates = { muster: of(muster, 'rate'), raw: of(raw, 'rate') };
+  const extra = { cpu_ratio: cpuRatio(muster, raw) };
+  return [
+    compared({ figure: 'events-window-100', unit: 'events/s', ...rates, target: 0.8, better: 'higher', others, extra }),
+  ];
+}
+
 /** Requests compared with Moleculer on the same broker. Both sides check that each request got one reply. */
 async function moleculer(world, window) {
   const stage = world.stage();
@@ -134,5 +159,6 @@ module.exports = {
   'requests-window-1': (world) => requests(world, 1),
   'requests-moleculer-100': (world) => moleculer(world, WINDOW),
   'requests-moleculer-1': (world) => moleculer(world, 1),
+  'events-window-100': events,
   'dispatch-idle': dispatchWhenIdle,
 };
