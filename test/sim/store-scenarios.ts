@@ -54,9 +54,9 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     title: 'an ordered subscription handles each event once',
     stores: ['subscriptions'],
-    async handle({ client, attempt }, self) {
+    async handle({ client }, self) {
       const heard: unknown[] = [];
-      const options = { durable: `orders-${attempt}`, concurrency: 1, replace: true };
+      const options = { durable: 'orders', concurrency: 1, replace: true };
       const subscription = await client.subscribe('order.*', ({ data }) => void heard.push(data), options);
       for (const n of [1, 2]) await client.publish('order.paid', n);
       await until(self, async () => heard.length >= 2);

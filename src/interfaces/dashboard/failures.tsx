@@ -68,7 +68,11 @@ export function Failures() {
                 {sorted.slice(0, 100).map((group) => (
                   <li key={group.fingerprint} class={group === chosen ? 'chosen' : ''}>
                     <a
-                      href={at(['failures', group.fingerprint], { capability, replay: replay ?? undefined })}
+                      href={at(['failures', group.fingerprint], {
+                        capability,
+                        replay: replay ?? undefined,
+                        of: query.get('of') ?? undefined,
+                      })}
                       data-row
                       aria-current={group === chosen ? 'true' : undefined}
                     >
@@ -156,7 +160,7 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
       <h2>{group.code}</h2>
       <p class="quoted">{withoutStepIds(group.message)}</p>
       <dl class="facts">
-        <dt>Capability</dt>
+        <dt>{group.subscriptions === undefined ? 'Capability' : 'Receiver'}</dt>
         <dd>
           {receiversOf(group)}
           {group.agents.length > 0 && `, on ${group.agents.join(', ')}`}
@@ -165,8 +169,8 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
         <dd>
           first <Ago at={group.first_seen} />, last <Ago at={group.last_seen} />
         </dd>
-        {/* Successes are not recorded by tenant. */}
-        {(tenant === undefined || group.changes.length > 0) && (
+        {/* Successes are not recorded by tenant, nor for subscriptions. */}
+        {((tenant === undefined && group.subscriptions === undefined) || group.changes.length > 0) && (
           <>
             <dt>Changes</dt>
             <dd>

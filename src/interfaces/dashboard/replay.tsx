@@ -7,7 +7,7 @@ import { call } from './api.js';
 import { Action, ask, post, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
-import { setQuery } from './router.js';
+import { address, setQuery } from './router.js';
 import { isScoped, letterFilters } from './scope/scope.js';
 import type { ResponseOf } from './types.js';
 
@@ -44,12 +44,12 @@ export function Replay({
     // Scoped credentials cannot replay in the background.
     if (isScoped()) {
       const report = await call<Report>('POST', '/api/v1/dead-letters/replay', options);
-      onReplayed(endOf({ ...report, refused: report.refused.length, refusals: report.refused }));
+      onReplayed(endOf({ ...report, refused: report.refused.length, refusals: report.refused }, noun));
       return reload();
     }
     // A manager runs the replay, so it continues if this tab is closed. Its id is kept in the URL.
     const { id } = await call<{ id: string }>('POST', '/api/v1/dead-letters/replay', { ...options, background: true });
-    setQuery({ replay: id });
+    setQuery({ replay: id, of: noun === 'event' ? noun : undefined });
   };
   const discard = async (): Promise<void> => {
     const reason = await ask(`Reason for permanently discarding ${count(total, noun)}`);
@@ -74,7 +74,13 @@ export function Replay({
             Replay <Amount label="How many to replay first" value={first} max={all} set={setFirst} shortcut="r" />{' '}
             first; the other {Math.max(0, all - first).toLocaleString('en')} only if{' '}
             {first === 1 ? 'it does' : 'they do'} not fail the same way,{' '}
-            <Amount label="Tasks per second" value={rate} max={10_000} set={setRate} /> per second
+            <Amount
+              label={`${noun === 'task' ? 'Tasks' : 'Events'} per second`}
+              value={rate}
+              max={10_000}
+              set={setRate}
+            />{' '}
+            per second
           </>
         )}
         {subscriptions === undefined && (
@@ -116,6 +122,7 @@ const POLL_MS = 1000;
 export function ReplayProgress({ id, reload }: { readonly id: string; readonly reload: () => void }) {
   const path = `/api/v1/replays/${encodeURIComponent(id)}`;
   const replay = useLoad<BackgroundReplay>(path);
+  const noun = address.value.query.get('of') === 'event' ? 'event' : 'task';
   const isRunning = replay.data !== undefined && replay.data.state !== 'ended';
   useEffect(() => {
     if (!isRunning) return;
@@ -138,7 +145,7 @@ export function ReplayProgress({ id, reload }: { readonly id: string; readonly r
               <Action label="Stop" run={() => post(`${path}/stop`).then(replay.reload)} />
             </>
           ) : (
-            <ReplayOutcome text={endOf(found)} hide={() => setQuery({ replay: undefined })} />
+            <ReplayOutcome text={endOf(found, noun)} hide={() => setQuery({ replay: undefined, of: undefined })} />
           )
         }
       </WithData>
@@ -160,11 +167,11 @@ interface Outcome extends Pick<BackgroundReplay, 'selected' | 'redriven' | 'refu
   readonly stopped?: string | undefined;
 }
 
-function endOf({ selected, redriven, refused, refusals, canary, stopped, why }: Outcome): string {
+function endOf({ selected, redriven, refused, refusals, canary, stopped, why }: Outcome, noun: string): string {
   const bad = refused === 0 ? '' : ` ${refused} refused: ${refusals[0]?.why ?? 'see the command muster replay show'}`;
-  if (stopped === undefined) return `${count(redriven, 'task')} replayed.${bad}`;
+  if (stopped === undefined) return `${count(redriven, noun)} replayed.${bad}`;
   const failed = canary?.failed ?? 0;
-  const cause = stopped === 'canary' && failed > 0 ? `${count(failed, 'task')} failed again` : why;
+  const cause = stopped === 'canary' && failed > 0 ? `${count(failed, noun)} failed again` : why;
   const left = selected - redriven - refused;
   return `Stopped after ${redriven}${cause === undefined ? '' : `: ${cause}`}. ${left} left unchanged.${bad}`;
 }
