@@ -177,6 +177,8 @@ async function carryOut(
       return store.dueSweeps(command.limit);
     case 'finishSweep':
       return store.finishSweep(command, command.keepsMarks);
+    case 'giveUpOrder':
+      return store.giveUpOrder(command.id);
     case 'wake':
       return store.wake(command.id, command.target);
     case 'observe':

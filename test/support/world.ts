@@ -201,8 +201,8 @@ export class World {
     return this.#spawn({ role: 'client', id: `client-${this.#children.size}`, ...options });
   }
 
-  async manager(): Promise<Manager> {
-    const started = await serve({ settings: this.settings });
+  async manager(settings: Settings = {}): Promise<Manager> {
+    const started = await serve({ settings: { ...this.settings, ...settings } });
     started.instance.emitter.on((record) => this.#hear(record));
     this.#managers.add(started);
     return started;

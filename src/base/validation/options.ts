@@ -10,13 +10,14 @@ export type NamesOf<T> = Readonly<Record<keyof T, true>>;
 
 /**
  * Throws INVALID_INPUT for a name that looks like a typo of one of `names`, and warns once about any other unknown
- * name. `of` is the function that takes the options. With `strict`, every unknown name is rejected.
+ * name. `of` is the function that takes the options. `refuses`: 'strict' rejects every unknown name. A list rejects only
+ * the typos of those names, for a function whose earlier releases accepted the others.
  */
 export function checkOptions<T extends object>(
   of: string,
   given: T,
   names: Readonly<Record<keyof T, unknown>>,
-  strict?: 'strict',
+  refuses?: 'strict' | readonly string[],
 ): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw InvalidInput(`The options of ${of}`, `they must be an object such as { ${Object.keys(names)[0]}: ... }`);
@@ -24,7 +25,7 @@ export function checkOptions<T extends object>(
   for (const name in given) if (!Object.hasOwn(names, name) && given[name] !== undefined) unknown.push(name);
   if (unknown.length === 0) return;
   const known = Object.keys(names);
-  const refused = unknown.filter((name) => strict !== undefined || closest(name, known) !== undefined);
+  const refused = unknown.filter((name) => refuses === 'strict' || closest(name, refuses ?? known) !== undefined);
   if (refused.length > 0)
     throw InvalidInput(`The options of ${of}`, refused.map((name) => unknownName(name, known)).join('; '));
   warnOnce(`${of} ignores unknown options: ${unknown.join(', ')}. Valid options are ${known.join(', ')}`);

@@ -15,13 +15,17 @@ import { NonRetryableError } from '../../base/errors/retry-errors.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { Takeover } from './defaults-0.2/takeovers.js';
 import { openGraphThread } from './graphs/graph-thread.js';
+import { TurnStore } from './graphs/turn-store.js';
 import type { GraphSpec } from './invoke.js';
 import { type ChainStart, startedNode, taskIdOf } from './namespaces.js';
 import type { RecordedAsks } from './recorded-asks.js';
 import { removedNode } from './removed-nodes.js';
 import { MusterSaver } from './saver.js';
 import type { StepLimits } from './step-limits.js';
+import { graphAt, nodesOn } from './structure.js';
 import { FAILED_CALL } from './tool-calls.js';
+import { markOf, type Turn } from './turn.js';
+import { startingWrites } from './unfinished-turn.js';
 import { keepingTypes } from './values.js';
 
 /** The writes of a failed node that are not output. LangGraph does not export the name of the last. */
@@ -31,9 +35,12 @@ const NO_WRITES = '__no_writes__';
 const NOTE = '#note ';
 
 const namespaceOf = ({ configurable }: RunnableConfig): string => configurable?.checkpoint_ns ?? '';
-const inNamespace = ({ configurable }: RunnableConfig, checkpoint_ns: string): RunnableConfig => ({
-  configurable: { ...configurable, checkpoint_ns },
-});
+
+function relocated({ configurable }: RunnableConfig, checkpoint_ns: string, from: string, to: string): RunnableConfig {
+  return {
+    configurable: { ...configurable, checkpoint_ns, ...(configurable?.thread_id === from && { thread_id: to }) },
+  };
+}
 
 export class AttemptSaver extends MusterSaver {
   readonly #context: Attempt;
@@ -43,6 +50,7 @@ export class AttemptSaver extends MusterSaver {
   #takeover: Takeover | undefined;
   /** Precedes the stored namespaces of a graph that has received its task from another, whose thread it shares. */
   #prefix = '';
+  #turn: (Turn & { readonly store: TurnStore }) | undefined;
   /** The namespaces of the graph and those of its subgraphs that use this checkpointer. */
   readonly namespaces = new Set<string>();
   /** Muster's own data about the current step of the root graph. */
@@ -81,6 +89,31 @@ export class AttemptSaver extends MusterSaver {
     this.#prefix = await openGraphThread(this.#context, spec, (call) => this.#untilStored(call));
   }
 
+  /** Makes the task a turn of a named thread. Call it after open(). */
+  continueThread(turn: Turn): void {
+    const { id: task, client, signal } = this.#context;
+    const place = { task, prefix: this.#prefix, thread: turn.storedName, signal };
+    this.#turn = { ...turn, store: new TurnStore(client.instance.ports.graphs, place) };
+    this.redirect(this.#turn.store);
+    // The turns of a thread may have different levels of defaults.
+    if (!client.marks.defaults.typedGraphState) this.serde = keepingTypes(this.serde);
+  }
+
+  /** The `thread_id` that the graph sees. */
+  get thread(): string {
+    return this.#turn?.name ?? this.#context.id;
+  }
+
+  /** The latest checkpoint of the root graph, without the checks and effects of getTuple(). */
+  ownCheckpoint(): Promise<CheckpointTuple | undefined> {
+    return super.getTuple(this.#toStored({ configurable: { thread_id: this.thread } }));
+  }
+
+  /** Whether the checkpoint ends an earlier turn, so that its graph has yet to receive this task's input. */
+  isEarlier({ config, checkpoint }: CheckpointTuple): boolean {
+    return this.#turn?.store.isEarlier(namespaceOf(config), checkpoint.id) === true;
+  }
+
   /** From now on, discards the questions and answers of each namespace that is loaded for the first time. */
   discardAnswers(takeover: Takeover): void {
     this.#takeover = takeover;
@@ -113,6 +146,11 @@ export class AttemptSaver extends MusterSaver {
   override async getTuple(config: RunnableConfig): ReturnType<MusterSaver['getTuple']> {
     this.namespaces.add(namespaceOf(config));
     const found = await this.#counted(super.getTuple(this.#toStored(config)));
+    const shown = found && this.#shown(found);
+    // A DeltaChannel reads the ancestors of a checkpoint, which may be those of earlier turns.
+    const isAncestor = this.#turn !== undefined && config.configurable?.checkpoint_id !== undefined;
+    if (isAncestor && markOf(shown)?.task !== this.#context.id) return shown;
+    if (shown !== undefined && this.isEarlier(shown)) return this.#startFrom(shown, config);
     const removed = found && removedNode(this.#graph, namespaceOf(config), found);
     if (removed !== undefined)
       throw new NonRetryableError(
@@ -125,9 +163,25 @@ export class AttemptSaver extends MusterSaver {
     }
     if (found?.metadata !== undefined) this.limits?.onLoaded(namespaceOf(config), found.metadata);
     if (found !== undefined && namespaceOf(config) === '' && this.#root === undefined) this.#enter(found);
-    if (found !== undefined) found.config = this.#fromStored(found.config);
-    if (found?.parentConfig !== undefined) found.parentConfig = this.#fromStored(found.parentConfig);
-    return found;
+    return shown;
+  }
+
+  #shown({ config, parentConfig, ...rest }: CheckpointTuple): CheckpointTuple {
+    return {
+      ...rest,
+      config: this.#fromStored(config),
+      ...(parentConfig && { parentConfig: this.#fromStored(parentConfig) }),
+    };
+  }
+
+  /** `config`: that of the loop which loads the checkpoint. */
+  async #startFrom(earlier: CheckpointTuple, config: RunnableConfig): Promise<CheckpointTuple> {
+    const namespace = namespaceOf(config);
+    this.#takeover?.add(namespace);
+    // A subgraph whose node is resumed would resume the earlier turn, and ignore its input.
+    delete config.configurable?.__pregel_resuming;
+    const channels = graphAt(this.#graph, nodesOn(this.#graph, namespace))?.channels;
+    return { ...earlier, pendingWrites: await startingWrites(this, earlier, channels) };
   }
 
   override async put(
@@ -141,7 +195,8 @@ export class AttemptSaver extends MusterSaver {
     // An entrypoint begins before its checkpoint is stored.
     if (namespaceOf(config) === '')
       this.#enter({ config: { configurable: { ...parent.configurable, checkpoint_id: checkpoint.id } } });
-    const stored = await this.#untilStored(() => super.put(parent, checkpoint, counted ?? metadata, versions));
+    const marked = { ...(counted ?? metadata), ...(this.#turn && { muster_turn: this.#turn.mark }) };
+    const stored = await this.#untilStored(() => super.put(parent, checkpoint, marked, versions));
     if (counted === undefined)
       throw new GraphRecursionError(
         `Recursion limit of ${recursionLimit} reached. Next: raise recursionLimit, or replay the task to allow as many steps again.`,
@@ -191,11 +246,11 @@ export class AttemptSaver extends MusterSaver {
   }
 
   #toStored(config: RunnableConfig): RunnableConfig {
-    return inNamespace(config, this.#prefix + namespaceOf(config));
+    return relocated(config, this.#prefix + namespaceOf(config), this.thread, this.#context.id);
   }
 
   #fromStored(config: RunnableConfig): RunnableConfig {
-    return inNamespace(config, namespaceOf(config).slice(this.#prefix.length));
+    return relocated(config, namespaceOf(config).slice(this.#prefix.length), this.#context.id, this.thread);
   }
 
   /** Repeats a call until the store responds or the attempt has ended. Otherwise the work of a node would be lost. */

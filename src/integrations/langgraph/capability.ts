@@ -2,14 +2,16 @@
 
 import { RunControl } from '@langchain/langgraph';
 import type { z } from 'zod';
-import { NotSupported } from '../../base/errors/errors.js';
+import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
+import { warnOnce } from '../../base/errors/warn-once.js';
 import { name as nameSchema } from '../../base/names.js';
+import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CapabilityOptions } from '../../core/queue/tasks/capability-contract.js';
 import { GRAPH_TAG } from '../../core/queue/tasks/rules/of-workflow.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { Context } from '../../core/runtime/agent/attempt/context.js';
-import { capability, type Offer } from '../../core/runtime/agent/capability.js';
+import { CAPABILITY_OPTIONS, capability, type Offer } from '../../core/runtime/agent/capability.js';
 import type { Price } from '../ai/prices.js';
 import { setHost } from './contexts.js';
 import { Takeovers } from './defaults-0.2/takeovers.js';
@@ -31,7 +33,21 @@ export interface GraphOptions<In extends z.ZodType, Out extends z.ZodType> exten
   readonly stream?: boolean;
   /** By model name, in USD per million tokens. They override the bundled prices. */
   readonly prices?: Readonly<Record<string, Price>>;
+  /**
+   * Takes a task's input, and names a conversation of its tenant that the task continues. Give the tasks of one
+   * conversation the same `orderKey`. Default: each task starts with an empty state.
+   */
+  readonly thread?: (input: z.output<In>) => string;
 }
+
+const OPTIONS: NamesOf<GraphOptions<z.ZodType, z.ZodType>> = {
+  ...CAPABILITY_OPTIONS,
+  version: true,
+  config: true,
+  stream: true,
+  prices: true,
+  thread: true,
+};
 
 /**
  * Creates a capability from a graph. The task's input is the graph's input. The result is the final state, or the part
@@ -45,8 +61,13 @@ export function graphCapability<
   In extends z.ZodType = z.ZodType<z.core.util.JSONType>,
   Out extends z.ZodType = z.ZodType<z.core.util.JSONType>,
 >(name: string, graph: Graph, options: GraphOptions<In, Out> = {}): Offer {
-  const { version = '1', config: given, stream = false, prices, ...rest } = options;
+  checkOptions('graphCapability', options, OPTIONS, Object.keys(CAPABILITY_OPTIONS));
+  const { version = '1', config: given, stream = false, prices, thread, ...rest } = options;
   const config = { ...given };
+  if (thread !== undefined && typeof thread !== 'function')
+    throw InvalidInput(`The option 'thread' of graph '${name}'`, "it must be a function of the task's input");
+  if (Object(config.configurable).thread_id !== undefined)
+    warnOnce(`Graph '${name}' ignores the thread_id in its config. Name a conversation with the option 'thread'`);
   validate(nameSchema, version, `The version of graph '${name}'`);
   for (const stop of ['interruptBefore', 'interruptAfter'] as const)
     if (isSet(graph[stop]) || isSet(config[stop]))
@@ -64,9 +85,9 @@ export function graphCapability<
       takeovers.during(attempt, (custody) => new GraphRun(run, attempt, custody).run(input)),
     );
   };
-  const offer = capability(name, rest as object).handle(async (input, context) => {
+  const offer = capability(name, ofCapability(rest)).handle(async (input, context) => {
     const meter = new ModelMeter(context, prices);
-    const state = await start({ name, version, graph, config, stream, meter }, input, context);
+    const state = await start({ name, version, graph, config, stream, meter, thread }, input, context);
     return rest.output === undefined ? resultOf(state) : state;
   });
   // A schema must see the state's own values.
@@ -75,10 +96,18 @@ export function graphCapability<
   return { ...offer, invoke, record: { ...offer.record, tags: [...new Set([...offer.record.tags, GRAPH_TAG])] } };
 }
 
+const ofCapability = (options: object): object =>
+  Object.fromEntries(Object.entries(options).filter(([option]) => Object.hasOwn(CAPABILITY_OPTIONS, option)));
+
 const isSet = (value: unknown): boolean => value !== undefined && (value as unknown[]).length !== 0;
 
 /** A request runs once, without checkpoints. */
 async function answerRequest(spec: GraphSpec, input: unknown, context: Context): Promise<unknown> {
+  if (spec.thread !== undefined)
+    throw NotSupported(
+      `Graph '${spec.name}' continues a thread, and a request stores nothing`,
+      'Submit a task instead',
+    );
   const control = new RunControl();
   setHost(control, { context });
   const { state, questions } = await invokeGraph(spec, undefined, input, { signal: context.signal, control });

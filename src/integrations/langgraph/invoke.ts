@@ -26,6 +26,8 @@ export interface GraphSpec {
   readonly config: Readonly<Record<string, unknown>>;
   readonly stream: boolean;
   readonly meter: ModelMeter;
+  /** Names the thread that a task with this input continues. */
+  readonly thread?: ((input: never) => string) | undefined;
 }
 
 /** A call of interrupt(). LangGraph derives the id from the node's run and the number of questions before it. */

@@ -13,7 +13,8 @@ function currentPrefix(): string {
   return tenant === undefined ? '' : `${tenant}/`;
 }
 
-class TenantCache extends BaseCache {
+/** Wraps a cache for a graph that you invoke yourself, so that a task finds only the entries of its own tenant. */
+export class TenantCache extends BaseCache {
   readonly #shared: BaseCache;
 
   constructor(shared: BaseCache) {
@@ -21,17 +22,20 @@ class TenantCache extends BaseCache {
     this.#shared = shared;
   }
 
+  /** Called by LangGraph before a cached node runs. */
   async get(keys: CacheFullKey[]): ReturnType<BaseCache['get']> {
     const prefix = currentPrefix();
     const found = await this.#shared.get(keys.map(([namespace, key]) => [namespace, prefix + key]));
     return found.map(({ key: [namespace, key], value }) => ({ key: [namespace, key.slice(prefix.length)], value }));
   }
 
+  /** Called by LangGraph after a cached node has run. */
   set(pairs: Parameters<BaseCache['set']>[0]): Promise<void> {
     const prefix = currentPrefix();
     return this.#shared.set(pairs.map((pair) => ({ ...pair, key: [pair.key[0], prefix + pair.key[1]] })));
   }
 
+  /** Clears these namespaces for all tenants. */
   clear(namespaces: CacheNamespace[]): Promise<void> {
     return this.#shared.clear(namespaces);
   }

@@ -5,6 +5,9 @@ import { graphAt, nodesOn } from './structure.js';
 
 const TRIGGER = 'branch:to:';
 
+/** Whether a value in this channel makes a node run in the next step. */
+export const isNextNode = (channel: string): boolean => channel.startsWith(TRIGGER);
+
 /** A subgraph that the code of a node invokes is not known, and not checked. */
 export function removedNode(root: object, namespace: string, found: CheckpointTuple): string | undefined {
   const nodes = graphAt(root, nodesOn(root, namespace))?.nodes;
@@ -13,7 +16,7 @@ export function removedNode(root: object, namespace: string, found: CheckpointTu
   return [...Object.entries(found.checkpoint.channel_values), ...written]
     .flatMap(([channel, value]): unknown[] => {
       if (channel === TASKS) return [value].flat(2).map((send) => Object(send).node);
-      return channel.startsWith(TRIGGER) ? [channel.slice(TRIGGER.length)] : [];
+      return isNextNode(channel) ? [channel.slice(TRIGGER.length)] : [];
     })
     .find((name): name is string => typeof name === 'string' && name !== '__end__' && !Object.hasOwn(nodes, name));
 }

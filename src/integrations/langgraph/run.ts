@@ -27,6 +27,7 @@ import { RunningNodes } from './running-nodes.js';
 import { StepLimits } from './step-limits.js';
 import { GraphSteps } from './steps.js';
 import { SuspectAnswers } from './suspect-answers.js';
+import { asTurn } from './turn.js';
 
 /** Stands for a node in the write which records that a suspended graph has asked concurrent questions. */
 const LATE_BRANCH = 'concurrent-questions';
@@ -93,8 +94,14 @@ export class GraphRun {
   }
 
   async run(input: unknown): Promise<unknown> {
-    const context = this.#context;
     await this.#saver.open(this.#spec);
+    const { thread } = this.#spec;
+    if (thread === undefined) return this.#run(input);
+    return asTurn(this.#context, this.#saver, thread(input as never), () => this.#run(input));
+  }
+
+  async #run(input: unknown): Promise<unknown> {
+    const context = this.#context;
     const off = onAbort(context.stopping, () => this.#control.requestDrain('the agent stops'));
     try {
       let { state, questions } = await this.#begin(input);
@@ -154,8 +161,10 @@ export class GraphRun {
     return this.#invoke(null);
   }
 
-  #checkpoint(): Promise<CheckpointTuple | undefined> {
-    return this.#saver.getTuple({ configurable: { thread_id: this.#context.id } });
+  /** Undefined if the graph has yet to receive the task's input. */
+  async #checkpoint(): Promise<CheckpointTuple | undefined> {
+    const found = await this.#saver.getTuple({ configurable: { thread_id: this.#saver.thread } });
+    return found === undefined || this.#saver.isEarlier(found) ? undefined : found;
   }
 
   #openQuestions({ pendingWrites = [] }: CheckpointTuple): Question[] {
@@ -217,13 +226,13 @@ export class GraphRun {
     }
     if (this.#isRefused) throw concurrentQuestions();
     const refusals = await this.#applyDecisions();
-    const { id, signal } = this.#context;
+    const { signal } = this.#context;
     const abort = new AbortController();
     this.#abort = abort;
     const off = onAbort(signal, (reason) => abort.abort(reason));
     try {
       const config = {
-        configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: id },
+        configurable: { ...(this.#spec.config.configurable as object | undefined), thread_id: this.#saver.thread },
         // Otherwise a node that has finished could run again after a crash.
         durability: 'sync',
         signal: abort.signal,

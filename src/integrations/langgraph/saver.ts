@@ -19,6 +19,7 @@ import {
 import type { Client } from '../../app/client/client.js';
 import { InvalidInput, NotSupported, PayloadTooLarge } from '../../base/errors/errors.js';
 import { systemRandom } from '../../base/time/clock.js';
+import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { tenantName } from '../../core/ports/tenants/contract.js';
 import { LeaseLost } from '../../core/queue/tasks/errors.js';
@@ -27,6 +28,7 @@ import { type Marked, marked } from '../../core/queue/tasks/untrusted/caller.js'
 import type { Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { givenName, tenantPrefix } from './graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from './graphs/store.js';
+import type { CheckpointStore } from './graphs/turn-store.js';
 
 /**
  * The resolution of a version's random fraction, which keeps two branches from one checkpoint from giving the same
@@ -54,12 +56,15 @@ export interface SaverOptions {
   readonly token?: number;
 }
 
+const SAVER_OPTIONS: NamesOf<SaverOptions> = { serde: true, perTenant: true, tenant: true, token: true };
+
 type StoredWrite = readonly [channel: string, path: string, value: unknown, untrusted?: Untrusted];
 
 export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #client: Client;
   readonly #token: Token;
   readonly #ownTenant: string | undefined;
+  #turn: CheckpointStore | undefined;
   /** undefined: the task's level of defaults decides. */
   readonly #isPerTenant: boolean | undefined;
 
@@ -69,6 +74,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
    */
   constructor(client: Client, options: SaverOptions = {}) {
     super(options.serde);
+    checkOptions('MusterSaver', options, SAVER_OPTIONS, []);
     this.#client = client;
     this.#token = options.token;
     this.#ownTenant = options.tenant === undefined ? undefined : validate(tenantName, options.tenant, 'The tenant');
@@ -77,6 +83,15 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   get #store(): GraphStore {
     return this.#client.instance.ports.graphs;
+  }
+
+  get #checkpoints(): CheckpointStore {
+    return this.#turn ?? this.#store;
+  }
+
+  /** From now on, single checkpoints and writes are read from and written to this store. */
+  protected redirect(store: CheckpointStore): void {
+    this.#turn = store;
   }
 
   get #tenant(): string | undefined {
@@ -132,7 +147,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     if (config.configurable?.thread_id === undefined) return undefined;
     const { thread, namespace, id } = this.#placeOf(config);
     const [found] = await Promise.all([
-      this.#store.find(thread, namespace, id),
+      this.#checkpoints.find(thread, namespace, id),
       this.#checkNotHidden(givenName(thread)),
     ]);
     return found === undefined ? undefined : this.#tuple(found);
@@ -216,7 +231,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       ...(this.#isPerTenant === undefined && ownedBy(await this.#ownerAfter(thread))),
       ...marked(await this.#markAfter(thread, namespace, parent)),
     };
-    const stored = await this.#store.put(
+    const stored = await this.#checkpoints.put(
       { thread, namespace, id: checked('checkpoint_id', checkpoint.id) },
       {
         text: await this.#dump(text, 'The checkpoint'),
@@ -248,7 +263,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     const { mark, isReader } = this.#client.marks;
     // A handler has acquired the parent's mark by reading it.
     if (mark !== undefined || isReader || parent === undefined) return mark;
-    const found = await this.#store.find(thread, namespace, parent);
+    const found = await this.#checkpoints.find(thread, namespace, parent);
     return found && this.#markOf(found);
   }
 
@@ -271,7 +286,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
         `A node write to '${String(channel)}'`,
       ),
     }));
-    if (!(await this.#store.write({ thread, namespace, id }, await Promise.all(texts), this.#token)))
+    if (!(await this.#checkpoints.write({ thread, namespace, id }, await Promise.all(texts), this.#token)))
       throw LeaseLost(thread);
   }
 

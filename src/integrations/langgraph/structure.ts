@@ -2,7 +2,10 @@
 
 import { digestOf } from '../../base/json/digest.js';
 
+export type Channels = Readonly<Record<string, { readonly lc_graph_name?: string } | undefined>>;
+
 interface Structure {
+  readonly channels?: Channels;
   readonly nodes?: Readonly<Record<string, CompiledNode | undefined>>;
 }
 

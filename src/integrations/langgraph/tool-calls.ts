@@ -39,7 +39,7 @@ interface Call {
 }
 
 /** The result of a task. */
-interface Recorded {
+export interface Recorded {
   readonly digest?: string;
   readonly message?: unknown;
   readonly command?: ConstructorParameters<typeof Command>[0];

@@ -1,5 +1,7 @@
 // One dead letter: its input, which can be edited before a replay, and the errors of its attempts.
 import { useRef, useState } from 'preact/hooks';
+import type { Edited } from '../../core/queue/dead-letters/edit.js';
+import { keptStepsText } from '../../core/queue/dead-letters/rules/kept-steps.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import type { ValueRef } from '../../core/queue/values/contract.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../core/queue/values/rules.js';
@@ -73,6 +75,7 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
   const { edits } = letter;
   // The edit count when editing began. The dead letter keeps reloading while the user types.
   const read = useRef(0);
+  const [kept, setKept] = useState<readonly string[] | undefined>(undefined);
   if (text === undefined) read.current = edits.length;
   const payload = payloadOf('body' in letter ? letter.body : undefined);
   if (payload === undefined) return <p class="soft">The message is not text, so it is not shown.</p>;
@@ -87,6 +90,7 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
     return (
       <>
         <Code label={edits.length === 0 ? 'Input' : 'Input, as edited'}>{payload}</Code>
+        {kept && <p class="soft">Saved, but {keptStepsText(kept)}.</p>}
         <p class="actions left">
           <button type="button" onClick={() => setText(payload)}>
             Edit the input
@@ -96,7 +100,7 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
     );
   const save = async (force?: string): Promise<void> => {
     const given = { input: parse(text), edits_read: read.current, ...(force !== undefined && { force }) };
-    await call('PATCH', path, given);
+    setKept((await call<Edited>('PATCH', path, given)).kept_steps);
     setText(undefined);
     reload();
   };

@@ -134,6 +134,9 @@ const edited = gives(
     edits: z.array(letterEdit),
     changed: z.boolean().meta({ description: 'False if the new payload equals the old one.' }),
     problems: z.array(z.string()).meta({ description: 'With `force`: the schema violations of the payload.' }),
+    kept_steps: z.array(z.string()).optional().meta({
+      description: 'The recorded steps that a replay does not run again. They keep their results from the old input.',
+    }),
   }),
 );
 const discard = takes('DeadLetterDiscard', z.strictObject({ select: selection, limit, reason: why }));

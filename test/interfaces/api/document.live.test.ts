@@ -277,7 +277,7 @@ describe('every operation', () => {
     });
     expect((await call('taskResult', { path: { task_id: held.id } })).status).toBe(202);
     expect((await call('whyTask', { path: { task_id: held.id } })).body).toMatchObject({
-      hint: `muster task approve ${held.id}`,
+      hint: `muster task approve ${held.id} --key "#approval"`,
       action: { do: 'approve', task: held.id },
     });
     const { body: refusable } = await call('submitTask', {

@@ -5,6 +5,7 @@ import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
 import { readJson } from '../../../base/json/parse.js';
+import { keptSteps } from '../../runtime/workflows/kept-steps.js';
 import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
 import type { DeadLetter, LetterEdit } from './contract.js';
 import { LetterBusy, LetterChanged, LetterNotFound } from './errors.js';
@@ -137,6 +138,8 @@ export interface Edited {
   /** False if the payload is unchanged. */
   readonly changed: boolean;
   readonly problems: readonly string[];
+  /** The recorded steps that a replay does not run again, if there are any. They keep the effects of the old input. */
+  readonly kept_steps?: readonly string[];
 }
 
 /**
@@ -161,6 +164,7 @@ export async function edit(
     const why = `it does not match the schema of '${letter.capability}': ${problems.join('; ')} (to store it anyway, give a reason with --force)`;
     throw InvalidInput('The payload', why);
   }
+  const kept = letter.task === undefined ? [] : await keptSteps(deps.workflows, letter.task);
   const at = new Date(deps.clock.now()).toISOString();
   const forced = force === undefined || problems.length === 0 ? {} : { forced: force };
   const lineage = [...edits, { by: deps.actor, at, before, after, ...forced }];
@@ -176,7 +180,7 @@ export async function edit(
   });
   const { id, capability, task } = letter;
   deps.emitter.emit('letter.edited', { letter: id, capability, ...(task !== undefined && { task }) });
-  return { letter: letter.id, edits: lineage, changed: true, problems };
+  return { letter: letter.id, edits: lineage, changed: true, problems, ...(kept.length > 0 && { kept_steps: kept }) };
 }
 
 function bodyWithPayload({ task }: DeadLetter, body: Buffer, payload: unknown): Buffer {

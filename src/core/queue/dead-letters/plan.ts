@@ -4,6 +4,7 @@
 import { Memoized } from '../../../base/async/memoized.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { forgottenSteps } from '../../runtime/workflows/forgotten-steps.js';
+import { keptSteps } from '../../runtime/workflows/kept-steps.js';
 import type { AgentRecord } from '../registry/contract.js';
 import { type Task, type TaskMessage, taskMessage } from '../tasks/contract.js';
 import { Ancestry } from '../tasks/replay/ancestry.js';
@@ -146,6 +147,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           expiredResults,
           hasBody: body !== undefined,
           isEdited,
+          keptSteps: isEdited && letter.task !== undefined ? await keptSteps(deps.workflows, letter.task) : [],
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,

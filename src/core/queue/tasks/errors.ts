@@ -59,7 +59,7 @@ export const TaskCancelled = defineError(
   'TASK_CANCELLED',
   { status: 409, retryable: false, exit: 'failed' },
   (id: string, reason: string) =>
-    `Task '${id}' was cancelled (${reason}), so it has no result. Submit it again if you need one.`,
+    `Task '${id}' was cancelled (${reason}), so it has no result. If you need one, submit it again, with a new idempotency key if it had one.`,
 );
 export const TreeCancelled = defineError(
   'TREE_CANCELLED',

@@ -260,6 +260,8 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   waitOf(id: string, maxTargets: number): Promise<TaskWait | undefined>;
   /** Returns undefined if the task is not an unfinished task of this order key. */
   placeInOrder(id: string, orderKey: string): Promise<OrderPlace | undefined>;
+  /** Takes the order key from a compensation task, and from no other. Returns the next task, if it is ready now. */
+  giveUpOrder(id: string): Promise<readonly ReadyTask[]>;
   findRun(id: string): Promise<Run | undefined>;
   /**
    * The outcome of a finished task or run. If it is unfinished, the instance `watcher` is notified when it finishes.

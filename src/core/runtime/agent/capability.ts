@@ -21,7 +21,7 @@ import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
 import { requireZod } from './require-zod.js';
 
-const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
+export const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   input: true,
   output: true,
   chunk: true,

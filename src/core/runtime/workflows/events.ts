@@ -1,5 +1,7 @@
 // Events of workflows.
+
 import { event } from '../../../base/telemetry/define-event.js';
+import { approveCommand } from '../../queue/tasks/approvals/command.js';
 import type { StepKind } from './contract.js';
 
 export interface OfWorkflow {
@@ -46,7 +48,7 @@ export const workflowEvents = {
     message: (e) =>
       `Redis had lost workflow ${e.workflow} (${e.workflow_type}); it was recovered from PostgreSQL ${
         e.as === 'held'
-          ? `without the tasks that it depends on. Run 'muster task approve ${e.workflow}' to start it, or cancel it`
+          ? `without the tasks that it depends on. Run '${approveCommand({ task: e.workflow })}' to start it, or cancel it`
           : `as ${e.as}`
       }`,
   }),

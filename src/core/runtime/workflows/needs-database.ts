@@ -1,4 +1,4 @@
-// Keeps workflows and graphs from starting in a process that cannot use the database with their histories.
+// Keeps a process that cannot use the database with the histories from starting workflows and graphs, or sending to them.
 import { inBackground } from '../../../base/async/service.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
@@ -36,4 +36,14 @@ export async function outageRefusal({ ports }: CoreInstance, grant: Grant): Prom
   if (!isStoreOutage(error) && error?.code !== DatabaseUnavailable.code) return undefined;
   const problem = (await ports.database!.problem()) ?? (await ports.database!.probe());
   return problem && deferralFor(problem);
+}
+
+/**
+ * Rejects with STORE_UNAVAILABLE if this process would write to Redis, and the workflow would read from PostgreSQL. Only
+ * a history that has begun in Redis is certain to stay there (joined-store.ts).
+ */
+export async function requireStoreOf({ ports }: CoreInstance, id: string): Promise<void> {
+  if (ports.postgres !== undefined) return;
+  const problem = await ports.database?.problem();
+  if (problem !== undefined && ((await ports.workflows.find(id))?.token ?? 0) === 0) throw problem;
 }

@@ -14,6 +14,7 @@ import { isFinalState } from '../../queue/tasks/rules/states.js';
 import { conclude, conclusionOf, recoveryStoreOf } from './conclusions.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
+import { requireStoreOf } from './needs-database.js';
 import { adopt, writeOwn } from './ownership.js';
 import { copyForFormat1 } from './release-0.1/copy-event.js';
 import { MAX_HISTORY, type StoredWorkflow } from './store.js';
@@ -45,7 +46,10 @@ export async function hasAccepted(instance: CoreInstance, id: string, inbox: str
   return true;
 }
 
-/** Resolves to false if the workflow had received it before. Rejects with WORKFLOW_NOT_FOUND or WORKFLOW_ENDED. */
+/**
+ * Resolves to false if the workflow had received it before. Rejects with WORKFLOW_NOT_FOUND, WORKFLOW_ENDED or
+ * STORE_UNAVAILABLE.
+ */
 export async function sendMessage(
   instance: CoreInstance,
   id: string,
@@ -69,6 +73,7 @@ export async function sendMessage(
   if (task.outcome !== 'seen') throw WorkflowNotFound(id);
   if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
+  await requireStoreOf(instance, id);
   let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
   if (isLarge) entry = await values.offloadFields(id, entry);
   const once = to === 'event' ? eventKey(topic) : key && inboxKey(topic, key);

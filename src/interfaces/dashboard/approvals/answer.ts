@@ -1,9 +1,9 @@
 // What the inbox shows of a request, and the API calls that decide it. Pure functions.
 
+import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
 import type { ApprovalQuestion } from '../../../core/queue/tasks/approvals/contract.js';
 import { actionText } from '../../../modules/collaboration/sessions/rules.js';
 import type { InboxItem } from '../../../modules/views/approvals/contract.js';
-import { quoted } from '../schema-form.js';
 
 /** One thing to approve or refuse. */
 export type Request =
@@ -64,6 +64,5 @@ export function callOf(request: Request, { isApproved, comment, data }: Answer):
 
 export function commandOf(request: Request): string {
   if (request.kind === 'action') return `muster session approve ${request.session} ${request.key}`;
-  const key = request.kind === 'start' ? '' : ` --key ${quoted(request.key)}`;
-  return `muster task approve ${request.task}${key}${request.needs_data ? ' --data JSON' : ''}`;
+  return approveCommand(request);
 }

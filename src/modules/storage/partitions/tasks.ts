@@ -39,6 +39,7 @@ const BY_ID = [
   'find',
   'findRun',
   'forget',
+  'giveUpOrder',
   'handoffs',
   'hasOrderKey',
   'history',

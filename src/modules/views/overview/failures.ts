@@ -1,9 +1,10 @@
 // Groups the dead letters that are not superseded by fingerprint. Caches what it has read, since few change between
 // calls.
+import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
 import { callerOf, type Positioned, withSuperseded } from '../../../core/queue/dead-letters/superseded.js';
-import { restoreCommand } from '../../../core/queue/tasks/replay/advice.js';
+import { remedyCommand } from '../../../core/queue/tasks/replay/advice.js';
 import type { AncestryStores } from '../../../core/queue/tasks/replay/ancestry.js';
 import type { FailureGroup } from './rules.js';
 import type { LetterAt, OverviewStore } from './store.js';
@@ -24,6 +25,7 @@ type Known = Positioned &
     readonly code: string;
     readonly message: string;
     readonly isTask: boolean;
+    readonly remedy: string | undefined;
     isWanted?: boolean;
     caller?: string | undefined;
   };
@@ -69,7 +71,7 @@ export class Failures {
     // New index entries are usually among the newest dead letters, so the range is short.
     const range = { since: missing.at(-1)!.diedAt, until: missing[0]!.diedAt };
     for await (const page of letters.all(range)) {
-      for (const { id, task, root, position, fingerprint, capability, died_at, death, error } of page) {
+      for (const { id, task, root, position, fingerprint, capability, died_at, death, reason, error } of page) {
         const known = { fingerprint, capability, died_at, death, code: error.code, message: error.message };
         found.set(nameOf({ id, diedAt: Date.parse(died_at) }), {
           ...known,
@@ -77,6 +79,7 @@ export class Failures {
           root,
           position,
           isTask: task !== undefined,
+          remedy: task === undefined ? undefined : remedyCommand({ task, root, reason, error: error as ErrorRecord }),
         });
       }
     }
@@ -100,7 +103,7 @@ function group(letters: readonly Known[], callers: ReadonlySet<string>): Failure
     const firstAt = all.at(-1)!.died_at;
     const waiting = all.filter(({ task }) => callers.has(task ?? ''));
     const stuck = all.every(({ death }) => death > 1) && waiting.length === all.length;
-    const instead = stuck ? `muster task why ${all[0]!.task}` : restoreCommand(all[0]!.task ?? '', code);
+    const instead = stuck ? `muster task why ${all[0]!.task}` : all[0]!.remedy;
     return {
       fingerprint,
       count: all.length,

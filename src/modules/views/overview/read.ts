@@ -3,6 +3,8 @@
 import type { StoreReader } from '../../../app/stores.js';
 import { agentOf } from '../../../base/instances.js';
 import { systemClock } from '../../../base/time/clock.js';
+import { needsDataFor } from '../../../core/queue/tasks/approvals/questions.js';
+import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.js';
 import { withPaths } from '../../../core/queue/tasks/tree-view/paths.js';
 import { isWatched } from '../../automation/triggers/rules.js';
 import { pendingActions } from '../../collaboration/sessions/pending.js';
@@ -11,7 +13,7 @@ import { Failures } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
 import { probeServers, readProblems } from './problems.js';
 import { ReadyCount } from './ready-count.js';
-import { type Fleet, MAX_NEEDS, MINUTES, type WaitingVote } from './rules.js';
+import { type Fleet, MAX_NEEDS, MINUTES, type PendingApprovals, type WaitingVote } from './rules.js';
 import type { ServerProblem } from './server-rules.js';
 import { readSpentTenants } from './spent-tenants.js';
 import { readReserved } from './stalls.js';
@@ -113,7 +115,7 @@ export class FleetReader {
       servers,
       reserved: await readReserved(overviews, waiting, nowMs),
       successes: new Map([...successes].map(([capability, { at }]) => [capability, at])),
-      approvals: await withPaths(tasks, asking.tasks, ({ id }) => id),
+      approvals: await pendingApprovals(tasks, asking.tasks),
       // The index also counts expired and withdrawn questions.
       approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,
       actions,
@@ -145,4 +147,15 @@ async function votesOf({ votes }: StoreReader, agents: ReadonlySet<string>): Pro
       openedAt: new Date(openedAt).toISOString(),
       closesAt: new Date(closesAt).toISOString(),
     }));
+}
+
+async function pendingApprovals(
+  tasks: StoreReader['tasks'],
+  waiting: readonly WaitingForApproval[],
+): Promise<PendingApprovals[]> {
+  const described = (await withPaths(tasks, waiting, ({ id }) => id)).map(async (one) => {
+    const [key] = one.approvals;
+    return { ...one, needsData: key !== undefined && (await needsDataFor(tasks, one.id, key)) };
+  });
+  return Promise.all(described);
 }

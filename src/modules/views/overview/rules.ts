@@ -1,6 +1,5 @@
 // Determines what needs attention, in which order, and which command fixes it. Pure functions.
 
-import { shellQuote } from '../../../base/shell-quote.js';
 import { similarNames } from '../../../base/validation/closest.js';
 import { tenantOf } from '../../../core/queue/breakers/contract.js';
 import { capabilityOf } from '../../../core/queue/breakers/rules.js';
@@ -11,6 +10,7 @@ import type { LimitBacklog } from '../../../core/queue/limits/store.js';
 import type { LockState } from '../../../core/queue/locks/store.js';
 import { type AgentRecord, busySlots } from '../../../core/queue/registry/contract.js';
 import type { Pause } from '../../../core/queue/registry/store.js';
+import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
 import { labelsText } from '../../../core/queue/tasks/labels.js';
 import { supersededAdvice } from '../../../core/queue/tasks/replay/advice.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
@@ -56,6 +56,12 @@ export interface FailureGroup {
   readonly instead?: string;
 }
 
+export interface PendingApprovals extends WaitingForApproval {
+  readonly path?: string;
+  /** Whether an answer to the first of `approvals` must have data. */
+  readonly needsData?: boolean;
+}
+
 /** An open vote, and the people who have not voted yet. */
 export interface WaitingVote {
   readonly id: string;
@@ -98,7 +104,7 @@ export interface Fleet {
   /** The approximate time of the latest completed task, by capability. */
   readonly successes: ReadonlyMap<string, string>;
   /** The oldest pending approvals. `approvalCount` is the total. */
-  readonly approvals: readonly (WaitingForApproval & { readonly path?: string })[];
+  readonly approvals: readonly PendingApprovals[];
   readonly approvalCount: number;
   readonly actions: readonly PendingAction[];
   readonly votes: readonly WaitingVote[];
@@ -291,18 +297,21 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
       ? `Other tasks of ${list(completed)} have completed since.`
       : `No task of ${names} has completed since.`;
   const advice = group.awaitsSuperseded ? ` ${supersededAdvice(`--fingerprint ${fingerprint}`)}.` : '';
+  const replay = `muster dlq replay --fingerprint ${fingerprint}${group.count > 1 ? ' --canary 1' : ''}`;
+  // A raised budget leaves the dead letters of other trees, and all those of a tenant.
+  const afterRaise = group.code === 'BUDGET_SPENT' ? ` Once their budgets are raised, run '${replay}'.` : '';
   return {
     kind: 'failures',
     title: `${died}: ${group.code}`,
     detail: errorLine(group.message),
-    ...(group.isOfTasks ? { note: note + advice } : {}),
+    ...(group.isOfTasks ? { note: note + advice + afterRaise } : {}),
     since: group.firstAt,
     last_at: lastAt,
     count: group.count,
     ...(failuresAreMore ? { count_is_more: true as const } : {}),
     ...(capabilities.length === 1 ? { capability: capabilities[0] } : {}),
     fingerprint,
-    command: group.instead ?? `muster dlq replay --fingerprint ${fingerprint}${group.count > 1 ? ' --canary 1' : ''}`,
+    command: group.instead ?? replay,
   };
 }
 
@@ -393,12 +402,11 @@ function pausedNeed(capability: string, { by, reason, since }: Pause, { waiting,
   };
 }
 
-function approvalNeed(waiting: Fleet['approvals'][number]): Need {
+function approvalNeed(waiting: PendingApprovals): Need {
   const { id: task, capability, approvals, questions, since, path, labels } = waiting;
   const [run, name] = task.split('.', 2);
   // A path or capability is the same for every request, so the labels say whose it is.
   const whose = path === undefined && name !== undefined ? '' : shorten(labelsText(labels));
-  // Without a key, the command approves every pending approval of the handler.
   const key = approvals.length === 1 ? approvals[0] : undefined;
   // Several approvals are labelled with their keys, as on the task screen and in the command.
   const asked = approvals.map((each) => {
@@ -415,7 +423,7 @@ function approvalNeed(waiting: Fleet['approvals'][number]): Need {
     count: 1,
     capability,
     task,
-    command: `muster task approve ${task}${key === undefined ? '' : ` --key ${shellQuote(key)}`}`,
+    command: approveCommand({ task, key: approvals[0], needs_data: waiting.needsData }),
   };
 }
 

@@ -40,7 +40,8 @@ describe.each(KINDS)('%s', (kind) => {
     expect(await client.approvals()).toMatchObject([{ task, labels }]);
     await eventually(
       () => whyOf(client, root.id),
-      ({ sentence }) => sentence.includes(`asks for more: approve it with 'muster task approve ${task}'`),
+      ({ sentence }) =>
+        sentence.includes(`asks for more: approve it with 'muster task approve ${task} --key "#budget-1"'`),
     );
   });
 
@@ -71,7 +72,9 @@ describe.each(KINDS)('%s', (kind) => {
     expect(approval.risks).toBeUndefined();
     expect(await client.budgets.get(run)).toMatchObject({ status: 'asking', asker: task });
     const other = run.tasks.find((id) => id !== task && !calls.includes(id))!;
-    expect((await whyOf(client, other)).sentence).toContain(`'muster task approve ${task}'. ${question}`);
+    expect((await whyOf(client, other)).sentence).toContain(
+      `'muster task approve ${task} --key "#budget-1"'. ${question}`,
+    );
     expect(await client.approve(task, { question })).toBe(true);
     expect((await client.budgets.get(run)).limits).toEqual({ usd: 20 });
     expect(await client.runOutcome(run)).toMatchObject({ status: 'completed' });

@@ -39,6 +39,47 @@ export function testOrder(stage: () => Stage): void {
       expect(await stage().store.placeInOrder('b', K.orderKey)).toBeUndefined();
     });
 
+    describe('of a workflow with a compensation task', () => {
+      beforeEach(async () => {
+        await submitAll('r', 'b');
+        const body = JSON.stringify({ id: 'r.undo-1', parameters: { $undo: 'r' } });
+        const undo = aTask('r.undo-1', { body, dependencies: [{ key: '', rule: 'continue' }] });
+        await stage().submitTasks('r', [undo], 'more', true);
+      });
+
+      it('pass to the next task if the workflow completes', async () => {
+        expect((await stage().run('r')).sort()).toEqual(['b', 'r.undo-1']);
+      });
+
+      it('pass to the compensation if the workflow fails', async () => {
+        expect(await stage().run('r', DIE)).toEqual(['r.undo-1']);
+        expect(await stage().store.placeInOrder('b', K.orderKey)).toEqual({ head: 'r.undo-1', ahead: 1 });
+        expect(await stage().run('r.undo-1')).toEqual(['b']);
+      });
+
+      it('do not delay a replay of the compensation', async () => {
+        await stage().run('r', DIE);
+        expect(await stage().run('r.undo-1', DIE)).toEqual(['b']);
+        await stage().store.redrive({ id: 'r.undo-1' });
+        expect(await stage().statuses('r.undo-1', 'b')).toEqual(['ready', 'ready']);
+      });
+
+      it('can be given up by the compensation, and by no other task', async () => {
+        expect(await stage().store.giveUpOrder('r')).toEqual([]);
+        await stage().run('r', DIE);
+        expect(ready(await stage().store.giveUpOrder('r.undo-1'))).toEqual(['b']);
+      });
+
+      it('are given up for a descendant of the compensation', async () => {
+        await stage().run('r', DIE);
+        await stage().submit('c', K);
+        expect(await stage().status('b')).toBe('blocked');
+        await stage().submit('refund', { ...K, lineage: { parent: 'r.undo-1', ancestors: ['r'] } });
+        expect(await stage().statuses('b', 'c', 'refund')).toEqual(['ready', 'blocked', 'blocked']);
+        expect(await stage().run('r.undo-1')).toEqual([]);
+      });
+    });
+
     it('pass the turn when the head is cancelled, but not when a later task is', async () => {
       await submitAll('a', 'b', 'c');
       expect(await cancel('b')).toEqual([]);

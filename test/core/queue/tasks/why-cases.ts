@@ -62,7 +62,7 @@ export const unfinished: readonly Case[] = [
     'blocked_on_approval',
     'waits for approval',
     snapshot({ status: 'blocked', waiting_for: ['#approval'] }),
-    "Blocked for 50 s on an approval: approve it with 'muster task approve r1'.",
+    `Blocked for 50 s on an approval: approve it with 'muster task approve r1 --key "#approval"'.`,
   ],
   [
     'suspended',
@@ -71,13 +71,13 @@ export const unfinished: readonly Case[] = [
       { status: 'suspended', waiting_for: ['#approval:ship', '#run:r2', 'x1'], due_at: ago(-8000) },
       { dependencies: [{ id: 'x1', status: 'running' }] },
     ),
-    "Suspended: its handler is waiting for an approval ('ship': approve it with 'muster task approve r1') and run r2 and x1 (running); it resumes in 8.0 s at the latest.",
+    "Suspended: its handler is waiting for an approval ('ship': approve it with 'muster task approve r1 --key ship') and run r2 and x1 (running); it resumes in 8.0 s at the latest.",
   ],
   [
     'suspended',
     'its handler asks a person',
     snapshot({ status: 'suspended', waiting_for: ['#approval:ship'] }, { question: 'Ship\n3 files?' }),
-    "Suspended: its handler is waiting for an approval ('ship': approve it with 'muster task approve r1'). Question: Ship 3 files?",
+    "Suspended: its handler is waiting for an approval ('ship': approve it with 'muster task approve r1 --key ship'). Question: Ship 3 files?",
   ],
   [
     'suspended',

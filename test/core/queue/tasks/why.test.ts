@@ -184,7 +184,7 @@ it('suggests a fix as a command and as data', () => {
   const approval = why(snapshot({ status: 'blocked', waiting_for: ['#approval'] }));
   expect(approval).toMatchObject({
     plain: 'Blocked for 50 s on an approval.',
-    hint: 'muster task approve r1',
+    hint: 'muster task approve r1 --key "#approval"',
     action: { do: 'approve', task: 'r1' },
   });
   const actionOf = (...given: Parameters<typeof snapshot>) => why(snapshot(...given)).action;

@@ -414,6 +414,31 @@ describeWithPostgres('the recovery', () => {
     });
   });
 
+  it('refuses the events of a client without the database, unless the workflow began in Redis', async () => {
+    effects = {};
+    onEffect = () => undefined;
+    w = await world({ settings: { MUSTER_POSTGRES_URL: undefined } });
+    const earlier = await w.join('earlier', offers);
+    const inRedis = await submit('redis');
+    await waitsForFate(inRedis.id);
+    await earlier.stop();
+    const settings = { MUSTER_POSTGRES_URL: await postgresUrl() };
+    await w.manager(settings);
+    const right = await w.connect('right', settings);
+    await eventually(() => right.instance.ports.recovery!.isComplete(), Boolean);
+    await w.join('later', offers, {}, settings);
+    const inPostgres = await right.submit('order', { name: 'postgres' });
+    await waitsForFate(inPostgres.id);
+
+    const refusal = { code: 'STORE_UNAVAILABLE', message: expect.stringContaining('has no MUSTER_POSTGRES_URL') };
+    await expect(w.client.workflows.send(inPostgres.id, 'fate')).rejects.toMatchObject(refusal);
+    await expect(w.client.workflows.post(inPostgres.id, 'notes')).rejects.toMatchObject(refusal);
+    expect(await w.client.workflows.send(inRedis.id, 'fate')).toBe(true);
+    expect(await right.workflows.send(inPostgres.id, 'fate')).toBe(true);
+    expect(await right.result(inRedis)).toBe('shipped redis');
+    expect(await right.result(inPostgres)).toBe('shipped postgres');
+  });
+
   it('runs plain tasks in the slot of a workflow that waits for PostgreSQL, and fails no task', async () => {
     const proxy = await TcpProxy.start(await postgresUrl());
     await open({ MUSTER_POSTGRES_URL: proxy.url });

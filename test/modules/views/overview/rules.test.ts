@@ -182,8 +182,8 @@ it('quotes the name of an approval for a shell', () => {
   expect(overviewOf({ ...QUIET, approvals }).needs.map(({ command }) => command)).toEqual([
     "muster task approve t --key 'pay 5 $; it'\\''s ok'",
     'muster task approve t --key pay',
-    'muster task approve t',
-    'muster task approve t',
+    'muster task approve t --key pay',
+    'muster task approve t --key "#approval"',
   ]);
 });
 

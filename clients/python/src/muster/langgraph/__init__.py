@@ -4,7 +4,9 @@ try:
     from ._capability import graph_capability
     from ._embeddings import MeteredEmbeddings
     from ._host import ask, ask_sync, sync_task_context, task_context
+    from ._node_cache import TenantCache
     from ._saver import MusterSaver
+    from ._tenant_store import TenantStore
 except ImportError as error:
     if not (error.name or "").startswith(("langgraph", "langchain_core")):
         raise
@@ -16,6 +18,8 @@ except ImportError as error:
 __all__ = [
     "MeteredEmbeddings",
     "MusterSaver",
+    "TenantCache",
+    "TenantStore",
     "ask",
     "ask_sync",
     "graph_capability",

@@ -16,7 +16,9 @@ def _own(keys: Iterable[FullKey]) -> dict[FullKey, FullKey]:
     return {(key[0], key[1] if tenant is None else f"{tenant}/{key[1]}"): key for key in keys}
 
 
-class _TenantCache(BaseCache[Any]):
+class TenantCache(BaseCache[Any]):
+    """Wraps a cache for a graph that you invoke yourself, so that a task finds only its own tenant's entries."""
+
     def __init__(self, shared: BaseCache[Any]) -> None:
         super().__init__(serde=shared.serde)
         self._shared = shared
@@ -45,5 +47,5 @@ class _TenantCache(BaseCache[Any]):
 def separate_caches(graph: Pregel[Any, Any, Any, Any]) -> None:
     """Replaces the cache of the graph and of its subgraphs."""
     for each in (graph, *(subgraph for _, subgraph in graph.get_subgraphs(recurse=True))):
-        if isinstance(each, Pregel) and each.cache is not None and not isinstance(each.cache, _TenantCache):
-            each.cache = _TenantCache(each.cache)
+        if isinstance(each, Pregel) and each.cache is not None and not isinstance(each.cache, TenantCache):
+            each.cache = TenantCache(each.cache)

@@ -7,6 +7,7 @@ import type { Task } from '../../tasks/contract.js';
 import { isRunByManagers } from '../../tasks/rules/of-managers.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
 import type { DeadLetter, Superseded } from '../contract.js';
+import { keptStepsText } from './kept-steps.js';
 
 export interface PlanInput {
   readonly letter: DeadLetter;
@@ -15,6 +16,8 @@ export interface PlanInput {
   /** False if neither the store nor the queue has the body. */
   readonly hasBody: boolean;
   readonly isEdited: boolean;
+  /** The recorded steps that the edit does not reach. */
+  readonly keptSteps?: readonly string[];
   /** The payload's schema violations. */
   readonly problems: readonly string[];
   /** The steps of its workflow that would take effect again, since the records of their tasks have expired. */
@@ -91,6 +94,7 @@ export function planLetter(seen: PlanInput): Planned {
     ...(forgotten.length > 0 ? [repeats] : []),
     ...(task === undefined && letter.task !== undefined ? ['its once() records have expired'] : []),
     ...(isEdited ? ['with the edited payload'] : []),
+    ...(seen.keptSteps?.length ? [keptStepsText(seen.keptSteps)] : []),
     ...(seen.needsApproval ? ['it waits for a new approval'] : []),
     ...(problems.length > 0 ? [`although it does not match the schema: ${problems.join('; ')}`] : []),
     ...(liftsDeadline ? ['its deadline has passed and is removed'] : []),

@@ -11,6 +11,7 @@ import { DecisionNotSaved, TaskNotFound } from '../errors.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { ApprovalAnswer } from '../store-types.js';
 import { UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
+import { approveCommand } from './command.js';
 import { checkApprovalData } from './data.js';
 import { decisionAbout } from './decision.js';
 
@@ -125,6 +126,7 @@ export class TaskApprovals {
   async #checkMayDecide(id: string, capability: string, key: string | undefined): Promise<void> {
     const held = UNTRUSTED_APPROVAL + capability;
     if ((key ?? held) !== held || (await this.#deps.tasks.question(id, held)) === undefined) return;
-    throw Forbidden(`Approving task '${id}'`, `it is untrusted, so a person must run 'muster task approve ${id}'`);
+    const command = approveCommand({ task: id, key: held });
+    throw Forbidden(`Approving task '${id}'`, `it is untrusted, so a person must run '${command}'`);
   }
 }

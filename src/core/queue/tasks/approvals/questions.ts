@@ -25,6 +25,13 @@ export async function questionsOf(tasks: Store, task: Task, now: number): Promis
   return handlerQuestions(tasks, id, awaited, now);
 }
 
+/** Whether the handler's approval is accepted only with data. */
+export async function needsDataFor(tasks: Store, id: string, key: string): Promise<boolean> {
+  const task = await tasks.observe({ id, keys: [SCHEMA + key] });
+  const schema = task.outcome === 'seen' ? task.values[0] : undefined;
+  return schema ? !(JSON.parse(schema) as { isOptional: boolean }).isOptional : false;
+}
+
 /** The unanswered questions among those that the handler has requested and those in `awaited`, sorted by key. */
 export async function handlerQuestions(
   tasks: Store,

@@ -21,6 +21,7 @@ import {
   type TaskRecord,
 } from './model.js';
 import { askIfLast, type Changes, canReopen, endTask, makeReady, moveTo, newChanges, unblock } from './moves.js';
+import { inheritOrder } from './order.js';
 import { checkSuspended, resumeWaiters } from './suspended.js';
 import { markDependent } from './untrusted.js';
 
@@ -64,6 +65,7 @@ function releaseDependent(model: TaskModel, parentId: string, { key, rule }: Dep
     if (parent !== 'completed') child.continues = true;
     markDependent(child, model.tasks.get(parentId));
     if (child.state !== 'blocked') return;
+    if (child.open.size === 0 && parent !== 'completed') inheritOrder(model, child, model.tasks.get(parentId));
     if (child.open.size === 0) unblock(model, child, changes);
     else askIfLast(model, child);
   } else {

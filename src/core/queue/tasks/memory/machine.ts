@@ -40,6 +40,7 @@ import { locksOf } from './locks.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
 import { accepted, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
+import { giveUpOrder } from './order.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { recount, repair } from './repair.js';
 import { detectDataLoss, reconcile } from './rewind.js';
@@ -80,6 +81,7 @@ const commands = {
     once(model, c.id, c.token, c.key, c.result),
   resumeFor: (model: TaskModel, c: { target: string }) => resumeFor(model, c.target),
   wake,
+  giveUpOrder,
   observe,
   taskTimes,
   follow,

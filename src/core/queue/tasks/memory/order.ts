@@ -1,10 +1,16 @@
 // Runs the tasks with one order key one at a time. The model of order.lua, which states the invariant.
+import { isRefusable } from '../cancellation/rules.js';
+import { pathOf } from '../lineage.js';
+import { hasUndoKey } from '../rules/of-workflow.js';
 import { MAX_PER_ORDER_KEY, type OrderFault } from '../rules/order.js';
 import { ORDER } from '../rules/reserved-keys.js';
 import { isFinalState } from '../rules/states.js';
-import type { OrderPlace } from '../store-types.js';
+import type { OrderPlace, ReadyTask } from '../store-types.js';
 import type { OrderEntry, TaskModel, TaskRecord } from './model.js';
-import { askIfLast, type Changes, unblock } from './moves.js';
+import { askIfLast, type Changes, newChanges, unblock } from './moves.js';
+
+/** The position of a compensation task. */
+const FIRST = -1;
 
 interface OrderedTask {
   readonly id: string;
@@ -75,6 +81,10 @@ export function waitUnlessHead(model: TaskModel, { task, open }: TaskRecord): bo
 export function joinOrder(model: TaskModel, record: TaskRecord): boolean {
   const { id, orderKey } = record.task;
   if (orderKey === undefined) return false;
+  const [head] = queueOf(model, orderKey);
+  const ancestors = isRefusable(record.task, record.context, record.digest ?? '') ? pathOf(record.task.lineage!) : [];
+  // A manager dispatches the successor.
+  if (head !== undefined && ancestors.includes(head.id)) giveUpOrder(model, head);
   model.order.last += 1;
   record.orderPosition = model.order.last;
   insert(model, orderKey, id, record.orderPosition);
@@ -93,6 +103,30 @@ export function rejoinOrder(model: TaskModel, record: TaskRecord): void {
   remove(model, orderKey, id);
   insert(model, orderKey, id, record.orderPosition!);
   if (!waitUnlessHead(model, record) && head?.state === 'blocked' && waitUnlessHead(model, head)) delete head.asksSince;
+}
+
+/** Call before a blocked task is released because `workflow` has ended without a result, and before advanceOrder(). */
+export function inheritOrder(model: TaskModel, record: TaskRecord, workflow: TaskRecord | undefined): void {
+  const { task } = record;
+  const orderKey = workflow?.task.orderKey;
+  if (orderKey === undefined || task.orderKey !== undefined || !hasUndoKey(task.id)) return;
+  if (!task.body.includes(`"parameters":{"$undo":"${workflow!.task.id}"`)) return;
+  record.task = { ...task, orderKey };
+  record.orderPosition = FIRST;
+  rejoinOrder(model, record);
+}
+
+/** A compensation task gives up its key for a task that it may need. The model of give-up-order.lua. */
+export function giveUpOrder(model: TaskModel, { id }: { readonly id: string }): readonly ReadyTask[] {
+  const record = model.tasks.get(id);
+  if (record?.orderPosition !== FIRST) return [];
+  const { orderKey, ...unordered } = record.task;
+  remove(model, orderKey!, id);
+  record.task = unordered;
+  delete record.orderPosition;
+  const changes = newChanges();
+  giveTurn(model, orderKey!, changes);
+  return changes.ready;
 }
 
 /** The command must call advanceOrder() before it returns. */

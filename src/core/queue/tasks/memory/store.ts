@@ -496,6 +496,10 @@ class MemoryTaskStore implements TaskStore {
     return { targets: targets.sort(), any: record.waits?.any === true };
   }
 
+  async giveUpOrder(id: string): ReturnType<TaskStore['giveUpOrder']> {
+    return this.#world.carryOut({ do: 'giveUpOrder', id });
+  }
+
   async placeInOrder(id: string, orderKey: string): ReturnType<TaskStore['placeInOrder']> {
     return placeInOrder(this.#model, id, orderKey);
   }

@@ -291,6 +291,10 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return targets === undefined ? undefined : { targets: targets.sort(), any: any === 1 };
     },
 
+    async giveUpOrder(id: string): ReturnType<TaskStore['giveUpOrder']> {
+      return readyTasks(await call('giveUpOrder', [id]));
+    },
+
     placeInOrder(id: string, key: string): ReturnType<TaskStore['placeInOrder']> {
       const queue = keys.orderQueue(key);
       return withStoreErrors(async () => {

@@ -90,6 +90,7 @@ export const scripts = {
   forget: taskScript('forget', 'calls'),
   resumeFor: taskScript('resume', SUSPENDED),
   wake: taskScript('wake', SUSPENDED),
+  giveUpOrder: taskScript('give-up-order'),
   observe: taskScript('observe', 'calls'),
   follow: taskScript('follow', SUSPENDED, 'calls'),
   taskTimes: taskScript('task-times', SUSPENDED, 'calls'),

@@ -1,4 +1,7 @@
 // What `muster status` and `muster task why` say about a dead task that a plain replay may not complete.
+import type { ErrorRecord } from '../../../../base/errors/record.js';
+import { splitTaskId } from '../../../../base/names.js';
+import { spentTenantOf } from '../../budgets/rules.js';
 
 /** `selection`: the arguments of `muster dlq replay` that select the task. */
 export const forcingCommand = (selection: string): string =>
@@ -7,6 +10,17 @@ export const forcingCommand = (selection: string): string =>
 export const supersededAdvice = (selection: string): string =>
   `A replay skips the superseded tasks that were awaited. If their work was not done in another way, run '${forcingCommand(selection)}'`;
 
-/** Undefined unless the error says that a replay fails in the same way. */
-export const restoreCommand = (task: string, code: string | undefined): string | undefined =>
-  code === 'FAILURE_IS_FINAL' ? `muster workflow restore ${task} STEP` : undefined;
+export interface Death {
+  readonly task: string;
+  readonly root?: string | undefined;
+  readonly reason?: string | undefined;
+  readonly error?: ErrorRecord | undefined;
+}
+
+/** The command that removes the cause of a death. Undefined unless a replay alone would fail in the same way. */
+export function remedyCommand({ task, root, reason, error }: Death): string | undefined {
+  if (error?.code === 'FAILURE_IS_FINAL') return `muster workflow restore ${task} STEP`;
+  if (reason === 'invalid_input') return `muster dlq edit ${task} --replay`;
+  if (error?.code !== 'BUDGET_SPENT') return undefined;
+  return spentTenantOf(error)?.command ?? `muster budget raise ${root ?? splitTaskId(task).run} UNIT=AMOUNT --replay`;
+}

@@ -1,25 +1,27 @@
-// Words an open approval that a task's state does not show: that of a running handler, or of a descendant.
+// Words the open approval of a task or of its descendant. Part of why.ts.
 
-import { shellQuote } from '../../../../base/shell-quote.js';
+import { type Answerable, answerCommand, approveCommand } from '../approvals/command.js';
 import type { ApprovalQuestion } from '../approvals/contract.js';
 import { APPROVAL } from './reserved-keys.js';
-import { commandText, inFull, type WhySnapshot } from './why-snapshot.js';
+import { commandText, inFull, type StoredTaskSnapshot, type WhySnapshot } from './why-snapshot.js';
 
 export interface OpenApproval extends Pick<ApprovalQuestion, 'key' | 'question' | 'needs_data'> {
   readonly task: string;
   readonly path?: string | undefined;
 }
 
-/** Names the key, so that the command cannot answer a question that the task asks later under another one. */
-export function answerCommand(verb: 'approve' | 'refuse', { task, key, needs_data }: OpenApproval): string {
-  // Sentences enclose commands in single quotes.
-  const word = /^[\w .:/#-]*[ #][\w .:/#-]*$/.test(key) ? `"${key}"` : shellQuote(key);
-  const rest = verb === 'refuse' ? ' --reason TEXT' : needs_data === true ? ' --data JSON' : '';
-  return `muster task ${verb} ${shellQuote(task)}${key === APPROVAL ? '' : ` --key ${word}`}${rest}`;
+/** The approval whose question is shown for a suspended task. It may be that of the task which asks for more budget. */
+export function shownApproval({ task, budgetAsk, question, needsData }: StoredTaskSnapshot): OpenApproval | undefined {
+  if (budgetAsk !== undefined) return { ...budgetAsk, question };
+  const key = task.waiting_for.find((target) => target.startsWith(`${APPROVAL}:`))?.slice(APPROVAL.length + 1);
+  return key === undefined ? undefined : { task: task.id, key, question, needs_data: needsData };
 }
 
+export const approveText = (about: Pick<WhySnapshot, 'plain'>, approval: Answerable): string =>
+  commandText(about, `: approve it with '${approveCommand(approval)}'`);
+
 export const howToAnswer = (approval: OpenApproval): string =>
-  `approve it with '${answerCommand('approve', approval)}', or refuse it with '${answerCommand('refuse', approval)}'`;
+  `approve it with '${approveCommand(approval)}', or refuse it with '${answerCommand('refuse', approval)}'`;
 
 /** A sentence about the task `id`. The question comes last, so that it cannot pass for a part of the commands. */
 export function openApprovalText(approval: OpenApproval, about: Pick<WhySnapshot, 'id' | 'plain'>): string {

@@ -3,24 +3,25 @@ import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { amountOf, raiseCommand, readBudgetTarget, spentTenantOf } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
 import type { Task } from '../contract.js';
+import { approveText } from './why-approval.js';
 import { commandText, type Explained, type StoredTaskSnapshot } from './why-snapshot.js';
 
 export const budgetWaitOf = ({ waiting_for }: Task): ReturnType<typeof readBudgetTarget> =>
   waiting_for.map(readBudgetTarget).find((wait) => wait !== undefined);
 
 export function explainBudgetWait(snapshot: StoredTaskSnapshot): Explained | undefined {
-  const { task, budgetAsker: asker, question } = snapshot;
+  const { task, budgetAsk, question } = snapshot;
   const root = budgetWaitOf(task)?.root;
   if (root === undefined) return undefined;
   if (snapshot.tenantBudget !== undefined) return explainTenantWait(snapshot, snapshot.tenantBudget);
-  const facts = { waiting_for: task.waiting_for, attempt: task.attempt, root, asker };
-  if (asker === undefined)
+  const facts = { waiting_for: task.waiting_for, attempt: task.attempt, root, asker: budgetAsk?.task };
+  if (budgetAsk === undefined)
     return {
       reason: 'suspended',
       sentence: `Suspended: the budget of '${root}' was decided on, so it resumes within a minute`,
       facts,
     };
-  const how = commandText(snapshot, `: approve it with 'muster task approve ${asker}'`);
+  const how = approveText(snapshot, budgetAsk);
   const sentence = `Suspended: the budget of '${root}' is spent, and asks for more${how}${question === undefined ? '' : `. ${question}`}`;
   return { reason: 'suspended', sentence, facts };
 }
@@ -42,9 +43,9 @@ function explainTenantWait(snapshot: StoredTaskSnapshot, budget: StoredBudget): 
 
 /** For a task that waits for suspended tasks: the approval that holds up its tree, if there is one. */
 export function budgetBelow(snapshot: StoredTaskSnapshot): string {
-  const { budgetAsker: asker } = snapshot;
-  if (asker === undefined) return '';
-  const how = commandText(snapshot, `: approve it with 'muster task approve ${asker}'`);
+  const { budgetAsk } = snapshot;
+  if (budgetAsk === undefined) return '';
+  const how = approveText(snapshot, budgetAsk);
   return `. The budget of its tree is spent, and asks for more${how}`;
 }
 
@@ -54,12 +55,4 @@ export function budgetDeath(snapshot: StoredTaskSnapshot): string | undefined {
   const { tenant } = spentTenantOf(error as ErrorRecord) ?? {};
   const owner = tenant === undefined ? `'${root ?? run}'` : `the tenant '${tenant}'`;
   return snapshot.plain === true ? `the budget of ${owner} was spent` : `BUDGET_SPENT: ${error.message}`;
-}
-
-/** A replay alone would fail again. */
-export function budgetHint({ task: { error, root, run } }: StoredTaskSnapshot): { readonly hint?: string } {
-  if (error?.code !== 'BUDGET_SPENT') return {};
-  return {
-    hint: spentTenantOf(error as ErrorRecord)?.command ?? `muster budget raise ${root ?? run} UNIT=AMOUNT --replay`,
-  };
 }

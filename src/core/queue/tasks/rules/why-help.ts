@@ -1,13 +1,15 @@
 // The remedy for a waiting or failed task: a command, and the equivalent action for user interfaces. Part of why.ts.
 
+import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
+import { quoteInSentence, shellQuote } from '../../../../base/shell-quote.js';
 import { fleetBreaker } from '../../breakers/rules.js';
-import { forcingCommand, restoreCommand } from '../replay/advice.js';
+import { approveCommand } from '../approvals/command.js';
+import { forcingCommand, remedyCommand } from '../replay/advice.js';
 import type { WhyAction, WhyReason } from '../views/contract.js';
 import { RESUMED } from './of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from './reserved-keys.js';
-import { answerCommand } from './why-approval.js';
-import { budgetHint } from './why-budget.js';
+import { type OpenApproval, shownApproval } from './why-approval.js';
 import { needsManager } from './why-limited.js';
 import type { StoredTaskSnapshot, WhySnapshot } from './why-snapshot.js';
 
@@ -28,17 +30,23 @@ export function helpFor(reason: WhyReason, snapshot: WhySnapshot): Help {
 /** A descendant's approval has no action, which an interface would present as one on the explained task. */
 function helpOpenApproval({ id, openApproval }: WhySnapshot): Help {
   if (openApproval === undefined) return {};
-  const { task, key, question } = openApproval;
-  const hint = answerCommand('approve', openApproval);
-  if (task !== id) return { hint };
-  return { hint, action: { do: 'approve', task, key, ...(question !== undefined && { question }) } };
+  return openApproval.task === id ? approve(openApproval) : { hint: approveCommand(openApproval) };
+}
+
+function approve(approval: OpenApproval): Help {
+  const { task, key, question } = approval;
+  const action = { do: 'approve', task, key, ...(question !== undefined && { question }) } as const;
+  return { hint: approveCommand(approval), action };
 }
 
 const startManager = (): Help => ({ hint: 'muster manager', action: { do: 'start_manager' } });
 const replay = (letter: string): Help => ({ hint: `muster dlq replay ${letter}`, action: { do: 'replay', letter } });
 function replayTask({ task, awaitsSuperseded }: StoredTaskSnapshot): Help {
-  const restore = restoreCommand(task.id, task.error?.code);
-  if (restore !== undefined) return { hint: restore };
+  const { id, root, reason } = task;
+  const error = task.error as ErrorRecord | undefined;
+  const hint = remedyCommand({ task: id, root, reason, error });
+  // An interface offers the replay beside its own means of raising a budget or editing an input.
+  if (hint !== undefined) return error?.code === 'FAILURE_IS_FINAL' ? { hint } : { ...replay(id), hint };
   // The first failure may have had another cause, which a replay shows without any risk.
   return awaitsSuperseded && (task.deaths ?? 1) > 1
     ? { hint: `${forcingCommand(task.id)} --dry-run` }
@@ -52,10 +60,7 @@ const undrain = (agent: string): Help => ({
 const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) => Help>>> = {
   blocked_on_dependencies: ({ dependencies: [first] }) =>
     first === undefined ? {} : { hint: `muster task why ${first.id}` },
-  blocked_on_approval: ({ task }) => ({
-    hint: `muster task approve ${task.id}`,
-    action: { do: 'approve', task: task.id },
-  }),
+  blocked_on_approval: ({ task }) => approve({ task: task.id, key: APPROVAL }),
   blocked_on_order: ({ order }) => (order === undefined ? {} : { hint: `muster task why ${order.head.id}` }),
   suspended: helpSuspended,
   limited: helpLimited,
@@ -80,9 +85,8 @@ const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) =>
       ? { hint: 'muster audit --repair' }
       : {},
   attempts_exhausted: replayTask,
-  not_retryable: (snapshot) => ({ ...replayTask(snapshot), ...budgetHint(snapshot) }),
-  // The same input would be rejected again.
-  invalid_input: ({ task }) => ({ ...replay(task.id), hint: `muster dlq edit ${task.id}` }),
+  not_retryable: replayTask,
+  invalid_input: replayTask,
   deadline: replayTask,
   timeout: replayTask,
   agents_lost: replayTask,
@@ -93,18 +97,17 @@ const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) =>
 /** Only the task that started the chain of failures has a dead letter. */
 function helpFailedDependency({ origin, dependencies }: StoredTaskSnapshot): Help {
   const first = origin ?? dependencies.find(({ status }) => status === 'dead');
-  return first?.status === 'dead' ? replay(first.id) : {};
+  if (first?.status !== 'dead') return {};
+  // Its own explanation names the remedy.
+  return first.needsRemedy ? { ...replay(first.id), hint: `muster task why ${first.id}` } : replay(first.id);
 }
 
-function helpSuspended({ task, question, budgetAsker, tenantBudget }: StoredTaskSnapshot): Help {
+function helpSuspended(snapshot: StoredTaskSnapshot): Help {
+  const { task, tenantBudget } = snapshot;
   if (tenantBudget !== undefined) return { hint: `muster tenant show ${task.tenant}` };
-  if (budgetAsker !== undefined && budgetAsker !== task.id) return { hint: `muster task why ${budgetAsker}` };
-  const [approval] = task.waiting_for.filter((target) => target.startsWith(`${APPROVAL}:`));
-  if (approval !== undefined) {
-    const key = approval.slice(APPROVAL.length + 1);
-    const action = { do: 'approve', task: task.id, key, ...(question !== undefined && { question }) } as const;
-    return { hint: `muster task approve ${task.id}`, action };
-  }
+  const approval = shownApproval(snapshot);
+  if (approval !== undefined)
+    return approval.task === task.id ? approve(approval) : { hint: `muster task why ${approval.task}` };
   const event = task.waiting_for.find((target) => target.startsWith(`${EVENT}:`));
   if (event !== undefined) return { hint: eventCommand(task.id, event.slice(EVENT.length + 1)) };
   const inbox = task.waiting_for.find((target) => target.startsWith(`${INBOX}:`));
@@ -118,23 +121,21 @@ function helpSuspended({ task, question, budgetAsker, tenantBudget }: StoredTask
 /** The command that sends the event a workflow is waiting for, or resumes a paused workflow. */
 export function eventCommand(task: string, event: string): string {
   if (event.startsWith(RESUMED)) return `muster workflow resume ${task}`;
-  return `muster workflow send ${task} ${quoted(event)}`;
+  return `muster workflow send ${task} ${quoteInSentence(event)}`;
 }
 
 export const inboxCommand = (task: string, inbox: string): string =>
-  `muster workflow post ${task} --inbox ${quoted(inbox)} --data JSON`;
-
-const quoted = (name: string): string => (/^[\w.-]+$/.test(name) ? name : JSON.stringify(name));
+  `muster workflow post ${task} --inbox ${quoteInSentence(inbox)} --data JSON`;
 
 function helpLimited({ task, limited, locks = [], managers }: StoredTaskSnapshot): Help {
   if (limited === undefined && task.locks !== undefined) {
     const [held] = locks;
-    if (held !== undefined) return { hint: `muster lock show ${held.lock}` };
+    if (held !== undefined) return { hint: `muster lock show ${shellQuote(held.lock)}` };
     return managers === 0 ? startManager() : {};
   }
   if (limited === undefined) return {};
   const { seen } = limited;
-  return needsManager(seen) && managers === 0 ? startManager() : { hint: `muster limit show ${seen.key}` };
+  return needsManager(seen) && managers === 0 ? startManager() : { hint: `muster limit show ${shellQuote(seen.key)}` };
 }
 
 function helpBreaker({ breaker, task }: StoredTaskSnapshot): Help {

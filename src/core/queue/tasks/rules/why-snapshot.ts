@@ -42,6 +42,8 @@ export interface Relative {
   readonly status: Task['status'];
   readonly reason?: string;
   readonly error?: string;
+  /** It is dead, and a replay alone would fail in the same way. */
+  readonly needsRemedy?: true;
 }
 
 export interface WhySnapshot {
@@ -81,10 +83,12 @@ export interface WhySnapshot {
   readonly awaitsSuperseded?: boolean;
   /** The handler's question for the approver. */
   readonly question?: string | undefined;
+  /** Whether an answer to that question must have data. */
+  readonly needsData?: boolean | undefined;
   /** An approval that the task's state does not show: its own, or else that of a descendant. */
   readonly openApproval?: OpenApproval | undefined;
-  /** The task whose approval raises the budget. If this task waits for the budget, `question` is the asker's. */
-  readonly budgetAsker?: string | undefined;
+  /** The approval that raises the budget. `question` is then that of this approval. */
+  readonly budgetAsk?: { readonly task: string; readonly key: string } | undefined;
   /** Set if the task waits for the budget of its tenant. */
   readonly tenantBudget?: StoredBudget | undefined;
   /** The awaited locks that are currently held. */

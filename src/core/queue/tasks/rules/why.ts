@@ -3,6 +3,7 @@
 
 import { describeError } from '../../../../base/errors/describe.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
+import { approveCommand } from '../approvals/command.js';
 import { cancelledText } from '../cancellation/rules.js';
 import { chainText, UNTRUSTED_APPROVAL } from '../untrusted/rules.js';
 import { attemptsBegun, countedAttempt } from './attempt-count.js';
@@ -12,7 +13,7 @@ import { stateName } from './state-names.js';
 import { isFinalState } from './states.js';
 import { CHANGED_CODE_ERRORS, RATE_LIMIT_WAIT } from './verdict.js';
 import { formatDuration } from './waterfall.js';
-import { openApprovalText } from './why-approval.js';
+import { approveText, openApprovalText, shownApproval } from './why-approval.js';
 import { budgetBelow, explainBudgetWait } from './why-budget.js';
 import { explainEnded } from './why-ended.js';
 import { eventCommand, helpFor, inboxCommand } from './why-help.js';
@@ -135,7 +136,7 @@ function explainBlocked(snapshot: StoredTaskSnapshot): Explained {
   if (keys.length === 0) {
     return {
       reason: 'blocked_on_approval',
-      sentence: `Blocked for ${waited} on an approval${riskText(snapshot)}${commandText(snapshot, `: approve it with 'muster task approve ${task.id}'`)}`,
+      sentence: `Blocked for ${waited} on an approval${riskText(snapshot)}${approveText(snapshot, { task: task.id })}`,
       facts,
     };
   }
@@ -163,10 +164,11 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   const { task, dependencies, nowMs } = snapshot;
   const forBudget = explainBudgetWait(snapshot);
   if (forBudget !== undefined) return forBudget;
-  if (task.untrusted !== undefined && task.waiting_for.includes(`${APPROVAL}:${UNTRUSTED_APPROVAL}${task.capability}`))
+  const admission = { task: task.id, key: UNTRUSTED_APPROVAL + task.capability };
+  if (task.untrusted !== undefined && task.waiting_for.includes(`${APPROVAL}:${admission.key}`))
     return {
       reason: 'suspended',
-      sentence: `Held for a person's approval, because '${task.capability}' is guarded and the task is untrusted: it came from ${chainText(task.untrusted)}${commandText(snapshot, `. Review its input, then run 'muster task approve ${task.id}'`)}`,
+      sentence: `Held for a person's approval, because '${task.capability}' is guarded and the task is untrusted: it came from ${chainText(task.untrusted)}${commandText(snapshot, `. Review its input, then run '${approveCommand(admission)}'`)}`,
       facts: { waiting_for: task.waiting_for, attempt: task.attempt, untrusted: task.untrusted },
     };
   const approvals = task.waiting_for.filter((target) => target.startsWith(`${APPROVAL}:`));
@@ -184,10 +186,8 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
     return { reason: 'suspended', sentence: `Suspended on a timer: ${resumes}${note}`, facts };
   }
   const latest = resumes === '' ? '' : `; ${resumes} at the latest`;
-  const approve =
-    approvals.length === 0
-      ? ''
-      : `an approval ('${approvals[0]!.slice(APPROVAL.length + 1)}'${commandText(snapshot, `: approve it with 'muster task approve ${task.id}'`)})`;
+  const shown = approvals.length === 0 ? undefined : shownApproval(snapshot);
+  const approve = shown === undefined ? '' : `an approval ('${shown.key}'${approveText(snapshot, shown)})`;
   const what = [approve, ...(tasks.length === 0 ? [] : [list(named)])].filter((part) => part !== '').join(' and ');
   const question = snapshot.question === undefined ? '' : `. Question: ${inFull(snapshot.question)}`;
   const hasSteps = dependencies.some(({ step }) => step !== undefined);

@@ -1,16 +1,19 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
-import { errorRecord } from '../../../../base/errors/record.js';
+import { type ErrorRecord, errorRecord } from '../../../../base/errors/record.js';
 import type { CoreReader } from '../../../stores.js';
 import { fleetBreaker, tenantBreaker } from '../../breakers/rules.js';
+import { approvalKeyOf } from '../../budgets/rules.js';
+import type { StoredBudget } from '../../budgets/store.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import type { LockState } from '../../locks/store.js';
 import { approvalBelow } from '../approvals/below.js';
-import { questionsOf } from '../approvals/questions.js';
+import { needsDataFor, questionsOf } from '../approvals/questions.js';
 import { markOver } from '../cancellation/members.js';
 import { isFinal, type Task } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';
 import { rootOfTask } from '../records.js';
+import { remedyCommand } from '../replay/advice.js';
 import { Ancestry } from '../replay/ancestry.js';
 import { findSupersededTask } from '../replay/superseded.js';
 import { countAhead } from '../rules/ahead.js';
@@ -91,11 +94,11 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
       task.status === 'limited' ? limitOf(stores, task) : undefined,
       task.status === 'limited' ? locksOf(stores, task) : [],
       task.status === 'blocked' && task.risk !== undefined ? stores.risks.rule(task.capability) : undefined,
-      questionOf(stores, id, task),
+      questionOf(stores, task),
     ]);
   const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
   const budget = await budgetQuestionOf(stores, task, dependencies);
-  const isExplained = mark !== undefined || budget.budgetAsker !== undefined;
+  const isExplained = mark !== undefined || budget.budgetAsk !== undefined;
   return {
     ...fleet,
     id,
@@ -114,7 +117,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     mark,
     ...(await supersededOf(stores, task)),
     openApproval: isExplained ? undefined : await openApprovalOf(stores, task, fleet.nowMs),
-    question,
+    ...question,
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
     ...budget,
   };
@@ -159,10 +162,15 @@ async function budgetQuestionOf(
   const wait = budgetWaitOf(task);
   const waitsOnlyForTasks = task.status === 'suspended' && !task.waiting_for.some((target) => target.startsWith('#'));
   if (task.budgeted && waitsOnlyForTasks && dependencies.some(({ status }) => status === 'suspended'))
-    return { budgetAsker: (await budgets.find(rootOfTask(task)))?.asker };
+    return budgetAskOf(await budgets.find(rootOfTask(task)));
   const budget = wait && (await budgets.find(wait.root));
-  if (budget?.tenant !== undefined) return { tenantBudget: budget };
-  return budget?.asker === undefined ? {} : { budgetAsker: budget.asker, question: budget.offers.at(-1)?.question };
+  return budget?.tenant === undefined ? budgetAskOf(budget) : { tenantBudget: budget };
+}
+
+function budgetAskOf(budget: StoredBudget | undefined): Partial<WhySnapshot> {
+  if (budget?.asker === undefined) return {};
+  const budgetAsk = { task: budget.asker, key: approvalKeyOf(budget.round) };
+  return { budgetAsk, question: budget.offers.at(-1)?.question };
 }
 
 async function orderOf({ tasks }: CoreReader, { id, order_key }: Task): Promise<WhySnapshot['order']> {
@@ -172,10 +180,12 @@ async function orderOf({ tasks }: CoreReader, { id, order_key }: Task): Promise<
 }
 
 /** The handler's question for the approver. */
-async function questionOf({ tasks }: CoreReader, id: string, task: Task): Promise<string | undefined> {
+async function questionOf({ tasks }: CoreReader, task: Task): Promise<Pick<WhySnapshot, 'question' | 'needsData'>> {
   const approval = task.waiting_for.find((target) => target.startsWith(`${APPROVAL}:`));
-  if (task.status !== 'suspended' || approval === undefined) return undefined;
-  return tasks.question(id, approval.slice(APPROVAL.length + 1));
+  if (task.status !== 'suspended' || approval === undefined) return {};
+  const key = approval.slice(APPROVAL.length + 1);
+  const [question, needsData] = await Promise.all([tasks.question(task.id, key), needsDataFor(tasks, task.id, key)]);
+  return { question, needsData };
 }
 
 /** The open breaker of the task's capability, or else that of its tenant. */
@@ -245,11 +255,13 @@ async function loadAll({ tasks }: CoreReader, ids: readonly string[]): Promise<T
 }
 
 function relative({ id, step, status, reason, error }: Task): Relative {
+  const remedy = status === 'dead' && remedyCommand({ task: id, reason, error: error as ErrorRecord | undefined });
   return {
     id,
     ...(step !== undefined && { step }),
     status,
     reason,
     ...(error === undefined ? {} : { error: error.message }),
+    ...(remedy && { needsRemedy: true as const }),
   };
 }

@@ -11,12 +11,13 @@ import type { Emitter } from '../../../emitter.js';
 import type { HeldLock } from '../../../queue/locks/keeper.js';
 import { occupiedError } from '../../../queue/locks/rules.js';
 import type { Outcomes } from '../../../queue/tasks/outcomes.js';
+import { hasUndoKey } from '../../../queue/tasks/rules/of-workflow.js';
 import type { TaskStore } from '../../../queue/tasks/store.js';
 import type { LockDemand } from '../intake/lock-demand.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
 import type { OfferedTask } from './offered-task.js';
-import { refuseWaitBehind } from './order-guard.js';
+import { makeWayFor, refuseWaitBehind } from './order-guard.js';
 import { RecordedWaits } from './recorded-waits.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 import type { WaitOrder } from './wait-order.js';
@@ -138,11 +139,15 @@ export class AttemptWaits {
   #unlessBehind<T>(target: string, wait: (signal: AbortSignal | undefined) => Promise<T>): typeof wait {
     const { grant, message } = this.#offered.task;
     const orderKey = message.order_key;
-    if (orderKey === undefined) return wait;
+    if (orderKey === undefined && !hasUndoKey(grant.id)) return wait;
     const { tasks, clock, emitter } = this.#deps;
     return async (signal) => {
       const retrying = { what: 'check a wait', clock, emitter, isOver: () => signal?.aborted === true };
-      await untilStored(retrying, () => refuseWaitBehind(tasks, grant.id, orderKey, target));
+      await untilStored(retrying, () =>
+        orderKey === undefined
+          ? makeWayFor(this.#deps, grant.id, target)
+          : refuseWaitBehind(tasks, grant.id, orderKey, target),
+      );
       return wait(signal);
     };
   }

@@ -5,7 +5,10 @@ import { storeReader } from '../../../../app/stores.js';
 import { retryCall } from '../../../../base/async/retry-call.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { sleep } from '../../../../base/time/clock.js';
+import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
+import { needsDataFor } from '../../../../core/queue/tasks/approvals/questions.js';
 import { isFinal, type TaskOutcome } from '../../../../core/queue/tasks/contract.js';
+import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
 import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
 import { explain } from '../../../../core/queue/tasks/views/why.js';
 import { approvalKey, isApprovalKey, plannerState } from '../../../../samples/planner/contract.js';
@@ -85,7 +88,7 @@ export class Follower {
       this.#output.note(`\n${planText(plan)}\n`);
       if (this.#approver === 'flag') this.#pending.isApproved = true;
       else if (this.#approver === 'prompt') this.#prompt();
-      else this.#output.note(`Waiting for approval: muster task approve ${this.#id} --key '${key}' (or: task refuse)`);
+      else this.#output.note(`Waiting for approval: ${approveCommand({ task: this.#id, key })} (or: task refuse)`);
     }
     const pending = this.#pending;
     if (pending?.isApproved === undefined) return;
@@ -127,8 +130,12 @@ export class Follower {
     for (const { task, approvals, questions } of await this.#client.approvals({ limit: 1000 })) {
       const keys = approvals.filter((key) => task !== this.#id || !isApprovalKey(key));
       if (!names.has(task) || (task === this.#id && keys.length === 0)) continue;
-      const asked = keys.map((key) => ` ${questions?.[key] ?? ''}`.trimEnd()).join('');
-      this.#once(`${task} ${keys}`, `${names.get(task)}: waiting for approval.${asked}\n  muster task approve ${task}`);
+      for (const key of keys.length === 0 ? [APPROVAL] : keys) {
+        const asked = ` ${questions?.[key] ?? ''}`.trimEnd();
+        const needs_data = await needsDataFor(this.#client.instance.ports.tasks, task, key);
+        const command = approveCommand({ task, key, needs_data });
+        this.#once(`${task} ${key}`, `${names.get(task)}: waiting for approval.${asked}\n  ${command}`);
+      }
     }
   }
 

@@ -191,7 +191,7 @@ async function followWorkflow(
     if (isFinal(workflow.status)) return { workflow, steps: tasks };
     if ((await client.workflows.getState(id))?.status === 'paused') {
       const isApproved = await client.approve(id, { by: 'demo', note: 'approved automatically by the demo' });
-      if (isApproved) output.note(`  Approval required: muster task approve ${id}. The demo approved automatically.`);
+      if (isApproved) output.note('  Approval required. The demo approved automatically.');
     }
     await delay(POLL_MS, undefined, { signal });
   }

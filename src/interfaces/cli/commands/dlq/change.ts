@@ -15,6 +15,7 @@ import {
 import { Holds } from '../../../../core/queue/dead-letters/holds.js';
 import { beginReplay } from '../../../../core/queue/dead-letters/replays/begin.js';
 import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
 import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
 import { count } from '../../../../core/queue/tasks/rules/why-snapshot.js';
 import { chunksOf, readCount, readDuration, readName } from '../../input/option-values.js';
@@ -124,7 +125,7 @@ function replayText(report: ReplayReport): string[] {
   const skipped = superseded ? [`${count(superseded, 'superseded dead letter')} skipped: see 'muster dlq list'`] : [];
   if (selected === 0) return superseded ? skipped : ['No dead letters match: nothing was done.'];
   const waiting = awaiting_approval
-    ? [`${count(awaiting_approval, 'changed task')} must be approved again with 'muster task approve ID'`]
+    ? [`${count(awaiting_approval, 'changed task')} must be approved again with '${approveCommand({ task: 'ID' })}'`]
     : [];
   const shown = refused
     .slice(0, MAX_SHOWN)

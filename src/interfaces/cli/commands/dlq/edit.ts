@@ -13,6 +13,8 @@ import {
   type Editable,
   type Edited,
 } from '../../../../core/queue/dead-letters/dead-letters.js';
+import { keptStepsText } from '../../../../core/queue/dead-letters/rules/kept-steps.js';
+import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
 import { readInput, readText } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
@@ -31,6 +33,10 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
     const letter = await deadLetters.show(id);
     const save = (payload: unknown): Promise<Edited> => deadLetters.edit(letter, payload, force);
     const edited = await (ways.length > 0 ? save(editByOptions(letter, options)) : editInEditor(output, letter, save));
+    if (edited.kept_steps !== undefined)
+      output.note(
+        `Note: ${keptStepsText(edited.kept_steps)}. To run them again, submit a new task with the edited input.`,
+      );
     if (options.replay !== true) {
       output.result(edited, () =>
         edited.changed ? `${id} was changed. Next: muster dlq replay ${id}` : `${id} is unchanged`,
@@ -38,7 +44,9 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
       return EXITS.ok.code;
     }
     const report = await deadLetters.replay({ filter: { ids: [edited.letter] }, force });
-    const next = report.awaiting_approval ? `. It needs a new approval: muster task approve ${letter.letter.task}` : '';
+    const next = report.awaiting_approval
+      ? `. It needs a new approval: ${approveCommand({ task: letter.letter.task! })}`
+      : '';
     output.result({ ...edited, replay: report }, () =>
       report.redriven === 1
         ? `${id} was changed and replayed${next}`

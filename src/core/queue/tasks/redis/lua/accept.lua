@@ -75,7 +75,7 @@ local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 --   {"merged", id of that task}: the same submission was merged earlier
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua
-local function accept(i, watermark)
+local function accept(i, watermark, lineage)
   local id, body, class, direct, option_count = unpack(ARGV, i, i + 4)
   local first, following = i + 6 + option_count, skip(i)
   local options = option_count == '0' and NO_OPTIONS or { unpack(ARGV, i + 6, first - 1) }
@@ -119,7 +119,7 @@ local function accept(i, watermark)
     not_before = digits(now + string.match(debounce, '^%d+'))
     redis.call('HSET', key, TASK.not_before, not_before)
   end
-  local is_behind = order_key ~= '' and order().join(id, order_key)
+  local is_behind = order_key ~= '' and order().join(id, order_key, lineage)
   local gated = has_gates() and to_task({ TASK.ready_at, NOW, unpack(ARGV, first, following - 1) })
   local state
   if approval ~= '' or is_behind then

@@ -166,6 +166,10 @@ local function release_dependents(parents, budget, ready, ended)
             local count = open_count[child] and open_count[child] - removed or redis.call('SCARD', open)
             if count == 0 then
               blocked[child], open_count[child] = nil, nil
+              if parent_state ~= 'completed' and not task.order_key and string.find(child, '[.-]undo%-%d+$') then
+                local order_key = redis.call('HGET', key_of('task', id), TASK.order_key)
+                if order_key and order().inherit(child, id, order_key) then task.order_key = order_key end
+              end
               unblock(child, ready, task)
             else
               -- order.lua also changes the open waits of a task, so its count cannot be cached.

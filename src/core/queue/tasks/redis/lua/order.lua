@@ -4,9 +4,13 @@
 -- A key's queue holds exactly its unfinished tasks, by position, after a cancelled one in its grace period
 -- (admission/grace.lua). All but the first, the head, are blocked with '#order'
 -- among their open waits. Positions come from one counter, so a task never precedes a task that it depends on.
+--
+-- A workflow that fails or is cancelled passes its key to its compensation task. That task has the position FIRST, so it
+-- holds back the others and never waits for them: a replayed workflow may be waiting for it.
 local WAIT = '#order'
 -- Must match MAX_PER_ORDER_KEY in rules/order.ts.
 local MAX_TASKS = 10000
+local FIRST = '-1'
 
 local function queue_key(key) return PREFIX .. ':waiters:#order:' .. key end
 local function head_of(key) return redis.call('ZRANGE', queue_key(key), 0, 0)[1] end
@@ -25,14 +29,6 @@ local function wait_unless_head(id, key)
   local is_head = head_of(key) == id
   redis.call(is_head and 'SREM' or 'SADD', key_of('open', id), WAIT)
   return not is_head
-end
-
--- Appends a new task. -> whether it must wait for its turn
-local function join_queue(id, key)
-  local position = redis.call('HINCRBY', PREFIX .. ':waiters:#order', 'last', 1)
-  redis.call('ZADD', queue_key(key), position, id)
-  redis.call('HSET', key_of('task', id), TASK.order_position, position)
-  return wait_unless_head(id, key)
 end
 
 -- Returns a reopened task to its original position. A head that is no longer blocked keeps its turn, by position 0.
@@ -70,6 +66,35 @@ local function give_turn(key, ready)
   elseif task.approval then
     ask_if_last(head, task.approval, now)
   end
+end
+
+-- Call before the blocked task `id` is released because `workflow` has ended without a result, and before `advance`.
+local function inherit(id, workflow, key)
+  local body = redis.call('GET', key_of('body', id))
+  if not body or not string.find(body, '"parameters":{"$undo":"' .. workflow .. '"', 1, true) then return false end
+  redis.call('HSET', key_of('task', id), TASK.order_key, key, TASK.order_position, FIRST)
+  rejoin(id)
+  return true
+end
+
+-- A compensation task gives up its key for a task that it may need. Other tasks keep theirs.
+local function give_up(id, ready)
+  local task = HMGET(key_of('task', id), TASK.order_key, TASK.order_position)
+  if task.order_position ~= FIRST then return end
+  redis.call('ZREM', queue_key(task.order_key), id)
+  redis.call('HDEL', key_of('task', id), TASK.order_key, TASK.order_position)
+  give_turn(task.order_key, ready)
+end
+
+-- Appends a new task. `lineage`: its ancestors, as cancel-gate.lua reads them. -> whether it must wait for its turn
+local function join_queue(id, key, lineage)
+  local head = lineage and lineage ~= '' and head_of(key)
+  -- A manager dispatches the successor.
+  if head and string.find(lineage .. ' ', ' ' .. head .. ' ', 1, true) then give_up(head, {}) end
+  local position = redis.call('HINCRBY', PREFIX .. ':waiters:#order', 'last', 1)
+  redis.call('ZADD', queue_key(key), position, id)
+  redis.call('HSET', key_of('task', id), TASK.order_position, position)
+  return wait_unless_head(id, key)
 end
 
 -- Releases the new heads. Each ended task releases at most one, so no budget is needed.
@@ -121,6 +146,8 @@ return {
   wait_unless_head = wait_unless_head,
   join = join_queue,
   rejoin = rejoin,
+  inherit = inherit,
+  give_up = give_up,
   leave = leave,
   keep_turn = keep_turn,
   advance = advance,

@@ -238,7 +238,7 @@ while ARGV[i] do
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', PREFIX .. ':deadlines', deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1)
-    if order_key ~= '' and order().join(id, order_key) then waits = true end
+    if order_key ~= '' and order().join(id, order_key, lineage) then waits = true end
     if approval ~= '' then
       redis.call('SADD', key_of('open', id), '#approval')
       if not waits then ask_for_approval(id, now) end

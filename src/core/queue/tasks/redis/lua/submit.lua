@@ -12,7 +12,8 @@ write_after(function()
   while ARGV[i] do
     local watermark = ARGV[i]
     local max, root = string.match(ARGV[i + 1], '^(%S+) (.*)$')
-    local top = cancelled_above(ARGV[i + 2])
+    local lineage = ARGV[i + 2]
+    local top = cancelled_above(lineage)
     i = i + 2
     local archived = archived_among(ARGV[i + 1], indexes_at(i + 1))
     if archived then
@@ -24,7 +25,7 @@ write_after(function()
       answers[#answers + 1], i = { 'too_many' }, skip(i + 1)
     else
       local answer
-      answer, i = accept(i + 1, watermark)
+      answer, i = accept(i + 1, watermark, lineage)
       admit_later()
       answers[#answers + 1] = answer
       if max and type(answer) == 'table' then count_descendants(PREFIX, root, -1, max) end

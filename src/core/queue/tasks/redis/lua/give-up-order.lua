@@ -1,0 +1,8 @@
+-- Takes the order key from a compensation task: see order.lua.
+--
+-- ARGV[4..]:
+--   id
+-- Reply: {the next task of the key, if it is ready now}
+local ready = {}
+order().give_up(ARGV[4], ready)
+return ready

@@ -1,0 +1,57 @@
+// The next task of an order key starts after the compensation of the workflow before it.
+import { type Context, capability, workflow } from 'muster';
+import { delay, final, offer, outcome, replay, result, useManualWorld, world } from './manual-workflows.js';
+
+useManualWorld();
+
+const ORDER = { orderKey: 'room 7' };
+let effects: string[];
+beforeEach(() => {
+  effects = [];
+});
+
+const booking = (undo: (n: number, context: Context) => Promise<unknown>, fails: (n: number) => boolean) =>
+  workflow('booking', async (n: number, flow) => {
+    await flow.step('book', () => void effects.push(`book ${n}`), { undo: (_, context) => undo(n, context) });
+    await flow.sleep('think', 60_000);
+    if (fails(n)) throw final('Sold out');
+  });
+
+async function slowUndo(n: number): Promise<void> {
+  await delay(2000);
+  effects.push(`undo ${n}`);
+}
+
+const submit = async (n: number) => (await world.client.submit('booking', n, ORDER)).id;
+
+it.each(['fails', 'is cancelled'])('holds the key while a workflow that %s is undone', async (fate) => {
+  await offer(booking(slowUndo, (n) => n === 1));
+  const [first, second] = [await submit(1), await submit(2)];
+  await world.advance(5000);
+  if (fate === 'is cancelled') await world.until(world.client.cancel(first));
+  await result(second);
+  expect(effects).toEqual(['book 1', 'undo 1', 'book 2']);
+});
+
+it('continues a workflow that is replayed during its compensation before the next task', async () => {
+  await offer(booking(slowUndo, () => !effects.includes('undo 1')));
+  const [first, second] = [await submit(1), await submit(2)];
+  await outcome(first);
+  await replay(first);
+  await result(second);
+  expect(effects).toEqual(['book 1', 'undo 1', 'book 1', 'book 2']);
+});
+
+it.each<[string, (n: number, context: Context) => Promise<unknown>]>([
+  ['a client', async () => world.client.result(await world.client.submit('refund', {}, ORDER))],
+  ['a subtask', (_, context) => context.subtask('refund', 'refund', {}, ORDER)],
+])('lets an undo wait for a task with the same key, through %s', async (_, undo) => {
+  await offer(
+    booking(undo, (n) => n === 1),
+    capability('refund').handle(() => void effects.push('refund')),
+  );
+  const [first] = [await submit(1), await submit(2)];
+  await outcome(first);
+  await result(`${first}.undo-1`);
+  expect(effects).toEqual(['book 1', 'book 2', 'refund']);
+});
