@@ -22,7 +22,9 @@ beforeAll(async () => {
     }),
     workflow('listen', (name: string, flow) => flow.event(name)),
     capability('ask').handle((_, context) => context.approval('pay', { question: 'Pay?' })),
-    capability('spend').handle(async (_, context) => void (await context.once('pay', () => context.spend({ usd: 2 })))),
+    capability('spend').handle(async (_, context) => {
+      await (await context.reserve({ usd: 2 })).settle({ usd: 2 });
+    }),
     capability('strict', { input: z.object({ n: z.number() }) }).handle(({ n }) => n),
     workflow('invoice', async ({ address }: { address: string }, flow) => {
       await flow.step('print', () => address);
@@ -45,11 +47,14 @@ async function run(command: string, ...more: string[]): Promise<void> {
   expect({ command, code, err }).toMatchObject({ code: 0 });
 }
 
-const until = (id: string, status: string) =>
-  eventually(
+async function until(id: string, status: string): Promise<void> {
+  await eventually(
     () => w.client.task(id),
     (task) => task?.status === status,
   );
+  if (status === 'dead') await eventually(() => w.client.instance.ports.letters.find(`${id}:1`), Boolean);
+}
+
 const pending = async (id: string) => (await w.client.approvals()).find(({ task }) => task === id)?.approvals ?? [];
 
 interface Suggestion {
@@ -81,12 +86,12 @@ describe.each(Object.entries(SOURCES))('a command from %s', (_, suggest) => {
       await until(id, 'suspended');
       const { text, command } = await suggest(id);
       await run(command);
+      await until(id, left === 1 ? 'completed' : 'suspended');
       const after = await pending(id);
       const granted = before.filter((key) => !after.includes(key));
       expect(granted).toHaveLength(1);
       expect(text).toContain(`Pay ${granted[0]}?`);
     }
-    await w.client.result(id);
   });
 
   it('that starts a task does not grant its next approval', async () => {

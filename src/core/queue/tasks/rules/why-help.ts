@@ -95,11 +95,11 @@ const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) =>
 };
 
 /** Only the task that started the chain of failures has a dead letter. */
-function helpFailedDependency({ origin, dependencies }: StoredTaskSnapshot): Help {
+function helpFailedDependency({ origin, originNeedsRemedy, dependencies }: StoredTaskSnapshot): Help {
   const first = origin ?? dependencies.find(({ status }) => status === 'dead');
   if (first?.status !== 'dead') return {};
   // Its own explanation names the remedy.
-  return first.needsRemedy ? { ...replay(first.id), hint: `muster task why ${first.id}` } : replay(first.id);
+  return originNeedsRemedy ? { ...replay(first.id), hint: `muster task why ${first.id}` } : replay(first.id);
 }
 
 function helpSuspended(snapshot: StoredTaskSnapshot): Help {

@@ -42,8 +42,6 @@ export interface Relative {
   readonly status: Task['status'];
   readonly reason?: string;
   readonly error?: string;
-  /** It is dead, and a replay alone would fail in the same way. */
-  readonly needsRemedy?: true;
 }
 
 export interface WhySnapshot {
@@ -69,6 +67,8 @@ export interface WhySnapshot {
   readonly dependencies: readonly Relative[];
   /** The root cause, if the task ended because of a dependency, or its error quotes that of another task. */
   readonly origin?: Relative;
+  /** A replay of `origin` alone would fail in the same way. */
+  readonly originNeedsRemedy?: boolean;
   /** For a task that waits for its turn: the head of its order key, and the number of tasks ahead. */
   readonly order?: { readonly head: Relative; readonly ahead: number } | undefined;
   /** For a limited task: its limit, and its position in the wait queue. */

@@ -110,7 +110,8 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     ahead,
     broker,
     dependencies,
-    origin,
+    origin: origin && relative(origin),
+    originNeedsRemedy: origin !== undefined && needsRemedy(origin),
     limited,
     locks,
     threshold: rule?.threshold,
@@ -146,12 +147,12 @@ async function openApprovalOf({ tasks }: CoreReader, task: Task, now: number): P
 }
 
 /** The task in which a nested failure began, unless it has been replayed since. */
-async function quotedOrigin({ tasks }: CoreReader, { status, error }: Task): Promise<Relative | undefined> {
+async function quotedOrigin({ tasks }: CoreReader, { status, error }: Task): Promise<Task | undefined> {
   const failure = status === 'dead' ? quotedFailure(error?.message ?? '') : undefined;
   const origin = failure && (await tasks.find(failure.task));
   if (failure === undefined || origin?.error === undefined) return undefined;
   const { message } = origin.error;
-  return message.startsWith(failure.quoted) || failure.quoted.startsWith(message) ? relative(origin) : undefined;
+  return message.startsWith(failure.quoted) || failure.quoted.startsWith(message) ? origin : undefined;
 }
 
 async function budgetQuestionOf(
@@ -226,7 +227,7 @@ async function dependenciesOf(stores: CoreReader, task: Task): Promise<Relative[
 }
 
 /** Follows failed dependencies back to the task that failed first. */
-async function firstFailure(stores: CoreReader, task: Task): Promise<Relative | undefined> {
+async function firstFailure(stores: CoreReader, task: Task): Promise<Task | undefined> {
   let at = task;
   for (let hop = 0; hop < MAX_HOPS; hop++) {
     const failed = (
@@ -240,8 +241,11 @@ async function firstFailure(stores: CoreReader, task: Task): Promise<Relative | 
     if (next === undefined) break;
     at = next;
   }
-  return at.id === task.id ? undefined : relative(at);
+  return at.id === task.id ? undefined : at;
 }
+
+const needsRemedy = ({ id, reason, error }: Task): boolean =>
+  remedyCommand({ task: id, reason, error: error as ErrorRecord | undefined }) !== undefined;
 
 const load = (stores: CoreReader, run: string, keys: readonly string[]): Promise<Task[]> =>
   loadAll(
@@ -255,13 +259,11 @@ async function loadAll({ tasks }: CoreReader, ids: readonly string[]): Promise<T
 }
 
 function relative({ id, step, status, reason, error }: Task): Relative {
-  const remedy = status === 'dead' && remedyCommand({ task: id, reason, error: error as ErrorRecord | undefined });
   return {
     id,
     ...(step !== undefined && { step }),
     status,
     reason,
     ...(error === undefined ? {} : { error: error.message }),
-    ...(remedy && { needsRemedy: true as const }),
   };
 }
