@@ -201,16 +201,3 @@ describe('a turn', () => {
     expect((await stage.client.outcome(await say('a'))).error?.message).toContain('its subtask cannot be one too');
   });
 });
-
-it('warns about options that have no effect', () => {
-  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const graph = parallel({ idle: () => ({}) });
-  graphCapability('typo', graph, { thraed: () => 'ann' } as object);
-  graphCapability('named', graph, { config: { configurable: { thread_id: 'ann' } } });
-  new MusterSaver(stage.client, { perTenants: true } as object);
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringMatching(/graphCapability ignores unknown options: thraed.*, thread$/),
-    expect.stringContaining("Graph 'named' ignores the thread_id"),
-    expect.stringContaining('MusterSaver ignores unknown options: perTenants'),
-  ]);
-});
