@@ -21,7 +21,7 @@ import { limitKeys } from '../../queue/tasks/contract.js';
 import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
 import type { Context } from './attempt/context.js';
 
-const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
+export const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   input: true,
   output: true,
   chunk: true,

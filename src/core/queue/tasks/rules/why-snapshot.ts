@@ -67,6 +67,8 @@ export interface WhySnapshot {
   readonly dependencies: readonly Relative[];
   /** The root cause, if the task ended because of a dependency, or its error quotes that of another task. */
   readonly origin?: Relative;
+  /** A replay of `origin` alone would fail in the same way. */
+  readonly originNeedsRemedy?: boolean;
   /** For a task that waits for its turn: the head of its order key, and the number of tasks ahead. */
   readonly order?: { readonly head: Relative; readonly ahead: number } | undefined;
   /** For a limited task: its limit, and its position in the wait queue. */
@@ -81,10 +83,12 @@ export interface WhySnapshot {
   readonly awaitsSuperseded?: boolean;
   /** The handler's question for the approver. */
   readonly question?: string | undefined;
+  /** Whether an answer to that question must have data. */
+  readonly needsData?: boolean | undefined;
   /** An approval that the task's state does not show: its own, or else that of a descendant. */
   readonly openApproval?: OpenApproval | undefined;
-  /** The task whose approval raises the budget. If this task waits for the budget, `question` is the asker's. */
-  readonly budgetAsker?: string | undefined;
+  /** The approval that raises the budget. `question` is then that of this approval. */
+  readonly budgetAsk?: { readonly task: string; readonly key: string } | undefined;
   /** Set if the task waits for the budget of its tenant. */
   readonly tenantBudget?: StoredBudget | undefined;
   /** The awaited locks that are currently held. */
