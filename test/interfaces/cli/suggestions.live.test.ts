@@ -119,6 +119,17 @@ describe.each(Object.entries(SOURCES))('a command from %s', (_, suggest) => {
   });
 });
 
+it.each([
+  ['show', /^next: (.*?) \|/m],
+  ['groups', /^ +correct +(.*)$/m],
+])('dlq %s suggests how to complete a task whose budget is spent', async (verb, line) => {
+  const { id } = await w.client.submit('spend', {}, { budget: { usd: 1 }, onBudgetSpent: 'fail' });
+  await until(id, 'dead');
+  const { out } = await muster(['dlq', verb, ...(verb === 'show' ? [id] : [])], environmentOf(w));
+  await run(line.exec(out)![1]!);
+  await until(id, 'completed');
+});
+
 it('sends an event whose name a shell would expand', async () => {
   const { id } = await w.client.submit('listen', NAMES[2]);
   await until(id, 'suspended');

@@ -17,6 +17,8 @@ export interface Death {
   readonly error?: ErrorRecord | undefined;
 }
 
+export const CODES_WITH_REMEDY: readonly string[] = ['FAILURE_IS_FINAL', 'BUDGET_SPENT'];
+
 /** The command that removes the cause of a death. Undefined unless a replay alone would fail in the same way. */
 export function remedyCommand({ task, root, reason, error }: Death): string | undefined {
   if (error?.code === 'FAILURE_IS_FINAL') return `muster workflow restore ${task} STEP`;

@@ -1,12 +1,14 @@
 // `muster dlq list|groups|stats|show`: shows dead letters. Changes nothing.
 
 import { describeError } from '../../../../base/errors/describe.js';
+import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { indentedJson } from '../../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../core/queue/dead-letters/dead-letters.js';
 import { capabilitiesOf } from '../../../../core/queue/dead-letters/rules/groups.js';
 import type { Judged } from '../../../../core/queue/dead-letters/superseded.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
+import { CODES_WITH_REMEDY, remedyCommand } from '../../../../core/queue/tasks/replay/advice.js';
 import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
 import { count } from '../../../../core/queue/tasks/rules/why-snapshot.js';
 import type { TaskStore } from '../../../../core/queue/tasks/store.js';
@@ -56,17 +58,28 @@ export async function dlqList(output: Output, _: Args, options: Options): Promis
 export async function dlqGroups(output: Output, _: Args, options: Options): Promise<number> {
   return withLetters(output, options, async (deadLetters, filter, now) => {
     const groups = await deadLetters.groups(filter);
+    const remedies = new Map<string, string | undefined>();
+    for (const { fingerprint } of groups.filter(({ code }) => CODES_WITH_REMEDY.includes(code))) {
+      const [letter] = await deadLetters.select({ ...filter, fingerprint }, 1);
+      remedies.set(fingerprint, letter && remedyOf(letter));
+    }
     output.result(groups, () =>
-      groups.length === 0 ? 'No dead letters.' : groups.flatMap((group) => groupText(group, now)),
+      groups.length === 0
+        ? 'No dead letters.'
+        : groups.flatMap((group) => groupText(group, now, remedies.get(group.fingerprint))),
     );
     return EXITS.ok.code;
   });
 }
 
-function groupText(group: LetterGroup, now: number): string[] {
+const remedyOf = ({ task, root, reason, error }: DeadLetter): string | undefined =>
+  task === undefined ? undefined : remedyCommand({ task, root, reason, error: error as ErrorRecord });
+
+function groupText(group: LetterGroup, now: number, remedy: string | undefined): string[] {
   const { fingerprint, reason, code, message, first_seen, last_seen, agents, versions, sample, changed } = group;
   const head = `${paint.bold(count(group.count, 'dead letter'))}  ${fingerprint}  ${paint.red(code)}: ${oneLine(message)}`;
   const isWanted = group.superseded !== group.count;
+  const correction = isInputError(reason) ? `muster dlq edit ${sample} --replay` : remedy;
   const facts = pairs([
     ['  reason', reason],
     ['  superseded', group.superseded === undefined ? undefined : `${group.superseded}, which a replay skips`],
@@ -80,9 +93,12 @@ function groupText(group: LetterGroup, now: number): string[] {
         : `${agents.join(', ')}${versions.length === 0 ? '' : ` (version ${versions.join(', ')})`}`,
     ],
     ['  show', `muster dlq show ${sample}`],
-    ['  correct', isWanted && isInputError(reason) ? `muster dlq edit ${sample} --replay` : undefined],
+    ['  correct', isWanted ? correction : undefined],
     isWanted
-      ? ['  replay', `muster dlq replay --fingerprint ${fingerprint} --canary 3`]
+      ? [
+          remedy === undefined ? '  replay' : '  then replay',
+          `muster dlq replay --fingerprint ${fingerprint} --canary 3`,
+        ]
       : ['  discard', `muster dlq discard --fingerprint ${fingerprint} --because superseded`],
   ]);
   return [fitted(head), ...changed.map((what) => `  ${paint.yellow('changed')}  ${what}`), ...facts, ''];
@@ -152,6 +168,7 @@ function showText(
   body: string,
 ): string[] {
   const { error, history } = letter;
+  const replays = `muster dlq replay ${letter.id} | muster dlq edit ${letter.id} --replay`;
   return [
     ...pairs([
       ['dead letter', letter.id],
@@ -197,7 +214,7 @@ function showText(
     '',
     letter.superseded
       ? `next: muster dlq discard ${letter.id} --because superseded`
-      : `next: muster dlq replay ${letter.id} | muster dlq edit ${letter.id} --replay | muster dlq discard ${letter.id} --because WHY`,
+      : `next: ${remedyOf(letter) ?? replays} | muster dlq discard ${letter.id} --because WHY`,
   ];
 }
 
