@@ -191,7 +191,7 @@ export class RunningAgent {
     await declareAgentQueues(this.#instance, this.id, names);
     this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
     mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
-    await waitForAll([this.#intake.gates.start(), this.#join(), this.#broadcasts.start()]);
+    await waitForAll([this.#intake.gates.start(), this.#join(), this.#broadcasts.start(this.id)]);
     // Subscribe after joining, not concurrently. The round trip gives the join notification time to reach the clients
     // in this process, so that a request sent right after start() finds the agent.
     this.#offs.push(

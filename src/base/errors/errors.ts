@@ -58,7 +58,7 @@ export const ConfirmTimeout = defineError(
   'CONFIRM_TIMEOUT',
   { status: 504, retryable: true },
   (exchange: string, timeoutMs: number) =>
-    `The broker did not confirm a message for exchange '${exchange}' within ${timeoutMs} ms. It may or may not have been accepted; resending it with the same id is safe.`,
+    `The broker did not confirm a message for exchange '${exchange}' within ${timeoutMs} ms. It may or may not have been accepted. Resending a task with the same id is safe; an event may then arrive twice.`,
 );
 export const BrokerUnavailable = defineError(
   'BROKER_UNAVAILABLE',

@@ -15,6 +15,7 @@ import { CLAIM_EVERY_MS } from '../../core/queue/subscriptions/operate.js';
 import { keyOf, mayRepeat } from '../../core/queue/subscriptions/repeats.js';
 import { declareSubscription, SubscriptionQueue } from '../../core/queue/subscriptions/subscription-queue.js';
 import type { HeldDeliveries } from './held-deliveries.js';
+import { takeTurn } from './ordered-turn.js';
 import type { PollOptions, QueuePolls } from './queue-polls.js';
 
 /** An agent's own subscription is deleted after this long without a claim, since its id may never be used again. */
@@ -77,16 +78,33 @@ export class HttpSubscriptions {
     inBackground(emitter, `index of subscription ${name}`, ports.subscriptions.remove(name));
   }
 
+  /** Like claim(), for one event. It waits until no other ordered claim holds an event of the subscription. */
+  async claimInOrder(ref: SubscriptionRef, options: PollOptions, ackMs: number): Promise<ClaimedEvents> {
+    const { clock } = this.#instance.ports;
+    const until = clock.monotonic() + options.waitMs;
+    const endTurn = await takeTurn(this.#instance, nameOf(ref), options);
+    if (endTurn === undefined) return { events: [], deliveries: {} };
+    const rest = { ...options, max: 1, waitMs: Math.max(0, until - clock.monotonic()) };
+    return this.claim(ref, rest, ackMs, endTurn).catch((error) => {
+      endTurn();
+      throw error;
+    });
+  }
+
   /** Waits for events, and holds each for `ackMs`. Rejects with SUBSCRIPTION_NOT_FOUND or OVERLOADED. */
-  async claim(ref: SubscriptionRef, options: PollOptions, ackMs: number): Promise<ClaimedEvents> {
+  async claim(ref: SubscriptionRef, options: PollOptions, ackMs: number, onEnd?: () => void): Promise<ClaimedEvents> {
     const { emitter } = this.#instance;
     const batch = await this.#polls.take(ref.agent, new SubscriptionQueue(this.#instance, nameOf(ref)).queue, options);
     if (batch === undefined) throw SubscriptionNotFound(ref.name);
     const subscription = this.#recordClaim(nameOf(ref));
     const claimed: ClaimedEvents = { events: [], deliveries: {} };
     let unsettled = 0;
+    const release = (): void => {
+      batch.release();
+      onEnd?.();
+    };
     const onSettled = (): void => {
-      if (--unsettled === 0) batch.release();
+      if (--unsettled === 0) release();
     };
     for (const delivery of batch.deliveries) {
       const read = readJson(Buffer.from(delivery.message.body), undefined);
@@ -103,7 +121,7 @@ export class HttpSubscriptions {
       claimed.events.push({ receipt, event });
       claimed.deliveries[receipt] = context;
     }
-    if (unsettled === 0) batch.release();
+    if (unsettled === 0) release();
     return claimed;
   }
 

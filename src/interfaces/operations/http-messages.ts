@@ -168,6 +168,9 @@ const claimEvents = operation({
       ack_seconds: z.number().min(1).max(600).default(60).meta({
         description: 'An event that is not acknowledged within this time counts as failed, and is delivered again.',
       }),
+      ordered: z.boolean().default(false).meta({
+        description: 'Claim one event, and only when no other ordered claim holds one.',
+      }),
     }),
   ),
   output: gives(
@@ -179,10 +182,10 @@ const claimEvents = operation({
   ),
   answer: 'The events, or none if the wait timed out.',
   errors: ['SUBSCRIPTION_NOT_FOUND', 'BROKER_UNAVAILABLE', 'OVERLOADED'],
-  async run({ client, signal }, { agent_id: agent, max, wait_seconds, ack_seconds, ...rest }) {
+  async run({ client, signal }, { agent_id: agent, max, wait_seconds, ack_seconds, ordered, ...rest }) {
     const { subscriptions } = httpAgentsOf(client.instance);
     const options = { max, waitMs: wait_seconds * 1000, signal };
-    return subscriptions.claim({ agent, ...rest }, options, ack_seconds * 1000);
+    return subscriptions[ordered ? 'claimInOrder' : 'claim']({ agent, ...rest }, options, ack_seconds * 1000);
   },
 });
 

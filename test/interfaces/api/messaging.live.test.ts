@@ -338,6 +338,19 @@ describe('subscriptions', () => {
     expect(await claim(two, 'ann', 'deploys')).toMatchObject(expected);
   });
 
+  it('let no ordered claim pass the event of an agent that has died', async () => {
+    await subscribe('ann', 'ledger', { pattern: 'entry' });
+    for (const data of [1, 2, 3]) await fleet.client.publish('entry', data);
+    await claim(one, 'ann', 'ledger', { ordered: true, ack_seconds: 2 });
+    const seen: number[] = [];
+    for (const api of [two, two, one]) {
+      const events = await claim(api, 'ann', 'ledger', { ordered: true, max: 5 });
+      seen.push(...events.map(({ event }) => event.data));
+      await post(api, `${of('ann')}/events/ack`, { receipts: events.map(({ receipt }) => receipt) });
+    }
+    expect(seen).toEqual([1, 2, 3]);
+  });
+
   it('belong to one agent, unless they are shared', async () => {
     await subscribe('ann', 'audit', { pattern: 'audit', shared: true });
     await fleet.client.publish('audit', 1);

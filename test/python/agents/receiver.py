@@ -23,7 +23,7 @@ async def parallel(event: Event[dict[str, int]]) -> None:
     await act("parallel", event.data, event.attempt)
 
 
-@agent.on("order.*", group="ordered", retry=retry)
+@agent.on("order.*", group="ordered", ordered=True, retry=retry)
 async def ordered(event: Event[dict[str, int]]) -> None:
     await act("ordered", event.data, event.attempt)
 

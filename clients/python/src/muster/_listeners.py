@@ -31,13 +31,15 @@ class Listeners:
         concurrency: int = 1,
         retry: Retry | None = None,
         replace: bool = False,
+        ordered: bool = False,
     ) -> Callable[[F], F]:
         """Subscribes to the topics that match the pattern, in which "*" is one word and "#" any number.
 
         The handler takes the event's data, or an Event. The subscription is named after the handler, and keeps events
         while the agent is down. Agents with the same `group` share one subscription instead. With `replace`, the
         group loses its earlier patterns. An event whose handler raises is retried under `retry`, by default in 20
-        attempts, and then becomes a dead letter. With a `concurrency` of 1, later events wait for it.
+        attempts, and then becomes a dead letter. With a `concurrency` of 1, later events wait for it. With
+        `ordered`, they also wait for an event that another process is handling, or was handling when it crashed.
         """
         if callable(pattern):
             raise TypeError('on() needs a pattern. Next: write @agent.on("build.*").')
@@ -46,7 +48,7 @@ class Listeners:
             name = group or function.__name__.strip("_").lower()
             handler = self._handler(function, self._subscriptions.get(name), f"the subscription '{name}'")
             self._subscriptions[name] = Subscription(
-                handler, pattern, name, group is not None, concurrency, retry, replace
+                handler, pattern, name, group is not None, concurrency, retry, replace, ordered
             )
             return function
 

@@ -55,9 +55,13 @@ class Subscription:
         concurrency: int,
         retry: Retry | None,
         replace: bool,
+        ordered: bool,
     ) -> None:
         if not 1 <= concurrency <= 32:
             raise ValueError("The concurrency of a subscription must be between 1 and 32.")
+        if ordered and concurrency > 1:
+            raise ValueError("An ordered subscription handles one event at a time. Next: remove its concurrency.")
+        self._order = {"ordered": True} if ordered else {}
         self._retry = (retry or Retry()).to_json()
         if unused := {"retry_on", "max_rate_limited", "pause_limit"} & self._retry.keys():
             raise ValueError(f"A subscription retries every error. Next: remove {', '.join(sorted(unused))}.")
@@ -96,7 +100,7 @@ class Subscription:
             if (free := self._concurrency - len(running)) == 0:
                 await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
                 continue
-            body = {"shared": self._shared, "max": free, "wait_seconds": _WAIT, "ack_seconds": _ACK}
+            body = {"shared": self._shared, "max": free, "wait_seconds": _WAIT, "ack_seconds": _ACK, **self._order}
             try:
                 answer = await session.transport.call("POST", f"{self._path(session)}/claim", body, wait=_WAIT)
             except MusterError as error:
@@ -183,7 +187,8 @@ class Subscription:
                 value = Event(topic, data, parse_instant(event["at"]), by, delivery["id"], attempt)
                 await self._handler(value if self._takes_event else data, client_of(session))
         except Exception as error:
-            log.warning("'%s' failed on the event '%s'.", self._handler.name, topic, exc_info=error)
+            text = "'%s' failed on the event '%s'. Its id is %s, and this was attempt %d."
+            log.warning(text, self._handler.name, topic, delivery["id"], attempt, exc_info=error)
             if value is None:
                 return {"error": error_record(error), "retryable": False}
             failure = failure_of(error)

@@ -31,6 +31,10 @@ export class Listeners {
     return this.#all.size === 0;
   }
 
+  some(test: (listener: Listener) => boolean): boolean {
+    return [...this.#all.keys()].some(test);
+  }
+
   /** The number of running handlers. */
   get running(): number {
     return [...this.#all.values()].reduce((sum, { count }) => sum + count, 0);

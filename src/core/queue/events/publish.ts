@@ -25,6 +25,7 @@ const LOCAL: ReadonlySet<EmittedName> = new Set([
   'loop.failed',
   // A subscriber of all events would receive one for each that it handles.
   'subscription.handled',
+  'subscription.gave_up',
   'bus.state',
   'store.state',
 ]);

@@ -8,6 +8,7 @@ import type { IncomingMessage, Subscription, Topology } from '../../../base/bus/
 import { keptBroadcastsTopology } from '../../../base/bus/topology.js';
 import { Cache } from '../../../base/cache.js';
 import { propertyOf } from '../../../base/errors/record.js';
+import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 
 const PREFETCH = 100;
@@ -23,6 +24,7 @@ export class KeptBroadcasts {
   /** By event id: the copies from each queue. Counted, because other programs may give all broadcasts one id. */
   readonly #seen: Cache<{ mailbox: number; kept: number }>;
   #consumer: Subscription | undefined;
+  #offState: Cancel | undefined;
 
   constructor(instance: CoreInstance) {
     const { config, id, ports } = instance;
@@ -32,8 +34,9 @@ export class KeptBroadcasts {
     this.#seen = new Cache(ports.clock, SEEN);
   }
 
-  async start(): Promise<void> {
+  async start(agent: string): Promise<void> {
     const { ports, mailbox, emitter } = this.#instance;
+    this.#offState = this.#reportOutages(agent);
     try {
       await ports.bus.declare(this.#topology);
       this.#consumer = await ports.bus.consume(this.#queue, { prefetch: PREFETCH }, (delivery) => {
@@ -47,6 +50,20 @@ export class KeptBroadcasts {
     }
   }
 
+  /** After the lease, the queue may have expired with its broadcasts. */
+  #reportOutages(agent: string): Cancel {
+    const { ports, config, losses } = this.#instance;
+    let lostAt: number | undefined;
+    return ports.bus.onState((state) => {
+      const now = ports.clock.monotonic();
+      if (state === 'connecting') lostAt ??= now;
+      if (state !== 'ready' || lostAt === undefined) return;
+      if (now - lostAt > config.MUSTER_LEASE_MS)
+        losses.add({ kind: 'broadcast', name: '*', reason: 'disconnected', agent });
+      lostAt = undefined;
+    });
+  }
+
   isFirstCopy(id: string, { queue, redelivered, headers }: IncomingMessage): boolean {
     const seen = this.#seen.get(id);
     if (seen !== undefined && (redelivered || COPY_HEADER in headers)) return false;
@@ -58,6 +75,7 @@ export class KeptBroadcasts {
   /** While the broker is unavailable, the queue is left to expire. */
   async stop(): Promise<void> {
     const { bus } = this.#instance.ports;
+    this.#offState?.();
     bus.forget(this.#topology);
     await this.#consumer?.cancel();
     if (this.#consumer !== undefined && bus.state === 'ready') await bus.removeQueue(this.#queue);

@@ -396,7 +396,7 @@ function withoutReply(error: unknown): 'blocked' | 'timeout' {
 
 function explainRefusals(candidates: number, refusals: readonly string[]): string {
   if (candidates === 0) return 'no registered agent offers it';
-  if (refusals.length === 0) return `all ${candidates} registered agents are gone`;
+  if (refusals.length === 0) return `all ${candidates} registered agents are gone or reconnecting`;
   return refusals.length === 1 ? refusals[0]! : `all ${refusals.length} agents that answered are full or draining`;
 }
 

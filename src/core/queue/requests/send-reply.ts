@@ -26,13 +26,16 @@ export async function sendReply(
   { leftMs, awaitsCaller, signal }: ReplyLimits,
 ): Promise<void> {
   const since = clock.monotonic();
+  let missingSince: number | undefined;
   const isUnroutable = (error: unknown): boolean => propertyOf(error, 'code') === 'UNROUTABLE';
   const shouldRetry = (error: unknown): boolean => {
-    const elapsedMs = clock.monotonic() - since;
-    if (elapsedMs >= leftMs) return false;
-    if (!isUnroutable(error)) return propertyOf(error, 'retryable') === true;
+    const now = clock.monotonic();
+    if (now - since >= leftMs) return false;
+    // While the broker is unavailable, the caller cannot return either.
+    missingSince = isUnroutable(error) ? (missingSince ?? now) : undefined;
+    if (missingSince === undefined) return propertyOf(error, 'retryable') === true;
     // RabbitMQ returns a direct reply even if it has delivered it.
-    return elapsedMs < CALLER_RETURNS_MS && !isDirectReply(reply.routingKey) && awaitsCaller();
+    return now - missingSince < CALLER_RETURNS_MS && !isDirectReply(reply.routingKey) && awaitsCaller();
   };
   try {
     await retryCall({ clock, shouldRetry, signal }, () => bus.publish(reply));

@@ -6,6 +6,7 @@
 import { onAbort } from '../../../base/async/on-abort.js';
 import { RunningHandlers } from '../../../base/async/running-handlers.js';
 import { inBackground, type Loop, repeat, reportFailure } from '../../../base/async/service.js';
+import { Turns } from '../../../base/async/turns.js';
 import type { Delivery, Subscription, Topology } from '../../../base/bus/port.js';
 import { within } from '../../../base/bus/within.js';
 import { Closed } from '../../../base/errors/errors.js';
@@ -24,6 +25,11 @@ import { declareSubscription, SubscriptionQueue } from './subscription-queue.js'
 const INDEX_EVERY_MS = 30_000;
 /** Events flow without the index, so a start or stop does not wait for long if Redis is unavailable. */
 const STORE_WAIT_MS = 1000;
+/** Of the 20 returns after which the broker makes an event a dead letter. */
+const SUSPECT_RETURNS = 5;
+const SHUFFLE_MS = 500;
+/** Lets the previous event's acknowledgement leave the process. */
+const ACK_FLUSH_MS = 25;
 
 export interface DurableOptions {
   readonly patterns: readonly string[];
@@ -43,6 +49,7 @@ export class DurableSubscriber implements Listener {
   readonly #repeats: Repeats;
   readonly #leader: Leader | undefined;
   readonly #indexing: Loop;
+  readonly #suspects = new Turns();
   readonly #stopping = new AbortController();
   readonly #abandoned = new AbortController();
   /** Delivered, but not started. After a reconnect, handlers of the old connection may still occupy the slots. */
@@ -72,6 +79,13 @@ export class DurableSubscriber implements Listener {
       wants: () => this.handlers.count > 0 || (this.#isConnected && !this.#isStopping),
       onTurn: (isLeader) => this.#follow(isLeader),
     });
+  }
+
+  /** Whether each of the two would get events that are meant for the other. */
+  conflictsWith({ name, handler }: Subscriber, patterns: readonly string[]): boolean {
+    const own = this.#options.patterns;
+    const isSame = own.length === patterns.length && own.every((pattern) => patterns.includes(pattern));
+    return !this.#isStopping && name === this.#subscriber.name && handler !== this.#subscriber.handler && !isSame;
   }
 
   get #isStopping(): boolean {
@@ -158,8 +172,24 @@ export class DurableSubscriber implements Listener {
   };
 
   async #deliver(delivery: Delivery): Promise<void> {
-    const isNew = await this.#repeats.once(delivery.message, () => this.#attempt(delivery));
+    const isSuspect =
+      this.#leader === undefined && Number(delivery.message.headers['x-delivery-count']) >= SUSPECT_RETURNS;
+    const isNew = await this.#repeats.once(delivery.message, () =>
+      isSuspect ? this.#attemptAlone(delivery) : this.#attempt(delivery),
+    );
     if (!isNew) delivery.ack();
+  }
+
+  /**
+   * The broker counts a crash against every event that the process holds. Those that have often returned run one at a
+   * time, in random order, so that the others get ahead of the culprit before they reach the delivery limit.
+   */
+  async #attemptAlone(delivery: Delivery): Promise<boolean> {
+    await this.#pause(this.#instance.ports.random() * SHUFFLE_MS);
+    return this.#suspects.run([''], async () => {
+      await this.#pause(ACK_FLUSH_MS);
+      return this.#mayRetry(delivery) ? this.#attempt(delivery) : this.#giveBack(delivery);
+    });
   }
 
   /** Resolves to whether the event needs no further delivery. */
@@ -175,10 +205,17 @@ export class DurableSubscriber implements Listener {
         return true;
       }
       if (signal.aborted) break;
-      const verdict = judgeEvent(failure, this.#options.retry, event.attempt, random());
+      // During a deployment, another release may have added the topic.
+      const isForOthers = failure.undeclared !== undefined && (await this.#queue.mayHave(failure.undeclared));
+      const judged = isForOthers ? { ...failure, retryable: true } : failure;
+      const verdict = judgeEvent(judged, this.#options.retry, event.attempt, random());
       if (await event.fail(verdict, isOrdered)) return !event.isReturned;
       if (verdict.do === 'retry') await this.#pause(verdict.afterMs);
     } while (this.#mayRetry(delivery));
+    return this.#giveBack(delivery);
+  }
+
+  async #giveBack(delivery: Delivery): Promise<false> {
     // The consumer is cancelled by then, so the event goes to another subscriber.
     if (this.#isStopping) await this.#stopped;
     delivery.requeue();

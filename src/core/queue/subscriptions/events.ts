@@ -15,6 +15,18 @@ export const subscriptionEvents = {
     level: 'debug',
     message: (e) => `subscription ${e.subscription}, attempt ${e.attempt}: ${e.status} after ${e.duration_ms} ms`,
   }),
+  /** A durable subscription made an event a dead letter. Muster's own events have no `id`. Not published. */
+  'subscription.gave_up': event<{
+    readonly subscription: string;
+    readonly topic?: string | undefined;
+    readonly id?: string | undefined;
+    readonly attempts: number;
+    readonly error: string;
+  }>({
+    level: 'error',
+    message: ({ subscription, topic, attempts, error }) =>
+      `the event '${topic}' became a dead letter in attempt ${attempts}: ${error}. Next: muster dlq list --subscription ${subscription}`,
+  }),
   /** The event of a replayed dead letter was handled, or with `error`, became a dead letter again. */
   'subscription.replayed': event<{ readonly subscription: string; readonly letter: string; readonly error?: string }>({
     level: 'debug',

@@ -19,6 +19,9 @@ export interface EventDelivery {
   readonly signal: AbortSignal;
 }
 
+const UNDECLARED =
+  "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones";
+
 const deliveries = new WeakMap<object, { message: IncomingMessage; attempt: number; signal: AbortSignal }>();
 
 /** The delivery of an event that a subscription has passed to its handler. Throws INVALID_INPUT for any other object. */
@@ -39,6 +42,9 @@ export interface Subscriber {
   readonly topics: readonly Topic[];
 }
 
+/** `undeclared`: the event's topic, if the subscriber lacks it. */
+export type EventFailure = Failure & { readonly undeclared?: string | undefined };
+
 /** Resolves to the failure, if there is one. Never rejects. */
 export async function callHandler(
   { name, handler, topics }: Subscriber,
@@ -46,11 +52,18 @@ export async function callHandler(
   attempt: number,
   signal: AbortSignal,
   now: () => number,
-): Promise<Failure | undefined> {
+): Promise<EventFailure | undefined> {
   let isRead = false;
+  let undeclared: string | undefined;
   try {
     await deliverySpan(name, message, attempt, () => {
-      const event = readEvent(message, topics);
+      const parsed = parseEvent(message);
+      const declared = topics.find((topic) => topic.name === parsed?.event);
+      if (topics.length > 0 && declared === undefined) {
+        undeclared = String(parsed?.event);
+        throw InvalidInput('The event', UNDECLARED);
+      }
+      const event = declared === undefined ? parsed : { ...parsed, data: readData(declared, parsed.data) };
       isRead = true;
       if (typeof event === 'object' && event !== null) deliveries.set(event, { message, attempt, signal });
       return handler(event);
@@ -58,26 +71,17 @@ export async function callHandler(
     return undefined;
   } catch (error) {
     const failure = failureOf(error, now());
-    if (!isRead) return { error: failure.error, retryable: false };
+    if (!isRead) return { error: failure.error, retryable: false, undeclared };
     // That a call of the handler must not be repeated says nothing about the event.
     return propertyOf(error, 'name') === 'MusterError' ? { ...failure, retryable: true } : failure;
   }
 }
 
-/** Throws MALFORMED or INVALID_INPUT. */
-function readEvent({ body }: IncomingMessage, topics: readonly Topic[]): TopicEvent {
-  let event: TopicEvent;
+/** Throws MALFORMED. */
+function parseEvent({ body }: IncomingMessage): TopicEvent {
   try {
-    event = JSON.parse(body.toString());
+    return JSON.parse(body.toString());
   } catch (error) {
     throw Malformed('The event', errorMessage(error));
   }
-  if (topics.length === 0) return event;
-  const declared = topics.find(({ name }) => name === event?.event);
-  if (declared === undefined)
-    throw InvalidInput(
-      'The event',
-      "its topic is not among the subscriber's; subscribe with 'replace' to remove old ones",
-    );
-  return { ...event, data: readData(declared, event.data) };
 }

@@ -116,8 +116,11 @@ export class HeldEvent {
     const deps = { ...ports, prefix: config.MUSTER_PREFIX, by: id };
     const about = { subscription, reason: verdict.reason, error: verdict.error, attempts: this.attempt, history };
     try {
-      await ports.bus.publish(deadEventMessage(deps, this.delivery.message, about));
+      const { message } = this.delivery;
+      await ports.bus.publish(deadEventMessage(deps, message, about));
       this.delivery.ack();
+      const event = { subscription, topic: message.type, id: message.messageId };
+      emitter.emit('subscription.gave_up', { ...event, attempts: this.attempt, error: verdict.error.message });
     } catch (error) {
       // The broker dead-letters it instead, without the error. If the delivery is lost, the event comes back.
       reportFailure(emitter, `dead letter of subscription ${subscription}`, error);

@@ -70,11 +70,17 @@ export async function unbindPattern(instance: CoreInstance, name: string, patter
 /** Resolves to the number of deleted events. Rejects with SUBSCRIPTION_NOT_FOUND or SUBSCRIPTION_IN_USE. */
 export async function deleteSubscription(instance: CoreInstance, name: string, isForced: boolean): Promise<number> {
   const { ports, config } = instance;
-  const { attended, backlog = 0 } = await findSubscription(instance, name);
+  const { attended, backlog = 0, failure } = await findSubscription(instance, name);
   if (attended)
     throw SubscriptionInUse(name, 'a subscriber is running, and would create it again', 'stop its subscribers');
   if (backlog > 0 && !isForced)
     throw SubscriptionInUse(name, `its backlog is ${backlog}`, 'use --force to delete these events with it');
+  if (failure !== undefined && Date.parse(failure.retry_at) > ports.clock.now() && !isForced)
+    throw SubscriptionInUse(
+      name,
+      `an event waits for its retry at ${failure.retry_at}`,
+      'use --force to delete it anyway',
+    );
   await ports.bus.removeQueue(subscriptionQueue(config.MUSTER_PREFIX, name));
   await ports.subscriptions.remove(name);
   return backlog;

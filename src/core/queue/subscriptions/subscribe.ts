@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { warnOnce } from '../../../base/errors/warn-once.js';
 import { readJson } from '../../../base/json/parse.js';
 import { NAME_PATTERN, taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -58,6 +59,15 @@ export async function subscribe(
     throw refuse("'root' cannot be used with 'durable', whose events may outlast the tree; omit one of them");
 
   const subscriber = { name: durable ?? patterns.join(' '), handler, topics };
+  if (
+    durable !== undefined &&
+    instance.listeners.some((one) => one instanceof DurableSubscriber && one.conflictsWith(subscriber, patterns))
+  ) {
+    const problem = `'${durable}' already has another handler with other patterns, and either would get the events of both. Give each its own name, or one handler a list of patterns`;
+    // Earlier releases had none of these, and accepted the call.
+    if (topics.length > 0 || replace === true || concurrency === 1) throw refuse(problem);
+    warnOnce(`The subscription ${problem}`);
+  }
   const listener =
     durable === undefined
       ? new TransientSubscriber(instance, subscriber, {

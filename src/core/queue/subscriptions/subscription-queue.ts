@@ -1,5 +1,5 @@
 // The queue of one durable subscription at the broker, and its entry in the index.
-import { inBackground } from '../../../base/async/service.js';
+import { inBackground, reportFailure } from '../../../base/async/service.js';
 import type { Topology } from '../../../base/bus/port.js';
 import { subscriptionQueue, subscriptionReturns, subscriptionTopology } from '../../../base/bus/topology.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
@@ -63,6 +63,19 @@ export class SubscriptionQueue {
     const known = (await subscriptions.list()).find(({ name }) => name === this.name)?.patterns ?? [];
     const stale = known.filter((pattern) => !patterns.includes(pattern));
     if (stale.length > 0) await this.unbind(stale, patterns);
+  }
+
+  /** Whether the index lists exactly this pattern, or cannot be read. Never rejects. */
+  async mayHave(pattern: string): Promise<boolean> {
+    const { ports, emitter } = this.#instance;
+    try {
+      return (await ports.subscriptions.list()).some(
+        ({ name, patterns }) => name === this.name && patterns.includes(pattern),
+      );
+    } catch (error) {
+      reportFailure(emitter, `index of subscription ${this.name}`, error);
+      return true;
+    }
   }
 
   /** The events that are already in the queue stay there. `kept`: the other patterns, which may share a binding. */

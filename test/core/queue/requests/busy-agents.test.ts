@@ -71,6 +71,16 @@ describe('a broadcast', () => {
       { numRuns: caseCount(100) },
     ));
 
+  it.each([
+    [5000, 0],
+    [50_000, 1],
+  ])('after an outage of %d ms is reported as possibly missed %d times', async (ms, times) => {
+    const { connection } = await join(() => undefined);
+    await fleet.until(fleet.outage(connection, ms));
+    await fleet.pass(100);
+    expect(fleet.dropped('disconnected')).toBe(times);
+  });
+
   it('beyond the bound is reported', async () => {
     let ran = 0;
     await join(() => fleet.sleep(100).then(() => void ran++), { requests: 1 });
@@ -184,6 +194,15 @@ describe('a response', () => {
     const asked = ask(0);
     await fleet.pass(100);
     void fleet.outage(who === 'caller' ? client : connection, 12_000);
+    expect(await fleet.until(asked)).toBe('served');
+  });
+
+  it('survives a long outage after which the caller returns last', async () => {
+    const { connection } = await join(() => fleet.sleep(500).then(() => 'served'));
+    const asked = ask(0, { timeoutMs: 60_000 });
+    await fleet.pass(100);
+    void fleet.outage(connection, 20_000);
+    void fleet.outage(client, 26_000);
     expect(await fleet.until(asked)).toBe('served');
   });
 

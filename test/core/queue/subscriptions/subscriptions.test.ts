@@ -2,7 +2,8 @@
 import fc from 'fast-check';
 import { z } from 'zod';
 import { DeadLetters } from '../../../../src/core/queue/dead-letters/dead-letters.js';
-import { listSubscriptions } from '../../../../src/core/queue/subscriptions/operate.js';
+import { deleteSubscription, listSubscriptions } from '../../../../src/core/queue/subscriptions/operate.js';
+import { subscribe } from '../../../../src/core/queue/subscriptions/subscribe.js';
 import {
   agent,
   type Client,
@@ -149,6 +150,35 @@ describe('a durable subscription', () => {
     expect(await listSubscriptions(client.instance)).toMatchObject([{ name: 'billing', patterns: ['order.*'] }]);
   });
 
+  it('loses only the event that crashes its subscriber', async () => {
+    await (await client.subscribe('order.*', () => undefined, { durable: 'billing' })).cancel();
+    await publishAll(range(5));
+    const done = new Set<unknown>();
+    while (deadEvents().length === 0) {
+      const { instance } = await fleet.connect('billing');
+      let hasCrashed = false;
+      const handler = async ({ data }: TopicEvent): Promise<void> => {
+        if (data === 0 && !hasCrashed) fleet.broker.kill(instance.ports.bus);
+        hasCrashed ||= data === 0;
+        await fleet.sleep(10);
+        if (!hasCrashed) done.add(data);
+      };
+      await subscribe(instance, ['order.*'], handler, { durable: 'billing' });
+      await fleet.until(() => hasCrashed);
+      await fleet.until(instance.close());
+    }
+    expect([deadEvents(), [...done].sort()]).toEqual([[0], [1, 2, 3, 4]]);
+  });
+
+  it('is deleted only by force while an event waits for its retry', async () => {
+    const fail = () => Promise.reject(Object.assign(new Error('down'), { retryAfterMs: 60_000 }));
+    const subscription = await client.subscribe('order.*', fail, { durable: 'billing' });
+    await publishAll([1]);
+    await fleet.pass(1000);
+    await subscription.cancel();
+    await expect(deleteSubscription(client.instance, 'billing', false)).rejects.toThrow('waits for its retry');
+  });
+
   it('with a concurrency of 1 moves to a standby when its subscriber dies', async () => {
     const heard: string[] = [];
     const [ann, bob] = [await fleet.connect('ann'), await fleet.connect('bob')];
@@ -195,6 +225,11 @@ describe('dead letters of events', () => {
     expect(await fleet.until(letters.groups({}))).toMatchObject([
       { count: 2, subscriptions: ['billing'], changed: [] },
     ]);
+  });
+
+  it('are logged with their topic and id', async () => {
+    await withDeadLetters(1);
+    expect(fleet.seen('subscription.gave_up')[0]).toMatchObject({ topic: 'order.paid', id: expect.any(String) });
   });
 
   it('are replayed to their subscription only, under their ids, once the canary has passed', async () => {
@@ -260,6 +295,29 @@ describe('a declared topic', () => {
     await expect(client.publish(paid, { at: 5 })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
     await fleet.until(() => heard.length > 0);
     expect(heard).toEqual([{ at: new Date(5), cents: 0 }]);
+  });
+
+  it.each([1, 32])(
+    'that a deployment adds waits for the new release, with a concurrency of %d',
+    async (concurrency) => {
+      const [paid, refunded] = ['order.paid', 'order.refunded'].map((name) => topic(name, { data: z.int() }));
+      const heard: number[] = [];
+      const options = { durable: 'billing', concurrency, replace: true };
+      const old = await client.subscribe(paid!, () => undefined, options);
+      const newer = await fleet.connect('billing');
+      await newer.subscribe([paid!, refunded!], ({ data }) => void heard.push(data), options);
+      for (const n of range(6)) await client.publish(refunded!, n);
+      await fleet.pass(2000);
+      await fleet.until(old.cancel());
+      await fleet.until(() => heard.length === 6);
+      expect(deadEvents()).toEqual([]);
+    },
+  );
+
+  it('is refused under the name of a handler for other topics', async () => {
+    await client.subscribe('user.created', () => undefined, { durable: 'api' });
+    const second = client.subscribe(topic('user.deleted', { data: z.int() }), () => undefined, { durable: 'api' });
+    await expect(second).rejects.toThrow('Give each its own name');
   });
 
   it('makes invalid data a dead letter without calling the handler', async () => {
