@@ -68,6 +68,8 @@ export interface ModelRecord extends CallResult {
   readonly messages: readonly ShownMessage[];
   /** The tool calls of the previous answer that did not run. */
   readonly rejected?: Rejected;
+  /** The ids of its tool calls that other answers in the task had before. */
+  readonly reusedIds?: readonly string[];
   /** Set if the call emitted its answer to the task's stream. */
   readonly emitted?: true;
   /** Set in the turn of a chat if the call is not streamed. */
@@ -142,11 +144,13 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
         const output = emits ? new AnswerChunks(steps, position) : feed;
         const result = kept ?? (await guard(() => run(request, isStreamed, output, receipts)));
         const deltas = feed?.deltaLengths();
+        const reusedIds = session.callIds.claim(result.answer);
         return toExact({
           ...result,
           prompt: turn.prompt,
           messages: newMessages(request.prompt, digests.instructions !== session.instructions),
           ...(rejected && { rejected }),
+          ...(reusedIds.length > 0 && { reusedIds }),
           ...(emits && { emitted: true }),
           ...(isAside && { aside: true }),
           ...(deltas && { deltas }),

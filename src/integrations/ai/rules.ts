@@ -24,7 +24,10 @@ export const toolStepRules = (steps: Steps, { calls, demands, failedStreams }: S
   blocks: (wait, around) =>
     (steps.roleOf(wait) === 'tool' && steps.progress().waits.get(wait)?.for === 'approval') ||
     around.some((step) => steps.roleOf(step) === 'tool'),
-  onBegun: () => onStepBegun(steps),
+  onBegun() {
+    demands.onStepBegun();
+    onStepBegun(steps);
+  },
   completion() {
     // consumeStream() never rejects, and a model cannot tell it from code that has caught the error.
     for (const [step, { modelId, error }] of failedStreams)

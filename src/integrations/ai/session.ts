@@ -1,5 +1,6 @@
 // What the models and tools of one attempt share, however often the code calls durable().
 import type { AnswerKey } from './answer-key.js';
+import { CallIds } from './call-ids.js';
 import { Conversations } from './conversations.js';
 import type { McpConnection } from './mcp-connection.js';
 import { Pipes } from './pipes.js';
@@ -12,6 +13,7 @@ export class Session {
   readonly records: Records;
   readonly conversations: Conversations;
   readonly calls: ToolCalls;
+  readonly callIds: CallIds;
   readonly pipes: Pipes;
   readonly demands = new Demands();
   /** By the name that ai.mcpTools() received. */
@@ -28,6 +30,7 @@ export class Session {
   constructor(steps: Steps) {
     this.records = new Records(steps);
     this.conversations = new Conversations(steps, this.records);
+    this.callIds = new CallIds(steps);
     this.pipes = new Pipes(steps);
     this.calls = new ToolCalls(steps, this.records);
   }

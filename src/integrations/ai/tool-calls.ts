@@ -91,7 +91,7 @@ export class ToolCalls {
   answered(
     turn: Turn,
     request: ModelRequest,
-    { answer, prompt: digests, emitted, aside }: ModelRecord,
+    { answer, prompt: digests, emitted, aside, reusedIds }: ModelRecord,
     pipe?: Pipe,
   ): void {
     const parts = toolCallsIn(answer.content);
@@ -107,6 +107,7 @@ export class ToolCalls {
         streamId: (emitted ?? pipe) && streamIdOf(this.#steps.context.id, positionOf(turn), part.toolCallId),
         pipe,
         round,
+        isIdReused: reusedIds?.includes(part.toolCallId),
         recordsInput: digests.request !== undefined,
         asked,
         offer: offerOf(request.tools?.find(({ name }) => name === part.toolName)),

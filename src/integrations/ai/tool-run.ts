@@ -19,6 +19,7 @@ import {
   taskResult,
 } from '../../core/runtime/agent/durable/waits.js';
 import { afterWait, inRound, type Round } from './aborts.js';
+import { uniqueCallId } from './call-ids.js';
 import { Chunks, linkSubtask, toolError, toolOutput } from './chunks.js';
 import { isControlError } from './control.js';
 import { enclosingCall, inCall } from './enclosing.js';
@@ -101,6 +102,8 @@ export interface Requested {
   /** The following are unset if no durable model has asked for the call. */
   readonly part?: ToolCallPart;
   readonly round?: Round;
+  /** An earlier call in the task had its id. */
+  readonly isIdReused?: boolean | undefined;
   /** The step of the model call that reports its result. */
   readonly next?: string;
   /** Set by a failure: what the model is told instead of the error that the SDK and the stream get. */
@@ -403,11 +406,12 @@ export class ToolRun {
     const streamId = this.#call.pipe === undefined ? this.#call.streamId : undefined;
     const chunks = new Chunks(context);
     const abortSignal = AbortSignal.any([context.signal, options.abortSignal ?? []].flat());
+    const ownId = this.#call.isIdReused && { toolCallId: uniqueCallId(options.toolCallId!, this.#call.position) };
     // flow.step() refuses a step that its code begins synchronously, and the tool may begin one.
     await undefined;
     // A replay could not repeat a change of the input, which the SDK puts into later prompts.
     const output = await inCall(context, this.#call.streamId ?? enclosingCall(context), async () => {
-      const outputs = await tool.execute!(copyOf(input), { ...options, abortSignal });
+      const outputs = await tool.execute!(copyOf(input), { ...options, ...ownId, abortSignal });
       if (!(Symbol.asyncIterator in Object(outputs))) return outputs;
       let last: unknown;
       for await (last of outputs as AsyncIterable<unknown>)

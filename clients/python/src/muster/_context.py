@@ -230,4 +230,4 @@ async def call_handler(signature: Signature, attempt: Attempt) -> Any:
     """Runs the handler of a capability in this process, and returns its result as JSON."""
     context = Context(attempt)
     given = context if signature.is_async else SyncContext(context)
-    return await context._steps.run(signature.call(attempt.task["parameters"], given))
+    return await context._steps.run(signature.call(attempt.task["parameters"], given, context._steps.readings))

@@ -144,7 +144,7 @@ class Durable:
         completion = await self._steps.begin(command)
         if completion.keys().isdisjoint({"output", "error"}):
             raise WaitTimeout(f"The caller has not answered '{key}' in time.", retryable=False)
-        return reader(returns, key)(self._steps.output_of(completion))
+        return await self._steps.readings.reader(returns, key)(self._steps.output_of(completion))
 
     async def recent_outcomes(
         self, *, capabilities: Sequence[str] | None = None, limit: int | None = None, untrusted: bool | None = None

@@ -128,13 +128,12 @@ class Flow:
 
     async def wait_for(self, name: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
         """Waits for the event with this name, and returns its data. Raises WaitTimeout."""
-        read = reader(returns, name)
+        read = self._steps.readings.reader(returns, name)
         command = present(kind="event", name=self._unique(name), expires_seconds=optional_seconds(timeout))
-        return read(self._data_of(await self._steps.begin(command)))
+        return await read(self._data_of(await self._steps.begin(command)))
 
     async def receive(self, inbox: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
         """Waits for the next message that is posted to this inbox. Raises WaitTimeout."""
-        read = reader(returns, inbox)
         number, state = self._receives.get(_checked(inbox), (0, "ended"))
         if state == "waiting":
             raise InvalidInput(f"An earlier receive() from inbox '{inbox}' is still waiting. Next: await that one.")
@@ -143,6 +142,7 @@ class Flow:
         command = present(
             kind="event", name=f"{inbox} #{number}", inbox=inbox, expires_seconds=optional_seconds(timeout)
         )
+        read = self._steps.readings.reader(returns, command["name"])
         self._receives[inbox] = (number, "waiting")
         try:
             completion = await self._steps.begin(command)
@@ -152,7 +152,7 @@ class Flow:
         self._receives[inbox] = (number, "ended")
         if state == "cancelled" and "output" not in completion:
             return await self.receive(inbox, timeout=timeout, returns=returns)
-        return read(self._data_of(completion))
+        return await read(self._data_of(completion))
 
     async def approve(
         self,
@@ -235,8 +235,10 @@ class Workflow:
         undone = input.get("$undo") if isinstance(input, dict) else None
         if isinstance(undone, str):
             replay = Compensation(attempt, list(self._versions))
-            return await replay.undo(undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone)))
+            return await replay.undo(
+                undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone), replay.readings)
+            )
         is_strict = attempt.has_default("strict_workflows") if self._is_strict is None else self._is_strict
         steps = Steps(attempt, list(self._versions), is_strict)
         version = str(await steps.open())
-        return await steps.run(self._versions[version].call(input, Flow(steps, attempt.id)))
+        return await steps.run(self._versions[version].call(input, Flow(steps, attempt.id), steps.readings))

@@ -5,6 +5,7 @@ import dataclasses
 import functools
 import json
 import math
+import re
 from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -13,7 +14,10 @@ from pydantic import BaseModel, PydanticUserError, TypeAdapter, ValidationError
 
 from ._classes import classes_in
 from ._hints import field_hints
-from ._schema import Mismatch, Schema, check_stable
+from ._schema import Mismatch, Schema, Variation, check_stable, is_generator
+
+_RULE = re.compile(r"^(value_error|assertion_error|greater_than|less_than)|_(past|future)$")
+"""The types of the errors of validators and bounds."""
 
 
 def adapt(hint: Any) -> Schema:
@@ -50,7 +54,7 @@ def adapt(hint: Any) -> Schema:
             raise ValueError("it contains a secret")
         return write(value, round_trip=True, warnings=False)
 
-    return Schema(described, parse, dump, record, adapter.validate_python)
+    return Schema(described, parse, dump, record, adapter.validate_python, variation=_variation(adapter.core_schema))
 
 
 def check_model(model: BaseModel, written: Any) -> None:
@@ -151,18 +155,30 @@ def _model_changes_values(kind: type[BaseModel]) -> bool:
 
 def _changes_values(schema: Any) -> bool:
     """Whether the program's own code validates the type. With its own serializer, it has chosen a one-way format."""
-
-    def is_own(part: Any) -> bool:
-        return callable(part) and not (getattr(part, "__module__", None) or "").startswith("pydantic.")
-
     nodes = [part for part in _parts(schema) if isinstance(part, dict)]
     if any(
-        isinstance(node.get("serialization"), dict) and is_own(node["serialization"].get("function")) for node in nodes
+        isinstance(node.get("serialization"), dict) and _is_own(node["serialization"].get("function")) for node in nodes
     ):
         return False
-    return any(is_own(node.get("function")) or node.get("post_init") or node.get("custom_init") for node in nodes)
+    return any(map(_runs_own_code, nodes))
+
+
+def _is_own(part: Any) -> bool:
+    return callable(part) and not (getattr(part, "__module__", None) or "").startswith("pydantic.")
+
+
+def _runs_own_code(node: dict[str, Any]) -> bool:
+    return bool(_is_own(node.get("function")) or node.get("post_init") or node.get("custom_init"))
+
+
+def _variation(schema: Any) -> Variation:
+    nodes = [part for part in _parts(schema) if isinstance(part, dict)]
+    if any(is_generator(node.get("default_factory")) for node in nodes):
+        return "generates"
+    return "validates" if any(_runs_own_code(node) or "now_op" in node for node in nodes) else None
 
 
 def _mismatch(path: str, error: ValidationError) -> Mismatch:
     problems = (f"{'.'.join(map(str, one['loc']))}: {one['msg']}".lstrip(": ") for one in error.errors()[:5])
-    return Mismatch(path, "; ".join(problems))
+    is_of_rule = all(_RULE.search(one["type"]) for one in error.errors())
+    return Mismatch(path, "; ".join(problems), is_of_rule=is_of_rule)

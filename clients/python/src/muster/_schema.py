@@ -13,6 +13,7 @@ from enum import Enum
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints, is_typeddict
 from uuid import UUID
 
+from ._classes import classes_in
 from ._json import dumps, plain
 from ._received import Ambiguous, needs_preparation, prepared
 from .errors import InvalidInput
@@ -23,8 +24,30 @@ _Parse = Callable[[Any, str], Any]
 
 
 class Mismatch(Exception):
-    def __init__(self, path: str, problem: str) -> None:
+    """`is_of_rule`: the value has the right shape, and a validator or a bound has rejected it."""
+
+    def __init__(self, path: str, problem: str, *, is_of_rule: bool = False) -> None:
         super().__init__(f"{path.lstrip('.')}: {problem}" if path else problem)
+        self.is_of_rule = is_of_rule
+
+
+Variation = Literal["generates", "validates"] | None
+"""Why a type may read one value differently at different times: by a default factory, or only by its own code."""
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Constant:
+    """A default factory that always returns the same value."""
+
+    value: Any
+
+    def __call__(self) -> Any:
+        return self.value
+
+
+def is_generator(factory: Any) -> bool:
+    """Whether a default factory may return another value at each call."""
+    return callable(factory) and not isinstance(factory, Constant) and factory not in (list, dict, set, tuple)
 
 
 class _NeedsPydantic(Exception):
@@ -41,6 +64,7 @@ class Schema:
     _record: Callable[[Any], Any] | None = None
     _validate: Callable[[Any], Any] | None = None
     hint: Any = Any
+    variation: Variation = None
 
     @property
     def is_standard(self) -> bool:
@@ -52,11 +76,18 @@ class Schema:
         `guesses`: takes the first of several members of a union that JSON cannot tell apart, instead of raising.
         """
         try:
+            return self.read(value, guesses=guesses)
+        except Mismatch as mismatch:
+            raise InvalidInput(f"{what} is invalid: {mismatch}") from None
+
+    def read(self, value: Any, *, guesses: bool = False) -> Any:
+        """Like parse(), but raises Mismatch."""
+        try:
             if needs_preparation(self.hint):
                 value = prepared(value, self.hint, None if guesses else _accepts)
-            return self._parse(value, "")
-        except (Mismatch, Ambiguous) as mismatch:
-            raise InvalidInput(f"{what} is invalid: {mismatch}") from None
+        except Ambiguous as ambiguous:
+            raise Mismatch("", str(ambiguous)) from None
+        return self._parse(value, "")
 
     def dump(self, value: Any, what: str, *, keeps_order: bool = False) -> Any:
         """Validates a Python value, and returns it as a JSON value. Raises InvalidInput."""
@@ -92,13 +123,21 @@ class Schema:
 def schema_of(hint: Any) -> Schema:
     """Raises TypeError if the type cannot be read from JSON."""
     try:
-        return dataclasses.replace(_standard(hint, ()), hint=hint)
+        return dataclasses.replace(_standard(hint, ()), hint=hint, variation=_variation(hint))
     except _NeedsPydantic as unsupported:
         try:
             from ._pydantic import adapt
         except ImportError:
             raise TypeError(f"The type {unsupported} needs Pydantic 2. Next: install pydantic.") from None
     return dataclasses.replace(adapt(hint), hint=hint)
+
+
+def _variation(hint: Any) -> Variation:
+    """Of a standard type."""
+    kinds = [kind for kind in classes_in([hint]) if dataclasses.is_dataclass(kind)]
+    if any(is_generator(field.default_factory) for kind in kinds for field in dataclasses.fields(kind)):
+        return "generates"
+    return "validates" if any(hasattr(kind, "__post_init__") for kind in kinds) else None
 
 
 def _accepts(kind: type, value: Any) -> bool:
@@ -235,8 +274,8 @@ def _union(options: list[Schema]) -> Schema:
             try:
                 return option._parse(value, path)
             except Mismatch as mismatch:
-                problems.append(str(mismatch))
-        raise Mismatch("", ", or ".join(problems))
+                problems.append(mismatch)
+        raise Mismatch("", ", or ".join(map(str, problems)), is_of_rule=any(each.is_of_rule for each in problems))
 
     return Schema({"anyOf": [option.json for option in options]}, parse)
 
@@ -280,7 +319,7 @@ def _record(make: Callable[..., Any], fields: dict[str, Schema], required: list[
         try:
             return make(**given)
         except ValueError as error:  # From __post_init__().
-            raise Mismatch(path, str(error)) from None
+            raise Mismatch(path, str(error), is_of_rule=True) from None
 
     properties = {name: field.json for name, field in fields.items()}
     return Schema({"type": "object", "properties": properties, "required": required}, parse)

@@ -9,7 +9,8 @@ from typing import Any
 
 from ._blocking import in_thread
 from ._hints import hints_of, innermost
-from ._schema import Schema, is_record, schema_of
+from ._readings import Readings
+from ._schema import Constant, Schema, is_record, schema_of
 from ._transport import log
 from ._untrusted import keeps_order
 
@@ -65,11 +66,11 @@ class Signature:
             self.input = _fields(inputs, hints) if inputs else schema_of(Any)
         self.output = schema_of(hints.get("return", Any))
 
-    async def call(self, value: Any, context: object) -> Any:
+    async def call(self, value: Any, context: object, readings: Readings | None = None) -> Any:
         """Validates the input and calls the function, in a thread unless it is async. Returns the validated result."""
         # A task without an input has the input {}.
         is_omitted = self._default is not inspect.Parameter.empty and value == {}
-        parsed = self._default if is_omitted else self.input.parse(value, f"The input of '{self.name}'")
+        parsed = self._default if is_omitted else await self._read(value, readings)
         args, kwargs = [], {}
         for parameter in self._parameters:
             name = parameter.name
@@ -81,6 +82,10 @@ class Signature:
         bound = functools.partial(self.function, *args, **kwargs)
         returned = await call_function(bound, self._is_inline)
         return self.output.dump(returned, f"The result of '{self.name}'", keeps_order=keeps_order())
+
+    async def _read(self, value: Any, readings: Readings | None) -> Any:
+        what = f"The input of '{self.name}'"
+        return self.input.parse(value, what) if readings is None else await readings.read(self.input, value, what)
 
 
 def is_async(function: Callable[..., Any], takes_blocking: bool) -> bool:
@@ -102,7 +107,7 @@ def _fields(parameters: list[inspect.Parameter], hints: dict[str, Any]) -> Schem
         if default is parameter.empty:
             return dataclasses.field()
         if type(default).__hash__ is None:
-            return dataclasses.field(default_factory=lambda: default)
+            return dataclasses.field(default_factory=Constant(default))
         return default
 
     fields = [(parameter.name, hints.get(parameter.name, Any), field(parameter)) for parameter in parameters]

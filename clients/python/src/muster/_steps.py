@@ -25,6 +25,7 @@ from ._json import present
 from ._listing import MAX_OPEN
 from ._loop import ObservedTask, Observer, observer, pause
 from ._outcomes import instead_of, outcome_of
+from ._readings import HandlerReadings, Readings
 from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
 from ._timers import Timers, is_timer
@@ -78,6 +79,9 @@ class Steps:
         self.versions = versions
         self.begun: dict[str, Step] = {}
         self.changes = Changes(self.begun)
+        self.readings = HandlerReadings(attempt) if versions is None else Readings(attempt)
+        self.rejections: list[tuple[Exception, list[str]]] = []
+        """Errors by which a library rejects the results of steps. If one ends the attempt, its steps run again."""
         self.counts: Counter[object] = Counter()
         """Numbers the calls that have no key."""
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
@@ -123,6 +127,7 @@ class Steps:
         return Turns(self.attempt, self.versions, self._instead_of, self._is_strict)
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
+        await self.readings.save()
         return await self._turns.call(verb, body)
 
     def declare(self, name: str, role: str) -> None:
@@ -298,6 +303,8 @@ class Steps:
                 if self.probation is not None and self.is_running:
                     self.probation.conclude()
         except Exception as error:
+            if not self.attempt.aborted.done():
+                await self.readings.save()
             if self._driver is not None and not self.attempt.aborted.done():
                 await self._threw(error)
             raise
@@ -395,6 +402,7 @@ class Steps:
 
     async def _take_turn(self, report: Json, steps: Iterable[Step] | None = None) -> Json:
         """Reports the changes of the open steps. A report with `end` needs `steps` instead."""
+        await self.readings.save()
         if "end" not in report:
             await self.timers.save()
         self.attempt.output.keep()
@@ -405,7 +413,7 @@ class Steps:
         # With the next completion, these are no longer new.
         self._changed = {command["name"]: None for command, is_new in listed if is_new}
         received = self._last and {"name": self._last[0], "seconds_ago": self.attempt.loop.time() - self._last[1]}
-        caught, changes = list(self._caught), self.changes.report()
+        caught, changes = list(self._caught), {**self.changes.report(), **self.readings.report()}
         answer = await self._turns.take(
             listed, {**report, **changes, **present(received=received, caught=caught)}, closed
         )
@@ -417,13 +425,14 @@ class Steps:
             raise _Held(MusterError(held["message"], code=held["code"], retryable=True))
         del self._caught[: len(caught)]
         self.changes.accept(changes, answer)
+        self.readings.accept(changes, answer)
         if self._turns.is_incomplete:
             self._news.set()
         return answer
 
-    async def _end_turn(self, end: Json, steps: Iterable[Step]) -> Json:
+    async def _end_turn(self, end: Json, steps: Iterable[Step], unusable: Sequence[str] = ()) -> Json:
         try:
-            return await self._take_turn({"end": end}, steps)
+            return await self._take_turn({"end": end, **present(unusable=unusable or None)}, steps)
         except _Held as held:
             await self._defer(held)
             raise held.args[0] from None
@@ -558,7 +567,8 @@ class Steps:
             "causes": [*causes, *self.timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
         }
-        final = (await self._end_turn(end, self.open_steps))["error"]
+        unusable = [name for given, names in self.rejections if any(given is each for each in thrown) for name in names]
+        final = (await self._end_turn(end, self.open_steps, unusable))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
             raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
 

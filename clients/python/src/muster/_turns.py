@@ -16,7 +16,7 @@ _MAX_WAIT = 20
 _FEW_STEPS = 8
 """So few are listed whole, which needs no API process to know an earlier turn."""
 _MAX_LAG = 32
-_OPTIONAL = {"stopping", "from", "timed", "roles", "conversations"}
+_OPTIONAL = {"stopping", "from", "timed", "roles", "conversations", "readings", "unusable"}
 """The fields that are left out for an earlier API."""
 _FIT = {"strict", "fit", "trace"}
 """The same, unless the workflow is strict."""

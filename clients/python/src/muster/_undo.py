@@ -47,6 +47,7 @@ class Compensation(Steps):
             report["outcomes"] = [each for each in report["outcomes"] if not _has_returned_again(each)]
             if replay := answer.get("replay"):
                 self.changes.accept({}, replay)
+                self.readings.accept({}, replay)
                 completions = await self._all_completions(report, replay)
                 await self._find_steps(code(replay["version"], replay["input"]), completions, replay["wanted"])
                 found = [step.command for step in self.begun.values() if step.undo]

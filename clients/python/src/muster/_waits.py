@@ -97,6 +97,6 @@ async def approve(
         return Decision("approved", datetime.now(), data=decision)
     data = decision.get("data")
     if returns is not None and decision["outcome"] == "approved":
-        data = reader(returns, key)(data)
+        data = await steps.readings.reader(returns, key)(data)
     at = datetime.fromisoformat(decision["at"].replace("Z", "+00:00"))
     return Decision(decision["outcome"], at, decision.get("by"), decision.get("comment"), data)

@@ -7,6 +7,7 @@ import { ResultNotJson } from '../../../base/errors/errors.js';
 import { dateRestorer, hasType } from '../../../base/json/dates.js';
 import { jsonLoss } from '../../../base/json/loss.js';
 import { publishedSchema } from '../../../base/json/published-schema.js';
+import { variationOf } from '../../../base/json/schema-variation.js';
 import { name as nameSchema } from '../../../base/names.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -18,8 +19,11 @@ import type { CapabilityRecord } from '../../queue/registry/contract.js';
 import type { CapabilityContract, CapabilityOptions } from '../../queue/tasks/capability-contract.js';
 import { limitKeys } from '../../queue/tasks/contract.js';
 import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
+import type { Attempt } from './attempt/attempt.js';
 import type { Context } from './attempt/context.js';
+import { type Readings, readInput } from './readings/input.js';
 import { requireZod } from './require-zod.js';
+import type { RunningFlow } from './workflow/running-flow.js';
 
 const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>> = {
   input: true,
@@ -92,6 +96,13 @@ export function capability<
   };
 }
 
+/** undefined: the input is not stored, as in a request, or in a call from the handler of another capability. */
+function readingsOf(context: Context, name: string): Readings | undefined {
+  const { capability: running, flow } = Object(context) as Partial<Attempt>;
+  if (running !== name || context.kind !== 'task') return undefined;
+  return (flow as RunningFlow | undefined)?.readings ?? (context as Attempt).openReadings();
+}
+
 function offer(
   name: string,
   options: CapabilityOptions<z.ZodType, z.ZodType>,
@@ -123,7 +134,11 @@ function offer(
     chunk: options.chunk,
     async invoke(value, context) {
       const given = withDates === undefined ? value : withDates(value);
-      const checked = input === undefined ? value : validate(input, given, `The input of '${name}'`);
+      const readings = input !== undefined && variationOf(input) !== 'none' ? readingsOf(context, name) : undefined;
+      const { value: checked } =
+        readings === undefined
+          ? { value: input === undefined ? value : validate(input, given, `The input of '${name}'`) }
+          : await readInput(input!, given, name, readings);
       const returned = await handler(checked, context);
       const what = `What the handler of '${name}' returned`;
       const result = output === undefined ? returned : validate(output, returned, what);

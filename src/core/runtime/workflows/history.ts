@@ -8,7 +8,9 @@ import { extended } from '../../../base/extended.js';
 import type { Untrusted } from '../../queue/tasks/untrusted/contract.js';
 import type { ValueRef } from '../../queue/values/contract.js';
 import type { RecordedDecision, StateData, StepKind, StepRole } from './contract.js';
+import { type Follower, Followers, hasResult } from './followers.js';
 import type { Mismatch } from './mismatch.js';
+import type { Reading } from './reading.js';
 import { impliedRole } from './release-0.2/implied-role.js';
 import type { SavedFiles } from './saved-files.js';
 import { StepOwners } from './step-owners.js';
@@ -79,6 +81,8 @@ export interface StepEntry extends EncodedValue {
   readonly within?: string;
   readonly asked?: Asked;
   readonly decision?: RecordedDecision;
+  /** What the step's schema has made of the approver's data, or of the caller's answer. */
+  readonly reading?: Reading;
   /** See Progress.untrusted. Any entry that an attempt writes may have it. */
   readonly untrusted?: Untrusted | undefined;
 }
@@ -189,6 +193,10 @@ export interface FinalEntry {
   readonly halted?: readonly string[];
   /** Replaces Progress.abandoned. */
   readonly abandoned?: readonly string[];
+  /** By key: a Reading of the input, or the reading of any value in the form of the HTTP agent that has sent it. */
+  readonly readings?: Readonly<Record<string, unknown>>;
+  /** The replay of a compensated workflow begins. See followers.ts. */
+  readonly followers?: readonly Follower[];
 }
 
 export interface RunningUndo {
@@ -341,6 +349,11 @@ export class Progress {
    * them. Empty once the workflow has continued.
    */
   outdated: readonly string[] = [];
+  /** Whether steps were undone, and no replay has begun since. */
+  awaitsReplay = false;
+  readonly followers = new Followers();
+  /** See FinalEntry.readings. */
+  readonly readings = new Map<string, unknown>();
   /** When an operator last restored an earlier step or ended a pause, by the clock of the history's store. */
   continuedAt = 0;
   /** When a step last succeeded. A wait counts when it is stored, which may be long after it ended. */
@@ -397,7 +410,8 @@ export class Progress {
     if (entry.kind !== 'message' && 'untrusted' in entry) this.untrusted ??= entry.untrusted;
     switch (entry.kind) {
       case 'wait':
-        this.outdated = [];
+        this.#continues();
+        this.followers.delete(entry.step);
         this.#changes(entry.step);
         this.lastWaitAt = number;
         if (this.steps.delete(entry.step)) this.#completions = undefined;
@@ -437,7 +451,7 @@ export class Progress {
           if (first !== undefined) this.askedAgain.set(name, first);
           if (task !== undefined && !(entry.renewsTasks && output !== undefined)) this.failedTasks.set(name, task);
         }
-        if (entry.outdated) this.outdated = [];
+        if (entry.outdated) this.#continues();
         if (entry.calls !== undefined) this.inheritedCalls = entry.calls;
         if (revocable !== undefined) this.#revocable = revocable;
         return undefined;
@@ -451,6 +465,7 @@ export class Progress {
         this.#revocable = undefined;
         this.undone += 1;
         this.undoneAt = number;
+        this.awaitsReplay = true;
         this.lastUndone = entry.names;
         this.outdated = [...new Set([...this.outdated, ...this.#dependentsOf(entry.names)])];
         for (const name of [...(this.hasLocks ? this.#sectionsAround(entry.names) : []), ...entry.names]) {
@@ -474,6 +489,7 @@ export class Progress {
         this.continuedAt = storedAt;
         return undefined;
       case 'retry':
+        this.followers.delete(entry.step);
         this.#changes(entry.step);
         this.waits.delete(entry.step);
         this.retries.set(entry.step, entry);
@@ -487,7 +503,8 @@ export class Progress {
       default:
         if (this.isAdvance(entry)) this.advancedAt = Math.max(entry.at ?? 0, storedAt);
         this.progressedAt = entry.error === undefined ? this.advancedAt : 0;
-        this.outdated = [];
+        this.#continues();
+        this.followers.onEnded(entry, this.earlierEnds.get(entry.name));
         // In format 1, a receiver may have used the step already.
         if (entry.at !== undefined) this.owners.add(entry.name, entry.kind);
         if (entry.role !== undefined) this.#roles.set(entry.name, entry.role);
@@ -590,10 +607,18 @@ export class Progress {
     return [...this.steps.values()].find(({ number }) => number === entry) ?? { number: entry };
   }
 
-  #note(
-    { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, undoing, halted = [], abandoned }: FinalEntry,
-    number: number,
-  ): void {
+  #continues(): void {
+    this.outdated = [];
+    this.awaitsReplay = false;
+  }
+
+  #note(entry: FinalEntry, number: number): void {
+    const { steps, holder, handsOff, patch, mismatches = [], heldAt, undid, undoing, halted = [], abandoned } = entry;
+    for (const [key, reading] of Object.entries(entry.readings ?? {})) this.readings.set(key, reading);
+    if (entry.followers !== undefined) {
+      this.followers.add(entry.followers);
+      this.awaitsReplay = false;
+    }
     for (const name of halted) this.halted.add(name);
     if (undid !== undefined) this.undoneEnds.add(undid);
     if (undid !== undefined || undoing !== undefined) this.runningUndo = undoing ?? undefined;
@@ -682,8 +707,6 @@ export class Progress {
    */
   #dependentsOf(undone: readonly string[]): string[] {
     const names = new Set(undone);
-    const hasResult = ({ output, output_blob, files }: StepEntry): boolean =>
-      (output ?? output_blob ?? files ?? null) !== null;
     const ends = undone.flatMap((name) => this.steps.get(name) ?? []);
     const [first] = ends.filter(hasResult).sort(byPlace);
     if (first?.at === undefined) return [];
@@ -757,7 +780,9 @@ export class Progress {
     this.mismatches.delete(name);
     this.askedAgain.delete(name);
     this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);
-    if (!keepsKey) this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
+    if (keepsKey) return;
+    this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
+    this.followers.delete(name);
   }
 }
 

@@ -124,7 +124,7 @@ export class Commands {
       case 'approval': {
         const { key, question, risk, schema, expires_seconds } = command;
         const options = { question, risk, schema: schema && checkedBy(schema), expiresMs: msOf(expires_seconds) };
-        return { ...decisionStep(name, key, options), read };
+        return { ...decisionStep(name, key, options), read, readingOf: undefined };
       }
       case 'vote': {
         const { question, timeout_ms: timeoutMs, ...options } = command.vote;

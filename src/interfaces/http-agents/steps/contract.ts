@@ -154,6 +154,9 @@ const patchFacts = z
   .meta({ description: 'What the agent needs to answer `patched`.' });
 export type PatchFacts = z.output<typeof patchFacts>;
 
+const readings = z.record(stepName, json).optional();
+const storedReadings = readings.meta({ description: 'The `readings` of earlier turns.' });
+
 const stepRole = z.enum(['application', 'model', 'tool', 'bookkeeping']);
 
 export const turnFields = {
@@ -198,6 +201,12 @@ export const turnFields = {
     .optional()
     .meta({ description: 'With `fit`: what the code has done since the request that got it, in order.' }),
   patches: z.array(marker).optional().meta({ description: 'The patches that have become true since the last turn.' }),
+  readings: readings.meta({
+    description: "By key: what the agent's schemas have made of stored values since the last turn, in any form.",
+  }),
+  unusable: z.array(stepName).optional().meta({
+    description: "With the end 'threw': the steps whose results have caused the error. They run again in a retry.",
+  }),
   roles: z.record(stepName, stepRole).optional().meta({
     description:
       "The roles of a library's steps, among those that are open or in `trace`. Other steps are the application's.",
@@ -305,6 +314,7 @@ export const turnResponse = z.strictObject({
     .meta({ description: 'Start the code of these steps.' }),
   fit: z.string().optional().meta({ description: 'Set until the code has reached the whole history. Send it back.' }),
   patches: patchFacts.optional(),
+  readings: storedReadings,
   warnings: z.array(z.string()).optional().meta({ description: "Write these lines to the task's log." }),
   held: stepError.optional().meta({
     description: 'A strict workflow cannot continue. Report the steps that are running, and fail with this error.',
@@ -340,6 +350,7 @@ export const undoResponse = z.strictObject({
       input: json,
       completions: z.array(completion),
       patches: patchFacts.optional(),
+      readings: storedReadings,
       more: z.boolean().optional().meta({ description: 'Further completions follow. Ask for them with `from`.' }),
       wanted: z.array(z.string()).meta({ description: 'The steps that may need compensation.' }),
     })
@@ -385,6 +396,10 @@ export type Outline = z.output<typeof outlineResponse>;
 export const onceFields = {
   key: z.string().min(1).max(128).regex(/^[^#]/, "Keys that begin with '#' are reserved"),
   output: json.optional().meta({ description: 'The result to record. Omit it to look up the key.' }),
+  is_reading: z.boolean().optional().meta({
+    description:
+      "True: `output` is what a handler's schema has made of its input. No budget or limit of effects applies.",
+  }),
   is_alone: z.boolean().default(true).meta({
     description: 'False while other effects are running. A spent budget then does not suspend the task.',
   }),

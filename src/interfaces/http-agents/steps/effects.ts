@@ -5,6 +5,7 @@ import { type HandOffOptions, requestHandOff } from '../../../core/runtime/agent
 import { TaskView } from '../../../core/runtime/agent/durable/task-view.js';
 import type { HandOffResponse, OnceRequest, OnceResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
+import { handlerReading } from './readings.js';
 
 /** Ends a lookup at the point where an SDK agent would run the effect. */
 class NotRecorded extends Error {}
@@ -13,8 +14,10 @@ class NotRecorded extends Error {}
  * Rejects with LEASE_LOST, with BUDGET_SPENT, or with NOT_SUPPORTED if the task has too many effects or the result is
  * too large.
  */
-export async function once(from: HostRequest, { key, output, is_alone: isAlone }: OnceRequest): Promise<OnceResponse> {
+export async function once(from: HostRequest, request: OnceRequest): Promise<OnceResponse> {
+  const { key, output, is_alone: isAlone } = request;
   const host = await RemoteHost.open(from);
+  if (request.is_reading) return handlerReading(host, request);
   const act = (idempotencyKey: string): Json => {
     if (output === undefined) throw new NotRecorded(idempotencyKey);
     return output;

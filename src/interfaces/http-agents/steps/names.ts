@@ -31,13 +31,14 @@ export class StepNames {
 
   ofRequest(request: TurnRequest): TurnRequest {
     const { stored } = this;
-    const { steps, received, caught, trace, roles, end } = request;
+    const { steps, received, caught, trace, roles, end, unusable } = request;
     return {
       ...request,
       steps: steps.map((step) => this.ofStep(step)),
       received: received && { ...received, name: stored(received.name) },
       roles: roles && Object.fromEntries(Object.entries(roles).map(([name, role]) => [stored(name), role])),
       caught: caught.map(stored),
+      unusable: unusable?.map(stored),
       trace: trace?.map((each) =>
         'began' in each ? { began: stored(each.began) } : { received: stored(each.received) },
       ),

@@ -27,6 +27,7 @@ import { recordInterrupted } from './interrupted.js';
 import { declareLibrarySteps } from './library.js';
 import { StepNames } from './names.js';
 import { OpenSteps } from './open-steps.js';
+import { readingsIn, recordReadings } from './readings.js';
 import { RemoteCode } from './remote-code.js';
 
 /** Well below the idle timeouts of proxies. */
@@ -90,12 +91,14 @@ function serveTurn(
       if (isFirst && versions !== undefined) announceWorkflow(host, history);
       await tickets?.resume();
       const names = new StepNames(history.progress, host.capability);
+      await recordReadings(history, request);
       if (isFirst) trialOf(host)?.detach?.();
       if (isFirst)
         return names.ofResponse({
           version,
           discard: await droppedChunks(host, opened),
           ...replayFrom(opened, request),
+          ...readingsIn(history),
           ...(versions !== undefined &&
             strict !== undefined && {
               fit: RemoteChanges.begin(history, host.capability),
@@ -310,6 +313,10 @@ class Turn {
     const isTimer = (name: string): boolean =>
       (progress.steps.get(name)?.kind ?? progress.waits.get(name)?.for) === 'sleep';
     if (this.#tickets === undefined) await this.#execution.repeat(end.causes.filter(isTimer));
+    const unusable = (this.#request.unusable ?? []).filter((name) => progress.steps.has(name));
+    // Another result may not need the same bookkeeping, so those steps keep no place in the order.
+    const isBookkeeping = (name: string): boolean => progress.roleOf(name) === 'bookkeeping';
+    await this.#execution.repeat(unusable.filter(isBookkeeping));
     // Results are stored and new waits begin. Code that has not finished runs again in the next attempt.
     const counts = (step: Command): boolean =>
       step.kind === 'step'
@@ -324,6 +331,7 @@ class Turn {
       begun,
       causes: end.causes,
       retried: end.retried,
+      unusable: unusable.filter((name) => !isBookkeeping(name)),
     });
     return { error: stepError(this.#tickets?.isUsed ? withoutDeadlockRetry(error) : error) };
   }

@@ -23,6 +23,7 @@ import type { Failure, UndoRequest, UndoResponse } from './contract.js';
 import { type HostRequest, RemoteHost } from './host.js';
 import { recordLateUndo } from './late-undo.js';
 import { StepNames } from './names.js';
+import { readingsIn } from './readings.js';
 
 const POLL_MS = 1000;
 
@@ -81,7 +82,7 @@ function remoteCode(host: RemoteHost, request: UndoRequest): FindUndoable {
         version: codeFor(versions, history, host).version,
         input: parameters as Json,
         completions,
-        ...(!from && { patches: patchFacts(history, host.capability, names) }),
+        ...(!from && { patches: patchFacts(history, host.capability, names), ...readingsIn(history) }),
         ...(completions.length < rest.length && { more: true }),
         wanted: names.given(wanted),
       },

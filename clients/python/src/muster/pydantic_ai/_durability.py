@@ -25,6 +25,7 @@ from pydantic_ai.durable_exec import (
     durable_unit_scope,
     replay_scope,
 )
+from pydantic_ai.exceptions import UnexpectedModelBehavior
 from pydantic_ai.messages import AgentStreamEvent, ModelResponse, ToolCallPart
 from pydantic_ai.models import Model
 from pydantic_ai.output import OutputContext
@@ -259,7 +260,9 @@ class MusterDurability(BaseDurabilityCapability[Any]):
             with replay_scope():
                 enter = functools.partial(super().wrap_run, ctx, handler=handler)
                 return await WholeRun(conversations, run, ctx, capabilities).result(start, enter)
-        except Exception:
+        except Exception as error:
+            if isinstance(error, UnexpectedModelBehavior):
+                conversations.steps.rejections.append((error, run.unused_answer()))
             conversations.release_identity(start)
             raise
         finally:

@@ -143,6 +143,14 @@ class Run:
             return True
         return self._hooks is None or self._hooks.has_any()
 
+    def unused_answer(self) -> list[str]:
+        """The step of the last model call and the bookkeeping after it. Empty if that answer has reached a tool."""
+        names, step = list(self.roles), f"model {self._position}"
+        since = names[names.index(step) :] if step in self.roles else []
+        ends = [self._steps.begun[name].completion for name in since if name in self._steps.begun]
+        is_recorded = all(end.done() and not end.cancelled() and "error" not in end.result() for end in ends)
+        return since if is_recorded and all(self.roles[name] != "tool" for name in since) else []
+
     async def pass_steps(self, steps: Sequence[tuple[str, Json]]) -> None:
         """Replays recorded steps, given with their roles, without the code around them."""
         deps = self._conversations.deps

@@ -35,6 +35,7 @@ import { throughOutages } from '../durable/outage.js';
 import { snapshotOf } from '../durable/snapshot.js';
 import type { OpenSteps, TaskSteps } from '../durable/task-steps.js';
 import type { Stored } from '../durable/values.js';
+import { HandlerReadings } from '../readings/input.js';
 import type { Flow } from '../workflow/flow.js';
 import { Directory } from '../workspace/directory.js';
 import type { Workspace } from '../workspace/workspace.js';
@@ -102,6 +103,7 @@ export class Attempt implements Context, Host {
   #client: Client | undefined;
   #log: Log | undefined;
   #calls: RecordedCalls | undefined;
+  #readings: HandlerReadings | undefined;
   #watchers: Set<RunWatcher> | undefined;
   #untrusted: Untrusted | undefined;
   #isFailureCountReset = false;
@@ -199,6 +201,7 @@ export class Attempt implements Context, Host {
       emitter,
       isOver: () => this.#lifetime.isAborted,
       suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : this.#lifetime.overrun),
+      beforeRecord: () => this.saveReading(),
       reachedStep: () => this.#resources.steps?.workflow?.execution.reachedStep,
       storeOutput: () => {
         this.#resources.log?.send();
@@ -429,8 +432,22 @@ export class Attempt implements Context, Host {
       signal: () => this.signal,
       overrun: () => this.#lifetime.overrun,
       onLost: (why) => this.abandon(why),
+      beforeEffect: () => this.saveReading(),
     });
     return this.#resources.effects;
+  }
+
+  openReadings(): HandlerReadings {
+    const once = (key: string, json?: string) => this.#deps.tasks.once(this.id, this.token, key, json);
+    this.#readings ??= new HandlerReadings(this.attempt === 1, (key, json) =>
+      this.effects.retryUntilStored(() => once(key, json)),
+    );
+    return this.#readings;
+  }
+
+  /** See HandlerReadings.save. */
+  saveReading(): Promise<unknown> | undefined {
+    return this.#readings?.save();
   }
 
   /** The steps that are recorded in the history of the task. */

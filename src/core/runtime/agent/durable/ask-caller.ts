@@ -7,6 +7,8 @@ import { checkOptions } from '../../../../base/validation/options.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { NO_CALLER, PROTOCOL_LABEL } from '../../../ports/exposure/contract.js';
 import type { TaskMessage } from '../../../queue/tasks/contract.js';
+import type { StepEntry } from '../../workflows/history.js';
+import { stepReader } from '../readings/read.js';
 import { requireZod } from '../require-zod.js';
 import type { EventStep } from './step.js';
 import { decodeValue } from './values.js';
@@ -37,15 +39,14 @@ export function askCallerStep<Answer>(
   validate(questionText, text, 'The question for the caller');
   checkExpiry('The time to wait for an answer', expiresMs);
   requireZod(schema, 'The schema of an answer');
+  const answerIn = (entry: StepEntry) => (entry.output === undefined ? undefined : { value: decodeValue(entry) });
+  const reader = schema && stepReader(schema, `The answer to '${name}'`, answerIn);
   return {
     kind: 'event',
     name,
     limit: expiresMs,
     question: { text, schema: schema && answerSchema(schema) },
-    read(entry) {
-      const answer = decodeValue(entry);
-      if (answer === undefined || schema === undefined) return answer as Answer | undefined;
-      return validate(schema, answer, `The answer to '${name}'`);
-    },
+    readingOf: reader?.readingOf,
+    read: (entry) => (entry.output === undefined || !reader ? (decodeValue(entry) as Answer) : reader.read(entry)),
   };
 }

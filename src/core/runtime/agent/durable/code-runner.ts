@@ -11,6 +11,7 @@ import type { Activity } from './activity.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
+import { renewKey } from './outdated.js';
 import { planRetry } from './run-code.js';
 import type { CodeStep, StepEnd } from './step.js';
 import { traceCode } from './step-spans.js';
@@ -80,6 +81,11 @@ export class CodeRunner {
     activity.began(name, at);
     if (retry !== undefined && retry.until > now() && step.beganAt === undefined)
       return this.#deps.retryAt(name, retry.until, () => this.start(step));
+    const renewal = step.beganAt === undefined ? renewKey(history, name) : undefined;
+    if (renewal !== undefined) {
+      await renewal;
+      if (host.signal.aborted) return;
+    }
     if (this.running.size === 0) this.#isOutrun = false;
     // If the workflow ends while the code runs, compensation must know that the step may have taken effect.
     const undo = step.undo !== undefined || undefined;

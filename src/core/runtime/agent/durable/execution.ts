@@ -13,6 +13,7 @@ import {
   type StepEntry,
   type WaitEntry,
 } from '../../workflows/history.js';
+import type { Reading } from '../../workflows/reading.js';
 import { versionFields } from '../../workflows/rules.js';
 import type { Change } from '../../workflows/store.js';
 import type { Work } from '../attempt/wait-order.js';
@@ -325,6 +326,11 @@ export class Execution implements Engine {
     return this.#enclosingStep() !== undefined || this.#changes!.patches.applies(name);
   }
 
+  async recordReading(key: string, reading: Reading): Promise<void> {
+    await this.#history.append([{ kind: 'final', steps: [], readings: { [key]: reading } }]);
+    if (this.#isOver) await never();
+  }
+
   get fit(): Fit | undefined {
     return this.#changes?.fit;
   }
@@ -536,7 +542,7 @@ export class Execution implements Engine {
       order: this.#host.order,
       asked: this.#asked,
       lastDelivered: this.#lastDelivered,
-      unusable: () => this.#unusable(error),
+      unusable: () => [...this.#unusable(error), ...(reported?.unusable ?? [])],
     });
   }
 
@@ -753,10 +759,15 @@ export class Execution implements Engine {
     for (const entry of entries) this.#activity.ended(entry);
     const slot = this.#isOver ? undefined : this.#suspender.reclaim();
     if (slot !== undefined) await slot;
-    await this.#history.append(this.#nested.marked(entries));
+    await this.#history.append(this.#nested.marked(entries.map((entry) => this.#withReading(entry))));
     traceWaits(this.#host, entries);
     for (const wait of waits) if (wait !== undefined) this.#registrar.release(wait);
     this.#suspender.update();
+  }
+
+  #withReading(entry: StepEntry): StepEntry {
+    const reading = this.#asked.get(entry.name)?.step.readingOf?.(entry);
+    return reading === undefined ? entry : { ...entry, reading };
   }
 
   #onRecorded(step: Numbered<StepEntry>): void {

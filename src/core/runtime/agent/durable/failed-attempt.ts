@@ -18,6 +18,8 @@ export interface ReportedFailures {
   readonly causes: readonly string[];
   /** The causes that have a retry policy. */
   readonly retried: readonly string[];
+  /** The steps whose results have caused the error. */
+  readonly unusable: readonly string[];
 }
 
 export interface FailedAttempt extends ThrownCode {

@@ -1,20 +1,25 @@
 // Discards the steps that may have used the result of an undone step, when a compensated workflow is replayed.
 import { isDeepStrictEqual } from 'node:util';
 import type { StateData } from '../../workflows/contract.js';
+import { type Follower, hasResult } from '../../workflows/followers.js';
+import { type Entry, isInternal } from '../../workflows/history.js';
 import { readProgress } from '../../workflows/read-progress.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 import { throughOutages } from './outage.js';
+import { beganAt } from './repeats.js';
 
 /** Call before the code runs. */
 export async function discardOutdated(host: Host, history: History): Promise<void> {
   const { outdated, steps, waits } = history.progress;
   // A restore may have dropped some.
   const names = outdated.filter((name) => steps.has(name) || waits.has(name));
-  if (names.length === 0) return;
+  const followers = followersOf(history, names);
+  const notes: Entry[] = followers.length === 0 ? [] : [{ kind: 'final', steps: [], followers }];
+  if (names.length === 0) return notes.length === 0 ? undefined : history.append(notes);
   const updates = names.flatMap((name) => (steps.get(name)?.kind === 'update' ? steps.get(name)!.number : []));
   const set = updates.length === 0 ? undefined : { state: await stateWithout(host, history, new Set(updates)) };
-  // Their effects have not been undone, so a service must still recognize a repeat.
+  // Their effects have not been undone, so they keep their keys until a result before them changes.
   const entry = {
     kind: 'repeat',
     names,
@@ -23,7 +28,28 @@ export async function discardOutdated(host: Host, history: History): Promise<voi
     keepsPlaces: true,
     outdated: true,
   } as const;
-  await history.append([{ ...entry, ...set }], set);
+  await history.append([...notes, { ...entry, ...set }], set);
+}
+
+/** The application's steps that had begun after an undone result, whether they finished, failed or were interrupted. */
+function followersOf({ progress, workflow }: History, outdated: readonly string[]): Follower[] {
+  if (!progress.awaitsReplay) return [];
+  const { steps, waits, places, retries, earlierEnds, lastUndone } = progress;
+  const results = lastUndone.flatMap((name) => earlierEnds.get(name)?.filter(hasResult) ?? []);
+  const since = results.reduce((first, { at = first }) => Math.min(first, at), Number.POSITIVE_INFINITY);
+  const begun = new Map<string, number>([
+    ...Object.entries(workflow.doing),
+    ...[...retries].map(([name, { at }]): Follower => [name, at]),
+    ...[...places].map(([name, place]): Follower => [name, place.beganAt]),
+    ...outdated.map((name): Follower => [name, waits.get(name)?.at ?? beganAt(steps.get(name)!)]),
+  ]);
+  for (const name of lastUndone) begun.delete(name);
+  return [...begun].filter(([name, at]) => at >= since && !isInternal(name) && progress.roleOf(name) === 'application');
+}
+
+/** Call before a step uses its key. undefined: the key stays. Agents of every release count such an entry. */
+export function renewKey(history: History, name: string): Promise<void> | undefined {
+  return history.progress.followers.needsNewKey(name) ? history.append([{ kind: 'repeat', names: [name] }]) : undefined;
 }
 
 /** Reverts the fields that the updates at these positions changed, so that a change is not applied twice. */

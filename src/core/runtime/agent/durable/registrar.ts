@@ -19,6 +19,7 @@ import { isSameRequest, MAX_CHANGES, type OpenWait } from './completions.js';
 import type { FollowedTasks } from './followed-tasks.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
+import { renewKey } from './outdated.js';
 import type { ApprovalStep, TaskStep, VoteStep, WaitStep } from './step.js';
 import type { TaskView } from './task-view.js';
 
@@ -51,6 +52,7 @@ export class Registrar {
   async register(step: WaitStep, at: number, onWriting: (entry: WaitEntry) => void): Promise<OpenWait> {
     const { history } = this.#deps;
     const { name, limit } = step;
+    if (step.kind === 'vote') await renewKey(history, name);
     const replaces = history.progress.steps.has(name) || history.progress.waits.has(name);
     const [terms, format1] = await Promise.all([
       this.#termsOf(step, replaces),

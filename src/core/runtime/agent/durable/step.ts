@@ -6,6 +6,7 @@ import type { Cancel } from '../../../../base/time/clock.js';
 import type { TaskOutcome } from '../../../queue/tasks/contract.js';
 import type { StateData, StepKind, StepRole } from '../../workflows/contract.js';
 import type { Asked, CallerQuestion, EncodedValue, Progress, StepEntry, WaitEntry } from '../../workflows/history.js';
+import type { Reading } from '../../workflows/reading.js';
 import type { Context } from '../attempt/context.js';
 import type { Completion } from './completions.js';
 
@@ -17,6 +18,8 @@ interface BaseStep<T> {
   readonly name: string;
   /** Converts the entry of a step that succeeded to the value that the code gets. Each call returns a new copy. */
   read(entry: StepEntry): T;
+  /** For a step with a schema: the reading to store with its end. */
+  readonly readingOf?: ((entry: StepEntry) => Reading | undefined) | undefined;
   /** Called instead of read() if the step failed. */
   readonly onFailed?: () => void;
   readonly undo?: ((result: never, context: Context) => unknown) | undefined;
@@ -143,6 +146,8 @@ export interface Engine {
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T>;
   /** See Flow.patched. */
   patched(name: string): boolean;
+  /** Adds to Progress.readings. */
+  recordReading(key: string, reading: Reading): Promise<void>;
 }
 
 /** Begins a step for user code. Invalid arguments reject the promise. */

@@ -16,6 +16,7 @@ import type { SubmitOptions } from '../../../queue/tasks/client.js';
 import { risk as riskSchema, type TaskOutcome, type Uniqueness } from '../../../queue/tasks/contract.js';
 import { MAX_QUESTION } from '../../../queue/tasks/rules/approvals.js';
 import type { StepEntry } from '../../workflows/history.js';
+import { stepReader } from '../readings/read.js';
 import { requireZod } from '../require-zod.js';
 import { failedWith } from './failures.js';
 import type { ApprovalStep, SleepStep, StepEnd } from './step.js';
@@ -96,6 +97,9 @@ export function decisionStep<Data>(
   requireZod(schema, 'The schema of an approval');
   const shown = question === undefined ? undefined : shownQuestion(question);
   const whole = question === undefined ? undefined : redactQuestion(question);
+  const dataIn = ({ output, decision }: StepEntry) =>
+    output === true ? { value: decodeValue({ output: decision?.data }) } : undefined;
+  const reader = schema && stepReader(schema, `The data of approval '${key}'`, dataIn);
   return {
     kind: 'approval',
     name,
@@ -117,12 +121,13 @@ export function decisionStep<Data>(
             `it has ${whole.length} characters, and an approver can be shown at most ${MAX_QUESTION}. Store the content as an artifact, and refer to it`,
           )
         : undefined,
-    read({ output, decision }) {
+    readingOf: reader?.readingOf,
+    read(entry) {
+      const { output, decision } = entry;
       // Format 1 stores only whether it was approved.
-      const { data, ...rest } = decision ?? { outcome: output === true ? 'approved' : 'refused', at: '' };
+      const { data: _, ...rest } = decision ?? { outcome: output === true ? 'approved' : 'refused', at: '' };
       if (output !== true) return { ...rest, approved: false } as Decision<Data>;
-      const given = decodeValue({ output: data });
-      const checked = schema === undefined ? given : validate(schema, given, `The data of approval '${key}'`);
+      const checked = reader === undefined ? dataIn(entry)!.value : reader.read(entry);
       return { ...rest, approved: true, ...(checked !== undefined && { data: checked }) } as Decision<Data>;
     },
   };

@@ -12,6 +12,7 @@ import type { Vote, VoteOptions } from '../../../ports/votes/contract.js';
 import { MAX_EFFECTS } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { StateData } from '../../workflows/contract.js';
 import type { EncodedValue, Progress, StepEntry } from '../../workflows/history.js';
+import type { Reading } from '../../workflows/reading.js';
 import { checkedState } from '../../workflows/state.js';
 import type { Attempt } from '../attempt/attempt.js';
 import type { Context } from '../attempt/context.js';
@@ -38,6 +39,7 @@ import {
   taskEnd,
   taskResult,
 } from '../durable/waits.js';
+import type { Readings } from '../readings/input.js';
 import { type FanOut, fanOut } from './fan-out.js';
 import type { CodeStepOptions, EventOptions, Flow, Inbox, TaskStepOptions } from './flow.js';
 
@@ -65,6 +67,13 @@ export class RunningFlow implements Flow {
 
   get progress(): Progress {
     return this.#engine.progress;
+  }
+
+  get readings(): Readings {
+    return {
+      find: async (key) => this.progress.readings.get(key) as Reading | undefined,
+      record: (key, reading) => this.#engine.recordReading(key, reading),
+    };
   }
 
   readonly step = <T>(

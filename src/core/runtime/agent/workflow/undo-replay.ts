@@ -125,6 +125,9 @@ class Replayer implements Engine {
     return this.#isOver || this.#patches.applies(name);
   }
 
+  /** The workflow has ended, so no step of it will use the value. */
+  async recordReading(): Promise<void> {}
+
   async run(standIn: unknown, isComplete: () => boolean): Promise<void> {
     const { input, code, context } = this.#replay;
     context.lockHolder.workflow = new LockSections(this, context.capability);

@@ -100,6 +100,7 @@ export function* compareEffects(
     const keys = new Set(runs.flatMap((run) => run.keys));
     if (keys.size > 1) yield { rule: 'key', text: `${name} had the keys ${[...keys].join(' and ')}` };
   }
+  if (recording.stamps.size > 1) yield { rule: 'replay', text: `the input had the ids ${[...recording.stamps]}` };
   yield* compareUndos(recording, expected, outcome !== undefined && !outcome.startsWith('returns'));
 }
 

@@ -20,7 +20,13 @@ describe.each([
   ['workflow', 20],
   ['handler', 5],
 ] as const)('a %s equals the plain program', (runsAs, programs) => {
-  it.each(seeds(caseCount(programs)))('with random faults, seed %i', holds({ runsAs, size: 7 }, atRandom));
+  it.each(seeds(caseCount(programs)))(
+    'with random faults, seed %i',
+    holds({ runsAs, size: 7, hasStamp: true }, atRandom),
+  );
   // Seed 1 gives a program with many more points.
-  it.each(seeds(1, 2))('with each fault at each point, seed %i', holds({ runsAs, size: 2 }, atEveryPoint));
+  it.each(seeds(1, 2))(
+    'with each fault at each point, seed %i',
+    holds({ runsAs, size: 2, hasStamp: true }, atEveryPoint),
+  );
 });

@@ -8,6 +8,8 @@ export interface Shape {
   readonly size: number;
   /** The result and the effects do not depend on how long anything takes, and all times are short. For real clocks. */
   readonly isTimeless?: boolean;
+  /** See Program.hasStamp. */
+  readonly hasStamp?: true;
 }
 
 const MAX_DEPTH = 3;
@@ -47,7 +49,7 @@ class Generator {
         body.push({ kind: 'flaky', name: `flaky${++this.#count}`, ms: this.#duration() });
     }
     if (this.#chance.hit(0.15)) body.push({ kind: 'throw' });
-    return { runsAs, body };
+    return { runsAs, body, ...(this.#shape.hasStamp && { hasStamp: true }) };
   }
 
   #block(depth: number, min = 1): Block {

@@ -1,5 +1,6 @@
 // Runs a program on Muster through its public API, and records what the code and the outside world see.
 import { capability, workflow } from 'muster';
+import { z } from 'zod';
 import type { Client } from '../../../../../src/app/client/client.js';
 import type { Context } from '../../../../../src/core/runtime/agent/attempt/context.js';
 import type { Offer } from '../../../../../src/core/runtime/agent/capability.js';
@@ -40,6 +41,8 @@ export class Recording {
   /** For each run of a workflow: how many entries its history had when it began. */
   readonly beganAfter: number[] = [];
   readonly seen = new Set<string>();
+  /** The generated values of the input with which the code has received a result, also in compensation. */
+  readonly stamps = new Set<number | undefined>();
   readonly work: WorkRun[] = [];
   readonly undos: { readonly name: string; readonly result: string; readonly process: Process }[] = [];
   /** By the name that Muster gives to the step of a receive: the name of the operation. */
@@ -76,12 +79,15 @@ export function workerOffer(subjects: Subjects, process: Process): Offer {
   });
 }
 
-/** The capabilities 'workflow' and 'handler'. Their input is `{ subject: number }`. */
+let stamps = 0;
+const input = z.object({ subject: z.number(), stamp: z.object({ id: z.number().default(() => ++stamps) }).optional() });
+
+/** The capabilities 'workflow' and 'handler'. */
 export function programOffers(subjects: Subjects, process: Process): Offer[] {
   /** Compensation also runs the code, with another context and with stand-ins for results. */
   const attempts = new WeakSet<Context>();
-  const run = (number: number, context: Context, perform: Perform): Promise<number> => {
-    const { program, recording } = subjects(number);
+  const run = ({ subject, stamp }: z.output<typeof input>, context: Context, perform: Perform): Promise<number> => {
+    const { program, recording } = subjects(subject);
     const seen: string[] = [];
     if (attempts.has(context)) {
       const run = recording.runs.push(seen) - 1;
@@ -91,22 +97,21 @@ export function programOffers(subjects: Subjects, process: Process): Offer[] {
     return execute(program, perform, (name, text) => {
       // The waiting steps of a handler reject when its attempt ends.
       const hasEnded = program.runsAs === 'handler' && context.signal.aborted;
-      if (process.isDead || hasEnded || !attempts.has(context)) return;
+      if (process.isDead || hasEnded) return;
+      recording.stamps.add(stamp?.id);
+      if (!attempts.has(context)) return;
       seen.push(`${name} ${text}`);
       recording.seen.add(name);
     });
   };
-  const numberOf = (input: unknown): number => (input as { subject: number }).subject;
   const asWorkflow = workflow(
-    'workflow',
-    (input, flow) => {
-      const number = numberOf(input);
-      return run(number, flow.context, performWithFlow(flow, number, subjects(number).recording, process));
-    },
+    capability('workflow', { input }),
+    (given, flow) =>
+      run(given, flow.context, performWithFlow(flow, given.subject, subjects(given.subject).recording, process)),
     { errors: [Declined, Transient], strict: true },
   );
-  const asHandler = capability('handler').handle((input, context) =>
-    run(numberOf(input), context, performWithContext(context, numberOf(input))),
+  const asHandler = capability('handler', { input }).handle((given, context) =>
+    run(given, context, performWithContext(context, given.subject)),
   );
   return [asWorkflow, asHandler].map((offer: Offer) => ({
     ...offer,

@@ -52,6 +52,8 @@ export interface Program {
   /** 'handler': a plain handler that uses the waiting steps of its context. */
   readonly runsAs: 'workflow' | 'handler';
   readonly body: Block;
+  /** The schema of its input generates a value. */
+  readonly hasStamp?: true;
 }
 
 const ROUND_MS = 997;

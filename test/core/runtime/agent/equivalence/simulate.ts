@@ -116,7 +116,9 @@ class Simulation {
     await this.#pass(START_MS);
     const options = { retry: { max_attempts: 20, base_ms: 100 }, ...(suspendsEarly && { timeoutMs: 3_600_000 }) };
     this.#inBackground(async () => {
-      this.#id = (await this.#client.submit(program.runsAs, { subject: 0 }, options)).id;
+      this.#id = (
+        await this.#client.submit(program.runsAs, { subject: 0, ...(program.hasStamp && { stamp: {} }) }, options)
+      ).id;
     });
     for (const operation of operationsOf(program.body))
       if ('at' in operation) time.after(operation.at!, () => this.#inBackground(() => this.#answer(operation)));

@@ -1,0 +1,113 @@
+"""Keeps the readings of a task: those of a workflow in its history, and those of a handler among its effects."""
+
+import asyncio
+import hashlib
+import json
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from ._attempt import Attempt
+from ._reading import MAX_CHARACTERS, read_stored
+from ._schema import Schema, schema_of
+from ._step_code import Placeholder
+from ._turns import unknown_fields
+from .errors import InvalidInput
+
+Json = dict[str, Any]
+
+
+class Readings:
+    """The readings of a workflow. They travel with its turns, so each is stored before the next step starts."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        self._attempt = attempt
+        self._known: Json = {}
+        self._unrecorded: Json = {}
+
+    def reader(self, hint: Any, name: str) -> Callable[[Any], Awaitable[Any]]:
+        """For the data of an event, a message or a decision. Raises TypeError for a type that JSON lacks."""
+        schema = schema_of(hint)
+
+        async def read(data: Any) -> Any:
+            if isinstance(data, Placeholder):
+                return data
+            return await self.read(schema, json.loads(json.dumps(data)), f"The result of step '{name}'")
+
+        return read
+
+    async def read(self, schema: Schema, stored: Any, what: str) -> Any:
+        """Raises InvalidInput, with a message that starts with `what`."""
+        if schema.variation is None or self._attempt.requester is not None:
+            return schema.parse(stored, what)
+        # The key includes the value, so an edited dead letter is read again.
+        key = hashlib.sha256(json.dumps([what, stored], sort_keys=True).encode()).hexdigest()[:24]
+        first = await self._find(key)
+        value, reading = read_stored(schema, stored, what, first)
+        if reading != first:
+            self._known[key] = self._unrecorded[key] = reading
+            if schema.variation == "generates":
+                await self.save()
+        return value
+
+    async def _find(self, key: str) -> Any:
+        return self._known.get(key)
+
+    async def save(self) -> None:
+        """Stores the readings that no turn carries."""
+
+    def report(self) -> Json:
+        """The fields of the next turn."""
+        readings: Json = {}
+        room = MAX_CHARACTERS
+        for key, reading in self._unrecorded.items():
+            if (room := room - len(json.dumps(reading))) < 0:
+                break
+            readings[key] = reading
+        return {"readings": readings} if readings else {}
+
+    def accept(self, report: Mapping[str, Any], answer: Mapping[str, Any]) -> None:
+        """The API has served a turn with the fields of report()."""
+        for key in report.get("readings", ()):
+            self._unrecorded.pop(key, None)
+        self._known = {**answer["readings"], **self._known} if "readings" in answer else self._known
+
+
+class HandlerReadings(Readings):
+    """Most handlers complete in their first attempt, so a reading without generated defaults waits for save()."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        super().__init__(attempt)
+        self._counts: dict[str, int] = {}
+        """An effect cannot be replaced, so the readings of one key are numbered."""
+        self._saving = asyncio.Lock()
+
+    async def _find(self, key: str) -> Any:
+        while self._attempt.task["attempt"] > 1 and (found := await self._once(key)) is not None:
+            self._known[key] = found
+        return self._known.get(key)
+
+    async def save(self) -> None:
+        while self._unrecorded:
+            async with self._saving:
+                for key, reading in list(self._unrecorded.items()):
+                    await self._once(key, output=reading)
+                    del self._unrecorded[key]
+
+    def report(self) -> Json:
+        return {}
+
+    def accept(self, report: Mapping[str, Any], answer: Mapping[str, Any]) -> None:
+        """No turn carries them."""
+
+    async def _once(self, key: str, **fields: Any) -> Any:
+        """Looks up or stores the next reading of a key."""
+        number = self._counts.get(key, 0) + 1
+        try:
+            answer = await self._attempt.call("once", {"key": f"{key} {number}", "is_reading": True, **fields})
+        except InvalidInput as error:
+            if "is_reading" not in unknown_fields(error):
+                raise
+            return None  # An earlier API stores no readings.
+        if "output" in answer:
+            self._counts[key] = number
+        return answer.get("output")

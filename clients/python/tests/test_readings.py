@@ -1,0 +1,176 @@
+"""A type reads a stored value once per task, and a retry asks again for an output that it has rejected."""
+
+import itertools
+import json
+import random
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Annotated, Any
+
+import pydantic_ai
+import pytest
+from pydantic import AfterValidator, BaseModel, Field, SecretStr, create_model
+from pydantic_ai.messages import ModelMessage, ModelResponse, ToolCallPart
+from pydantic_ai.models.function import AgentInfo, FunctionModel
+
+from muster import Agent, Context, Flow, NonRetryable
+from muster._reading import read_stored
+from muster._schema import schema_of
+from muster.errors import InvalidInput
+from muster.pydantic_ai import MusterDurability
+from muster.testing import World
+
+numbers = itertools.count()
+late: list[bool] = []
+
+
+@pytest.fixture(autouse=True)
+def _early() -> None:
+    late.clear()
+
+
+def _in_time(text: str) -> str:
+    if late:
+        raise ValueError("is too late")
+    return text
+
+
+InTime = Annotated[str, AfterValidator(_in_time)]
+
+
+class Order(BaseModel):
+    on: InTime
+    id: int = Field(default_factory=lambda: next(numbers))
+
+
+@dataclass
+class Parcel:
+    item: str
+    id: int = field(default_factory=lambda: next(numbers))
+
+
+def generated(chance: random.Random, depth: int = 0) -> tuple[dict[str, Any], dict[str, Any]]:
+    """The fields of a model, and a stored value for it."""
+    kinds: list[tuple[Any, Any, Any]] = [
+        (str, ..., "text"),
+        (InTime, ..., "text"),
+        (Annotated[str, AfterValidator(lambda text: f"{text} {next(numbers)}")], ..., "text"),
+        (Annotated[list[int], AfterValidator(lambda items: [] if late else items)], ..., [1, 2]),
+        (int, Field(default_factory=lambda: next(numbers)), None),
+        (datetime, Field(default_factory=lambda: datetime.min + timedelta(next(numbers))), None),
+        (list[Parcel], ..., [{"item": "lamp"}, {"item": "desk", "id": 7}]),
+        (dict[str, Parcel], ..., {"a": {"item": "lamp"}}),
+    ]
+    if depth < 2:
+        fields, stored = generated(chance, depth + 1)
+        kinds.append((create_model(f"Part{depth}", **fields), ..., stored))
+    chosen = {f"f{i}": kind for i, kind in enumerate(chance.sample(kinds, 3))}
+    return {name: kind[:2] for name, kind in chosen.items()}, {
+        name: kind[2] for name, kind in chosen.items() if kind[2]
+    }
+
+
+def read(fields: dict[str, Any], stored: Any, first: Any = None) -> tuple[dict[str, Any], Any]:
+    value, reading = read_stored(schema_of(create_model("Input", **fields)), stored, "It", first)
+    return value.model_dump(), json.loads(json.dumps(reading))
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_a_generated_type_gives_its_first_result_again(seed: int) -> None:
+    fields, stored = generated(random.Random(seed))
+    first, reading = read(fields, stored)
+    assert read(fields, stored, reading) == (first, reading)
+    late.append(True)
+    assert read({**fields, "gift": (bool, False)}, stored, reading)[0] == {**first, "gift": False}
+    with pytest.raises(InvalidInput):
+        read({**fields, "size": (int, ...)}, stored, reading)
+
+
+def test_a_secret_is_not_recorded() -> None:
+    fields = {"key": (SecretStr, "hunter2"), "id": (int, Field(default_factory=lambda: next(numbers)))}
+    first, reading = read(fields, {"key": "hunter3"})
+    assert "hunter" not in json.dumps(reading)
+    assert read(fields, {"key": "hunter3"}, reading)[0] == first
+
+
+def test_a_constant_default_needs_no_reading() -> None:
+    assert (
+        schema_of(create_model("Input", size=(int, 1), tags=(list[str], Field(default_factory=list)))).variation is None
+    )
+
+
+def test_a_workflow_and_its_compensation_see_the_same_values(muster_world: World) -> None:
+    agent, seen, undone = Agent("shop"), [], []
+
+    @agent.workflow
+    async def order(flow: Flow, given: Order) -> None:
+        message = await flow.receive("parcels", returns=Parcel)
+        decision = await flow.approve("ship", returns=Order)
+        values = (given, message, decision.data)
+        seen.append(values)
+        await flow.step("reserve", lambda: late.append(True), undo=lambda _: undone.append(values))
+        await flow.sleep("wait", timedelta(days=1))
+        raise NonRetryable("declined")
+
+    muster_world.start(agent)
+    task = muster_world.client.submit("order", {"on": "Monday"})
+    muster_world.client.workflows.post(task, "parcels", {"item": "lamp"})
+    muster_world.until(lambda: muster_world.client.approvals())
+    muster_world.client.approve(task, key="ship", data={"on": "Friday"})
+    muster_world.until(lambda: seen and muster_world.client.task(task)["status"] == "suspended")
+    muster_world.advance(timedelta(days=1))
+    muster_world.until(lambda: undone)
+    assert len(seen) >= 3
+    assert all(each == undone[0] for each in seen)
+
+
+def test_the_retry_of_a_handler_has_the_same_input(muster_world: World) -> None:
+    agent, seen = Agent("shop"), []
+
+    @agent.capability
+    async def order(given: Order, context: Context) -> None:
+        seen.append(given)
+        if not late:
+            late.append(True)
+            raise ConnectionError("down")
+
+    muster_world.start(agent)
+    muster_world.result(muster_world.client.submit("order", {"on": "Monday"}))
+    assert seen == [seen[0]] * 2
+
+
+class Rating(BaseModel):
+    stars: int
+
+
+@pytest.mark.parametrize("is_workflow", [True, False])
+@pytest.mark.parametrize("rejects", ["type", "validator"])
+def test_a_retry_asks_again_for_a_rejected_output(muster_world: World, is_workflow: bool, rejects: str) -> None:
+    wrong = "many" if rejects == "type" else 9
+    calls = [("look", {}), *[("final_result", {"stars": stars}) for stars in (wrong, wrong, wrong, 4)]]
+    looks: list[int] = []
+
+    async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
+        return ModelResponse([ToolCallPart(*calls.pop(0))])
+
+    async def look() -> None:
+        looks.append(1)
+
+    critic = pydantic_ai.Agent(
+        FunctionModel(answer), output_type=Rating, tools=[look], capabilities=[MusterDurability(key="rating")]
+    )
+
+    @critic.output_validator
+    async def in_range(rating: Rating) -> Rating:
+        if rating.stars > 5:
+            raise pydantic_ai.ModelRetry("At most 5.")
+        return rating
+
+    async def rate() -> int:
+        return (await critic.run("Rate it.")).output.stars
+
+    agent = Agent("critic")
+    (agent.workflow if is_workflow else agent.capability)("rate")(rate)
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("rate")) == 4
+    assert looks == [1]

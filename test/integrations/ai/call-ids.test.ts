@@ -1,0 +1,53 @@
+// A tool can key its steps by `toolCallId`, whatever ids the provider uses.
+import { generateText, stepCountIs, tool } from 'ai';
+import fc from 'fast-check';
+import { workflow } from 'muster';
+import { durable } from 'muster/ai';
+import { scriptedModel } from 'muster/testing';
+import { z } from 'zod';
+import { offer, result, start, useManualWorld } from '../../core/runtime/agent/manual-workflows.js';
+
+useManualWorld();
+
+/** The ids of the calls in each response. */
+const conversation = fc.array(fc.subarray(['call_0', 'call_1'], { minLength: 1 }), { minLength: 1, maxLength: 2 });
+
+it('each call has its own id, which is the same in a replay, and that of the provider at its first use', async () => {
+  let programs = 0;
+  const property = fc.asyncProperty(conversation, conversation, async (...conversations) => {
+    const paid: number[] = [];
+    const ids = new Map<number, Set<string>>();
+    let orders = 0;
+    const models = conversations.map((responses) =>
+      scriptedModel([
+        ...responses.map((all) => ({
+          toolCalls: all.map((id) => ({ name: 'refund', id, input: { order: orders++ } })),
+        })),
+        'Done.',
+      ]),
+    );
+    const code = workflow(`support-${++programs}`, async (_, flow) => {
+      const ai = durable(flow);
+      const refund = tool({
+        inputSchema: z.object({ order: z.number() }),
+        async execute({ order }, { toolCallId }) {
+          ids.set(order, (ids.get(order) ?? new Set<string>()).add(toolCallId));
+          await flow.context.once(`pay ${toolCallId}`, () => paid.push(order));
+          await flow.sleep(`settle ${toolCallId}`, 5000);
+          return 'refunded';
+        },
+      });
+      const settings = { tools: ai.tools({ refund }), prompt: 'Refund.', stopWhen: stepCountIs(5) };
+      await Promise.all(
+        models.map((model, i) => generateText({ ...settings, model: ai.model(model, { key: `${i}` }) })),
+      );
+    });
+    await offer(code);
+    await result(await start(code.name));
+    expect(paid.sort()).toEqual(Array.from({ length: orders }, (_, order) => order));
+    const seen = [...ids.values()].flatMap((each) => [...each]);
+    expect(seen).toHaveLength(orders);
+    expect(seen).toEqual(expect.arrayContaining(conversations.flat(2)));
+  });
+  await fc.assert(property, { numRuns: 6 });
+});
