@@ -71,7 +71,8 @@ def generated(chance: random.Random, depth: int = 0) -> tuple[dict[str, Any], di
 
 
 def read(fields: dict[str, Any], stored: Any, first: Any = None) -> tuple[dict[str, Any], Any]:
-    value, reading = read_stored(schema_of(create_model("Input", **fields)), stored, "It", first)
+    model: Any = create_model("Input", **fields)
+    value, reading = read_stored(schema_of(model), stored, "It", first)
     return value.model_dump(), json.loads(json.dumps(reading))
 
 
