@@ -6,7 +6,7 @@ import { jsonLoss } from '../json/loss.js';
 import { explain, problemsOf } from './problems.js';
 
 /** Deeper JSON is refused, since it would overflow the stack of recursive code. */
-const MAX_DEPTH = 64;
+export const MAX_DEPTH = 64;
 
 /** Throws INVALID_INPUT with every problem and its field. */
 export function validate<T>(schema: z.ZodType<T>, value: unknown, what: string): T {

@@ -21,6 +21,15 @@ export const partOf = (value: unknown, name: string | number): unknown =>
 const fieldsOf = (value: unknown): Fields => (kindOf(value) === 'Object' ? (value as Fields) : {});
 const itemsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 
+/** Copies JSON with dates. In a sandbox such as Jest's, the dates of structuredClone() would fail z.date(). */
+export function copyOf(stored: unknown): unknown {
+  if (Array.isArray(stored)) return stored.map(copyOf);
+  const kind = kindOf(stored);
+  if (kind === 'Date') return new Date(Number(stored));
+  if (kind !== 'Object') return stored;
+  return Object.fromEntries(Object.entries(stored as Fields).map(([name, field]) => [name, copyOf(field)]));
+}
+
 /** undefined: they are equal. */
 export function differenceOf(value: unknown, stored: unknown, around: readonly unknown[] = []): Difference | undefined {
   if (Object.is(value, stored)) return undefined;

@@ -5,10 +5,10 @@
 import type { z } from 'zod';
 import { exceeds } from '../../../../base/json/encode.js';
 import { variationOf } from '../../../../base/json/schema-variation.js';
-import { validate } from '../../../../base/validation/validate.js';
+import { depthExceeds, MAX_DEPTH, validate } from '../../../../base/validation/validate.js';
 import type { StepEntry } from '../../workflows/history.js';
 import type { Reading } from '../../workflows/reading.js';
-import { differenceOf, hasOpaque, rebuilt } from './difference.js';
+import { copyOf, differenceOf, hasOpaque, rebuilt } from './difference.js';
 import { completed, merged } from './merge.js';
 
 const MAX_BYTES = 1024 * 1024;
@@ -24,9 +24,10 @@ export interface Read<T> {
 /** Throws INVALID_INPUT, with a message that begins with `what`. */
 export function readStored<T>(schema: z.ZodType<T>, stored: unknown, what: string, first?: Reading): Read<T> {
   const variation = variationOf(schema);
-  if (variation === 'none') return { value: validate(schema, stored, what) };
+  // validate() rejects a value that is too deep to copy.
+  if (variation === 'none' || depthExceeds(stored, MAX_DEPTH)) return { value: validate(schema, stored, what) };
   // A transform may modify its argument.
-  const copy = (): unknown => (variation === 'decides' ? structuredClone(stored) : stored);
+  const copy = (): unknown => (variation === 'decides' ? copyOf(stored) : stored);
   const value = first === undefined ? validate(schema, copy(), what) : readAgain(schema, stored, copy, what, first);
   const difference = differenceOf(value, stored);
   if (difference === undefined && first === undefined)
@@ -38,7 +39,7 @@ export function readStored<T>(schema: z.ZodType<T>, stored: unknown, what: strin
 }
 
 function readAgain<T>(schema: z.ZodType<T>, stored: unknown, copy: () => unknown, what: string, reading: Reading): T {
-  const first = rebuilt(reading.difference, structuredClone(stored));
+  const first = rebuilt(reading.difference, copyOf(stored));
   let current: T;
   try {
     current = validate(schema, copy(), what);
