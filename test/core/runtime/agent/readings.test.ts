@@ -192,11 +192,15 @@ it('a retry of a handler without steps has the same input', async () => {
   expect(seen).toEqual(['id 1', 'id 1', 'id 1']);
 });
 
-it('a handler that completes in its first attempt stores no reading', async () => {
-  await offer(capability('order', { input: z.object({ id: id() }) }).handle(({ id }) => id));
-  const task = await submit();
-  expect(await result(task)).toBe('id 1');
-  expect((await world.client.instance.ports.tasks.effects(task)).size).toBe(0);
+it.each([
+  [{}, 1],
+  [{ id: 'given' }, 0],
+])('before a handler starts with %j, %d readings are stored, so that they outlast a crash', async (input, stored) => {
+  const { tasks } = world.client.instance.ports;
+  const order = capability('order', { input: z.object({ id: id() }) });
+  await offer(order.handle(async (_, context) => [...(await tasks.effects(context.id)).keys()]));
+  const keys = (await result(await submit(input))) as string[];
+  expect(keys.filter((key) => key.includes('reading'))).toHaveLength(stored);
 });
 
 it('compensation and a fork have the input of the workflow', async () => {

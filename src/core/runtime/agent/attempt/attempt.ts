@@ -103,7 +103,6 @@ export class Attempt implements Context, Host {
   #client: Client | undefined;
   #log: Log | undefined;
   #calls: RecordedCalls | undefined;
-  #readings: HandlerReadings | undefined;
   #watchers: Set<RunWatcher> | undefined;
   #untrusted: Untrusted | undefined;
   #isFailureCountReset = false;
@@ -201,7 +200,6 @@ export class Attempt implements Context, Host {
       emitter,
       isOver: () => this.#lifetime.isAborted,
       suspension: () => (this.#lifetime.isSuspended ? this.#lifetime.abortReason : this.#lifetime.overrun),
-      beforeRecord: () => this.saveReading(),
       reachedStep: () => this.#resources.steps?.workflow?.execution.reachedStep,
       storeOutput: () => {
         this.#resources.log?.send();
@@ -432,22 +430,13 @@ export class Attempt implements Context, Host {
       signal: () => this.signal,
       overrun: () => this.#lifetime.overrun,
       onLost: (why) => this.abandon(why),
-      beforeEffect: () => this.saveReading(),
     });
     return this.#resources.effects;
   }
 
   openReadings(): HandlerReadings {
     const once = (key: string, json?: string) => this.#deps.tasks.once(this.id, this.token, key, json);
-    this.#readings ??= new HandlerReadings(this.attempt === 1, (key, json) =>
-      this.effects.retryUntilStored(() => once(key, json)),
-    );
-    return this.#readings;
-  }
-
-  /** See HandlerReadings.save. */
-  saveReading(): Promise<unknown> | undefined {
-    return this.#readings?.save();
+    return new HandlerReadings(this.attempt === 1, (key, json) => this.effects.retryUntilStored(() => once(key, json)));
   }
 
   /** The steps that are recorded in the history of the task. */

@@ -37,8 +37,6 @@ export interface EffectsDeps {
   readonly overrun?: () => Error | undefined;
   /** Called when another attempt took over. */
   readonly onLost: (why: Error) => void;
-  /** Stores what an effect may depend on. */
-  readonly beforeEffect?: () => Promise<unknown> | undefined;
 }
 
 /** The effects whose code is calling, as `<task id>/<key>`. */
@@ -101,8 +99,6 @@ export class Effects {
       throw InvalidInput('The key of once()', `it is not a string of 1 to ${MAX_KEY} characters`);
     const { id } = this.#deps;
     if (this.#isClosed && !enclosing.getStore()?.some((each) => each.startsWith(`${id}/`))) throw LeaseLost(id);
-    const saving = this.#deps.beforeEffect?.();
-    if (saving !== undefined) await saving;
     const before = await this.#callStore(key);
     if (before.outcome === 'kept') {
       const files = filesOf(before.result);

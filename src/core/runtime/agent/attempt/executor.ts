@@ -85,9 +85,6 @@ export class Executor {
     const end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
     this.#close(end);
     const slotFree = this.#cleanUp();
-    const saving = end === 'abandoned' || end.kind === 'returned' ? undefined : this.attempt.saveReading();
-    if (saving !== undefined)
-      await saving.catch((error) => reportFailure(this.#deps.emitter, 'record an input', error));
     const answer = await this.#settle(end);
     if (answer === 'abandoned' || answer.outcome === 'stale') this.#endGrace();
     return { answer, slotFree };

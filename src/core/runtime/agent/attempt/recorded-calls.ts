@@ -35,8 +35,6 @@ export interface RecordedCallsDeps {
   /** The SUSPENDED error, once the task is being suspended, or TIMED_OUT during the grace period. */
   readonly suspension: () => unknown;
   readonly storeOutput: () => Promise<unknown> | undefined;
-  /** Stores what the content of a call may depend on. */
-  readonly beforeRecord?: () => Promise<unknown> | undefined;
   /** For a workflow: the step whose end its code has received last. A fork decides by it which calls it inherits. */
   readonly reachedStep?: () => string | undefined;
 }
@@ -196,8 +194,6 @@ export class RecordedCalls implements Calls {
     const { id, token, tasks, clock, emitter, isOver } = this.#deps;
     const resultRecord = `${record}:result`;
     const after = this.#deps.reachedStep?.();
-    const saving = this.#deps.beforeRecord?.();
-    if (saving !== undefined) await saving;
     const original = of === undefined ? undefined : await tasks.observe({ id: of, keys: [record, resultRecord] });
     const [originalIntent, originalResult] = original?.outcome === 'seen' ? original.values : [];
     if (originalResult !== undefined) return resultOf<T>(originalResult);

@@ -91,8 +91,6 @@ export interface Host {
   readonly untrusted: Untrusted | undefined;
   /** Marks the task. Await it before the code gets untrusted data. Rejects with SUSPENDED if a guard must decide. */
   readUntrusted(mark: Untrusted): Promise<void>;
-  /** Stores what the schema of a plain handler has made of its input. Unset if the code runs in an HTTP agent. */
-  saveReading?(): Promise<unknown> | undefined;
   /** Ends the attempt, and returns the SUSPENDED error. */
   suspend(end: EarlyEnd): Error;
   /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */

@@ -25,8 +25,6 @@ export interface Opened {
 /** `isFirst`: false if an earlier turn of this attempt has opened the history. */
 export async function openHistory(host: Host, isWorkflow: boolean, isFirst = true): Promise<Opened> {
   const beganAt = host.client.instance.ports.clock.monotonic();
-  const saving = host.saveReading?.();
-  if (saving !== undefined) await saving;
   const view = new TaskView(host);
   const task: ObservedTask = await view.observe();
   const history = await History.open(host, task, isWorkflow);

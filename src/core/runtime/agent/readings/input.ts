@@ -23,17 +23,12 @@ export async function readInput<T>(schema: z.ZodType<T>, stored: unknown, capabi
 /** The effect that holds a reading of a plain handler's input. It does not count towards the limit of once(). */
 export const readingEffect = (key: string): string => `${CALL}reading ${key}`;
 
-/**
- * The readings of a plain handler, which may never have a history. Most handlers complete in their first attempt, so a
- * reading is stored only by save().
- */
+/** The readings of a plain handler, which may never have a history. */
 export class HandlerReadings implements Readings {
   readonly #isFirstAttempt: boolean;
   readonly #once: (key: string, json?: string) => Promise<OnceAnswer>;
   /** An effect cannot be replaced, so the readings of one key are numbered. */
   #count = 0;
-  #write: (() => Promise<unknown>) | undefined;
-  #saving: Promise<unknown> | undefined;
 
   constructor(isFirstAttempt: boolean, once: (key: string, json?: string) => Promise<OnceAnswer>) {
     this.#isFirstAttempt = isFirstAttempt;
@@ -51,13 +46,6 @@ export class HandlerReadings implements Readings {
   }
 
   async record(key: string, reading: Reading): Promise<void> {
-    const effect = readingEffect(`${key} ${this.#count + 1}`);
-    this.#write ??= () => this.#once(effect, JSON.stringify(reading));
-  }
-
-  /** Call before the handler records anything, and before an attempt ends without a result. undefined: nothing to store. */
-  save(): Promise<unknown> | undefined {
-    this.#saving ??= this.#write?.();
-    return this.#saving;
+    await this.#once(readingEffect(`${key} ${this.#count + 1}`), JSON.stringify(reading));
   }
 }
