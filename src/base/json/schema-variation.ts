@@ -1,13 +1,13 @@
 // Finds out whether a zod schema may read one value differently at different times.
 import type { z } from 'zod';
 
-/** 'fills': it only supplies or replaces values, as a default does. 'decides': its code may also reject a value. */
+/** 'fills': it only supplies or replaces values, as a default does. 'decides': its code runs for every value. */
 export type Variation = 'none' | 'fills' | 'decides';
 
 type Schema = z.core.$ZodType;
 
-const FILLING = ['default', 'prefault', 'catch', 'overwrite'];
-const DECIDING = ['transform', 'custom'];
+const FILLING = ['default', 'prefault', 'catch'];
+const DECIDING = ['transform', 'overwrite', 'custom'];
 /** The fields of zod's definitions that hold a schema, or a list of schemas. */
 const PARTS = 'innerType element catchall keyType valueType items rest options left right in out'.split(' ');
 

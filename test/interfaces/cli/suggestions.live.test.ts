@@ -12,6 +12,8 @@ const NAMES = ['ann', 'call 1', "it's $(echo 5) `or` $HOME!", '-x "y"'];
 const PLACEHOLDERS: Record<string, string> = { JSON: '{"n":1}', 'UNIT=AMOUNT': 'usd=10' };
 
 let w: World;
+let isRefundDown = true;
+const refunded: number[] = [];
 beforeAll(async () => {
   w = await world();
   await w.manager();
@@ -26,6 +28,14 @@ beforeAll(async () => {
       await (await context.reserve({ usd: 2 })).settle({ usd: 2 });
     }),
     capability('strict', { input: z.object({ n: z.number() }) }).handle(({ n }) => n),
+    workflow(capability('shop', { input: z.object({ usd: z.number() }) }), async ({ usd }, flow) => {
+      const undo = (): void => {
+        if (isRefundDown) throw new NonRetryableError('The bank is down');
+        refunded.push(usd);
+      };
+      await flow.step('charge', () => usd, { undo });
+      if (usd > 5) throw new NonRetryableError('Too much');
+    }),
     workflow('invoice', async ({ address }: { address: string }, flow) => {
       await flow.step('print', () => address);
       await flow.step('send', () => Promise.reject(new NonRetryableError('No such address')));
@@ -143,4 +153,21 @@ it('names the steps that keep the old input after an edit', async () => {
   const kept = "keep their results from the old input: 'print'";
   expect((await muster(['dlq', 'edit', id, '--set', 'address=new'], environmentOf(w))).err).toContain(`${kept}.`);
   expect((await muster(['dlq', 'replay', id, '--dry-run'], environmentOf(w))).out).toContain(kept);
+});
+
+it('replays a failed compensation with the old input, before the edited workflow', async () => {
+  const { id } = await w.client.submit('shop', { usd: 10 });
+  const undo = `${id}.undo-1`;
+  await until(undo, 'dead');
+  await run(`muster dlq replay ${id}`);
+  await eventually(() => w.client.instance.ports.letters.find(`${id}:2`), Boolean);
+  const { command } = await SOURCES.why!(id);
+  const { out } = await muster(['dlq', 'edit', id, '--set', 'usd=5', '--replay'], environmentOf(w));
+  expect(out).toContain(`not replayed: task '${undo}' would undo`);
+  isRefundDown = false;
+  await run(command);
+  await until(undo, 'completed');
+  await run(`muster dlq replay ${id}`);
+  await until(id, 'completed');
+  expect(refunded).toEqual([10]);
 });

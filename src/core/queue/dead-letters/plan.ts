@@ -10,7 +10,7 @@ import { type Task, type TaskMessage, taskMessage } from '../tasks/contract.js';
 import { Ancestry } from '../tasks/replay/ancestry.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { findSuperseded } from '../tasks/replay/superseded.js';
-import { GRAPH_TAG } from '../tasks/rules/of-workflow.js';
+import { GRAPH_TAG, isCompensation } from '../tasks/rules/of-workflow.js';
 import { digestOfKey } from '../tasks/unique.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterDeps, readBodies } from './find.js';
@@ -80,6 +80,8 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
   const problemsOf = async (letter: DeadLetter, message: Partial<TaskMessage>): Promise<readonly string[]> => {
     const { parameters, parameters_blob } = await loadUnlessLost(deps, message);
     if (parameters_blob !== undefined) return ['its input is missing from the blob store, or is corrupt'];
+    // The input of a compensation task only names its workflow.
+    if (isCompensation(letter.task!, parameters)) return [];
     return check(options.to?.capability ?? letter.capability, parameters ?? {});
   };
   const inspect = async (letter: DeadLetter, body: Buffer | undefined): Promise<Inspected> => {
@@ -148,6 +150,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           hasBody: body !== undefined,
           isEdited,
           keptSteps: isEdited && letter.task !== undefined ? await keptSteps(deps.workflows, letter.task) : [],
+          openUndo: isEdited && letter.task !== undefined ? await openUndoOf(deps, letter.task) : undefined,
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
@@ -165,6 +168,13 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         plans[i] = await withUniqueKey(plan, opened.get(plan.letter.id)!.uniqueKey);
     return plans;
   };
+}
+
+/** The compensation task of a dead workflow, unless it has nothing left to do. */
+async function openUndoOf({ workflows, tasks }: LetterDeps, id: string): Promise<string | undefined> {
+  const undo = (await workflows.find(id))?.undo;
+  const status = undo === undefined ? undefined : (await tasks.find(undo))?.status;
+  return status === undefined || status === 'completed' || status === 'cancelled' ? undefined : undo;
 }
 
 /** Only for a dry run. A replay checks in replay-one.ts, since a workflow can continue while a batch waits for its rate. */

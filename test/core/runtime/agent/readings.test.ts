@@ -233,3 +233,20 @@ it('the data of a decision is the same after a wait', async () => {
   await result(task);
   expect(seen).toEqual([{ id: expect.any(String), on: 'Monday' }, seen[0]]);
 });
+
+it('a deployment does not change a value that a transform had left as it was', async () => {
+  const seen: string[] = [];
+  const deploy = (who: z.ZodType<string>) =>
+    offer(
+      workflow(capability('order', { input: z.object({ who }) }), async (input, flow) => {
+        seen.push(input.who);
+        await flow.sleep('wait', 60_000);
+      }),
+    );
+  await deploy(z.string().trim());
+  const task = await submit({ who: 'ANN' });
+  await stopAgents();
+  await deploy(z.string().trim().toLowerCase());
+  await result(task);
+  expect(seen).toEqual(['ANN', 'ANN']);
+});

@@ -18,6 +18,8 @@ export interface PlanInput {
   readonly isEdited: boolean;
   /** The recorded steps that the edit does not reach. */
   readonly keptSteps?: readonly string[];
+  /** A compensation task that has not completed, and would read the edited input. */
+  readonly openUndo?: string | undefined;
   /** The payload's schema violations. */
   readonly problems: readonly string[];
   /** The steps of its workflow that would take effect again, since the records of their tasks have expired. */
@@ -80,6 +82,11 @@ export function planLetter(seen: PlanInput): Planned {
     return refuse('no_body', 'its message is not currently in the queue; another consumer may be holding it');
   if (problems.length > 0 && !isForced)
     return refuse('schema', `its payload does not match the schema: ${problems.join('; ')}`);
+  if (seen.openUndo !== undefined && !isForced)
+    return refuse(
+      'forgotten',
+      `task '${seen.openUndo}' would undo its steps with the edited input. Wait for that task, or replay it first`,
+    );
   const repeats = `these steps may take effect twice, since their records have expired: ${forgotten.slice(0, 10).join(', ')}`;
   if (forgotten.length > 0 && !isForced)
     return refuse(

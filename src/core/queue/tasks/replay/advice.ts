@@ -17,12 +17,15 @@ export interface Death {
   readonly error?: ErrorRecord | undefined;
 }
 
-export const CODES_WITH_REMEDY: readonly string[] = ['FAILURE_IS_FINAL', 'BUDGET_SPENT'];
+export const CODES_WITH_REMEDY: readonly string[] = ['FAILURE_IS_FINAL', 'BUDGET_SPENT', 'UNDO_FAILED'];
 
 /** The command that removes the cause of a death. Undefined unless a replay alone would fail in the same way. */
 export function remedyCommand({ task, root, reason, error }: Death): string | undefined {
   if (error?.code === 'FAILURE_IS_FINAL') return `muster workflow restore ${task} STEP`;
   if (reason === 'invalid_input') return `muster dlq edit ${task} --replay`;
+  if (error?.code === 'UNDO_FAILED') return /'(muster dlq replay [\w.-]+)' first/.exec(error.message)?.[1];
+  if (error?.code === 'GRAPH_CHANGED' && error.message.startsWith('A later turn'))
+    return `muster dlq discard ${task} --because overtaken`;
   if (error?.code !== 'BUDGET_SPENT') return undefined;
   return spentTenantOf(error)?.command ?? `muster budget raise ${root ?? splitTaskId(task).run} UNIT=AMOUNT --replay`;
 }

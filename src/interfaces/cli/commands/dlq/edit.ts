@@ -37,6 +37,15 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
       output.note(
         `Note: ${keptStepsText(edited.kept_steps)}. To run them again, submit a new task with the edited input.`,
       );
+    if (
+      edited.changed &&
+      letter.letter.task !== undefined &&
+      letter.letter.attempts > 0 &&
+      letter.letter.reason !== 'invalid_input'
+    )
+      output.note(
+        'Note: the call that failed keeps its idempotency key, so a service that has seen it may ignore the edit.',
+      );
     if (options.replay !== true) {
       output.result(edited, () =>
         edited.changed ? `${id} was changed. Next: muster dlq replay ${id}` : `${id} is unchanged`,
