@@ -70,6 +70,11 @@ it("lets an event's agent override the agent in the base fields", () => {
 
 // Every field that an event may have, so that each message in the table can be formatted.
 const everything = {
+  subscription: 'billing',
+  topic: 'order.paid',
+  kind: 'event',
+  name: 'order.*',
+  count: 3,
   declared: 19,
   total: 45,
   tool: 'refund',
@@ -220,6 +225,8 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'request.answered',
       'request.sent',
       'request.served',
+      'subscription.handled',
+      'subscription.replayed',
       'task.cancelled',
       'task.completed',
       'task.deduplicated',
@@ -249,6 +256,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'cost.unit_mismatched',
       'lock.freed',
       'lock.lost',
+      'message.dropped',
       'message.malformed',
       'message.newer',
       'message.parked',
@@ -334,7 +342,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'workflow.restored',
       'workflow.started',
     ],
-    error: ['http.failed', 'loop.failed', 'store.rewound'],
+    error: ['http.failed', 'loop.failed', 'store.rewound', 'subscription.gave_up'],
   });
 });
 

@@ -181,6 +181,19 @@ describe('every operation', () => {
     await call('publishEvent', { path: { topic: 'news.good' }, body: { data: 1 } });
     const [{ receipt }] = (await call('claimEvents', { path: news, body: {} })).body.events;
     await call('acknowledgeEvents', { path, body: { receipts: [receipt] } });
+    await call('failEvent', { path, body: { receipt, attempt: 1, error: { code: 'DOWN', message: 'It is down' } } });
+    const audit = { name: 'audit' };
+    fleet.noteDurable(audit.name);
+    const auditing = await fleet.client.subscribe(['user.*', 'old.*'], () => undefined, { durable: audit.name });
+    expect((await call('deleteSubscription', { path: audit, body: {} })).body.code).toBe('SUBSCRIPTION_IN_USE');
+    await auditing.cancel();
+    expect((await call('listSubscriptions', {})).body.items).toContainEqual(expect.objectContaining(audit));
+    const unbound = await call('unbindPattern', { path: audit, body: { pattern: 'old.*' } });
+    expect(unbound.body.patterns).toEqual(['user.*']);
+    await eventually(
+      () => call('deleteSubscription', { path: audit, body: {} }),
+      ({ status }) => status === 200,
+    );
     await call('unsubscribe', { path: news, body: {} });
     expect((await call('claimEvents', { path: news, body: {} })).body.code).toBe('SUBSCRIPTION_NOT_FOUND');
 

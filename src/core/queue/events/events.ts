@@ -35,6 +35,6 @@ export const messageEvents = {
   }>({
     level: 'warn',
     message: ({ kind, name, reason, count }) =>
-      `${reason === 'disconnected' ? 'may have missed' : `dropped ${count}`} ${kind}s of '${name}': ${EXPLANATIONS[reason]}`,
+      `${reason === 'disconnected' ? 'may have missed' : `dropped ${count}`} ${kind}s of '${name}': ${EXPLANATIONS[reason] ?? reason}`,
   }),
 };

@@ -24,7 +24,7 @@ export const subscriptionEvents = {
     readonly error: string;
   }>({
     level: 'error',
-    message: ({ subscription, topic, attempts, error }) =>
+    message: ({ subscription, topic = 'without a topic', attempts, error }) =>
       `the event '${topic}' became a dead letter in attempt ${attempts}: ${error}. Next: muster dlq list --subscription ${subscription}`,
   }),
   /** The event of a replayed dead letter was handled, or with `error`, became a dead letter again. */

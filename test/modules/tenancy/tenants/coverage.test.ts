@@ -37,6 +37,7 @@ const REDIS = {
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
+    'subscriptions subscriptionLeader',
   ),
   /** docs/guides/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),
