@@ -12,7 +12,7 @@ import { type Caller, serving } from '../../support/http.js';
 import { caseCount, seedOr } from '../../support/seeds.js';
 import { type World, world } from '../../support/world.js';
 
-const SEED = seedOr(20_260_102);
+const SEED = seedOr(20_260_103);
 /** About 50 per route. */
 const REQUESTS = Number(process.env.MUSTER_TEST_REQUESTS ?? caseCount(4000));
 const AT_ONCE = 16;

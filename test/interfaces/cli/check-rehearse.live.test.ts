@@ -98,6 +98,8 @@ beforeAll(async () => {
   orders = [await submit('order', {}), await submit('order', {})];
   const late = await submit('support', { prompt: 'late' });
   const broken = await submit('support', { prompt: 'broken' });
+  // The newest request is the one whose history began last.
+  await Promise.all([client.result(late), suspended(broken)]);
   used = await submit('support', { prompt: 'used' });
   await Promise.all([...orders, broken, used].map(suspended));
   await client.approve(broken);

@@ -161,6 +161,8 @@ it('performs every read and every administrative operation above maxmemory', asy
     (count) => count === 2,
   );
   await addAnswered(w.client.instance.ports.conversations, named('one'), 't1');
+  w.noteDurable('one');
+  await (await w.client.subscribe(['user.*', 'old.*'], () => undefined, { durable: 'one' })).cancel();
   await fill();
 
   const all = FEATURES.flatMap(operationsOf);
@@ -225,6 +227,8 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('stopReplay', undefined, { replay_id: replay.body.id });
   await call('discardDeadLetters', { select: { ids: [discarded] }, reason });
   expect((await call('eraseTenant', { background: false })).body).toMatchObject({ status: 'completed', problems: [] });
+  await call('unbindPattern', { pattern: 'old.*' });
+  await call('deleteSubscription', {});
   await call('rebuildIndex', {});
   await call('deleteConversation');
   await call('repairAudit', {});

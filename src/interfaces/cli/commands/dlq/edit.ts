@@ -23,6 +23,8 @@ import { withClient } from '../../runtime/connections.js';
 
 type Args = readonly (string | undefined)[];
 
+const SAME_KEY = 'The call that failed keeps its idempotency key, so a service that has seen it may ignore the edit.';
+
 export async function dlqEdit(output: Output, [id = '']: Args, options: Options): Promise<number> {
   const ways = ['patch', 'set', 'input'].filter((way) => options[way] !== undefined);
   if (ways.length > 1)
@@ -37,30 +39,25 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
       output.note(
         `Note: ${keptStepsText(edited.kept_steps)}. To run them again, submit a new task with the edited input.`,
       );
-    if (
-      edited.changed &&
-      letter.letter.task !== undefined &&
-      letter.letter.attempts > 0 &&
-      letter.letter.reason !== 'invalid_input'
-    )
-      output.note(
-        'Note: the call that failed keeps its idempotency key, so a service that has seen it may ignore the edit.',
-      );
+    const { task, attempts, reason } = letter.letter;
+    const notes = edited.changed && task !== undefined && attempts > 0 && reason !== 'invalid_input' ? [SAME_KEY] : [];
     if (options.replay !== true) {
-      output.result(edited, () =>
+      output.result(edited, () => [
+        ...notes,
         edited.changed ? `${id} was changed. Next: muster dlq replay ${id}` : `${id} is unchanged`,
-      );
+      ]);
       return EXITS.ok.code;
     }
     const report = await deadLetters.replay({ filter: { ids: [edited.letter] }, force });
     const next = report.awaiting_approval
       ? `. It needs a new approval: ${approveCommand({ task: letter.letter.task! })}`
       : '';
-    output.result({ ...edited, replay: report }, () =>
+    output.result({ ...edited, replay: report }, () => [
+      ...notes,
       report.redriven === 1
         ? `${id} was changed and replayed${next}`
         : `${id} was changed, but not replayed: ${report.refused[0]?.why ?? 'it no longer exists'}`,
-    );
+    ]);
     return (report.redriven === 1 ? EXITS.ok : EXITS.conflict).code;
   });
 }
