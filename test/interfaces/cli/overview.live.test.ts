@@ -51,7 +51,7 @@ it('reports a healthy fleet, and then problems with the commands that fix them',
   expect(out).toContain('1 task of burn died: BURNED');
   expect(out).toContain('mill is paused, 1 task is waiting\n  new stones\n');
   expect(out).toContain('eve paused it.');
-  const commands = [...out.matchAll(/\$ muster (.+)/g)].map(([, words]) => words!.split(' '));
+  const commands = [...out.matchAll(/\$ muster (.+)/g)].map(([, words]) => words!.replaceAll('"', '').split(' '));
   expect(commands).toHaveLength(3);
   expect((await muster(['queue', 'list'], env)).out).toMatch(/paused by eve .* ago: new stones/);
   expect((await muster(['task', 'why', waits.id], env)).out).toMatch(/is paused \(eve, .* ago: new stones\)/);
