@@ -1513,6 +1513,22 @@ describe('every error', () => {
     await meets(url, 'listTasks', 'ISSUER_UNAVAILABLE', { headers: { authorization: `Bearer ${token}` } });
   });
 
+  it('a broker that refuses an event, and one that does not confirm it', async () => {
+    const proxy = await TcpProxy.start(fleet.amqpUrl);
+    opened.push({ stop: () => proxy.stop() });
+    const { url, client } = await another({ AMQP_URL: proxy.url });
+    const queue = `${fleet.prefix}.full`;
+    await client.instance.ports.bus.declare({
+      exchanges: [],
+      queues: [{ name: queue, kind: 'instance', arguments: { 'x-max-length': 0, 'x-overflow': 'reject-publish' } }],
+      bindings: [{ exchange: `${fleet.prefix}.event`, queue, routingKey: 'event.refused' }],
+    });
+    await meets(url, 'publishEvent', 'PUBLISH_NACKED', { path: { topic: 'refused' }, body: { data: 1 } });
+    proxy.freeze();
+    await meets(url, 'publishEvent', 'CONFIRM_TIMEOUT', { path: { topic: 'lost' }, body: { data: 1 } });
+    proxy.thaw();
+  });
+
   it('a blocked and then unavailable broker', async () => {
     const proxy = await TcpProxy.start(fleet.amqpUrl);
     opened.push({ stop: () => proxy.stop() });
