@@ -1,4 +1,4 @@
-// The promise for messages, on real servers: what Muster has accepted is handled, or somebody is told that it was not.
+// The promise for messages, on real servers: what Muster has accepted is handled, or Muster reports that it was not.
 import fc from 'fast-check';
 import { DeadLetters } from '../../../src/core/queue/dead-letters/dead-letters.js';
 import { eventually } from '../../support/eventually.js';
