@@ -7,6 +7,10 @@ import { type Kind, MAX_ATTEMPTS, type Message, RECEIVERS, type Receiver } from 
 
 /** More than an agent has slots. */
 const COUNT = 24;
+/** If a cut loses the response to a claim over HTTP, its events return after the 60 s of `ack_seconds`. */
+const REDELIVERY_MS = 100_000;
+
+jest.setTimeout(2 * REDELIVERY_MS);
 
 describe.each(Object.entries(RECEIVERS))('a receiver in %s', (_, open) => {
   let w: World;
@@ -49,6 +53,7 @@ describe.each(Object.entries(RECEIVERS))('a receiver in %s', (_, open) => {
     const done = await eventually(
       () => did(kind, 'done', messages),
       (seen) => new Set(seen).size === messages.length,
+      { withinMs: REDELIVERY_MS },
     );
     expect([kind, kind === 'ordered' ? done : sorted(done)]).toEqual([kind, numbers(messages)]);
   }
