@@ -177,6 +177,7 @@ export class MemoryWorld {
       isDraining: (instance) => this.agents.draining.has(this.agents.owners.get(instance) ?? ''),
       isEligible: (instance) => this.agents.isEligible(instance),
       unplaced: (capability) => this.agents.unplacedOf(capability),
+      reservedAt: (id) => [...this.agents.reserved].find(([, tasks]) => tasks.has(id))?.[0],
     });
     this.letters = new MemoryLetterWorld(this.tasks, this.clock);
     this.answers = new MemoryAnswerCache(this.clock);

@@ -203,6 +203,10 @@ async function carryOut(
       return store.due(command.limit);
     case 'release':
       return store.release(command.limit, command.assigns);
+    case 'countPicks':
+      return store.countPicks(command);
+    case 'pick':
+      return store.pick(command);
     case 'setOpenings':
       return store.setOpenings(command);
     case 'setGates':
@@ -345,8 +349,8 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     const flat = await redis.zrange(key, 0, '-1', 'WITHSCORES');
     return sorted(flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : [])));
   };
-  const collect = async (kind: string, read: (key: string) => Promise<string[]>): Promise<unknown> => {
-    const found: [string, string[]][] = [];
+  const collect = async (kind: string, read: (key: string) => Promise<unknown>): Promise<unknown> => {
+    const found: [string, unknown][] = [];
     for (const key of stored.filter((name) => name.startsWith(`${keys.prefix}:${kind}:`))) {
       const id = key.slice(keys.prefix.length + kind.length + 2).replace(/^\{(.*)\}:?/, (_, run) => `${run}.`);
       found.push([id.replace(/\.$/, ''), await read(key)]);
@@ -383,6 +387,8 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     fallen: await collect('fallen', (key) => redis.lrange(key, 0, -1)),
     reviving: await collect('reviving', (key) => redis.lrange(key, 0, -1)),
     burying: await scores(keys.burying),
+    pickLists: await collect('waiters:#pick', scores),
+    spare: await scores(keys.spare),
     leftovers: sorted(Object.entries(await redis.hgetall(keys.leftovers)).map(([name, n]) => [name, Number(n)])),
     effects: await collect('once', async (key) =>
       Object.entries(await redis.hgetall(key))
@@ -437,6 +443,8 @@ function indexesOfModel(model: TaskModel): unknown {
     fallen: edges(model.fallen),
     reviving: sorted([...model.reviving]),
     burying: scores(model.burying),
+    pickLists: sorted([...model.pickLists].map(([name, list]) => [name, scores(list)])),
+    spare: scores(model.spare),
     leftovers: sorted([...model.leftovers]),
     effects: sorted(
       [...model.tasks].flatMap(([id, { effects }]) =>
@@ -451,6 +459,7 @@ async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): P
   const start = keys.waiters('');
   const found = stored
     .filter((name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes].includes(name))
+    .filter((name) => name !== keys.spare && !name.startsWith(keys.pickList('')))
     .map(async (name) => {
       const flat = await redis.zrange(name, 0, '-1', 'WITHSCORES');
       const since = flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : []));
@@ -587,7 +596,8 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
   if (expired !== undefined) return expired;
   // The reservation of a task that was never submitted expires by a TTL, which the manual clock does not move.
   const isReservation = (key: string) => model.kept.has(key.split(':kept:')[1] ?? '') || key.includes(':turns:bus:');
-  const left = (await live.storedKeys()).filter((key) => !isReservation(key));
+  // So do the entries of spare messages.
+  const left = (await live.storedKeys()).filter((key) => !isReservation(key) && key !== live.keys.spare);
   return difference('what is left', left, []) ?? difference('what is left', [], [...model.tasks.keys()]);
 }
 

@@ -90,6 +90,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.24) return commands(() => randomSubmit(chance, model), 3);
   if (draw < 0.3) return commands(() => randomRun(chance, model));
   if (draw < 0.34) return commands(() => randomAppend(chance, model));
+  if (draw < 0.38) return commands(() => randomPick(chance, model));
   if (draw < 0.52) return commands(() => randomClaim(chance, model), 4);
   if (draw < 0.72) return commands(() => randomSettle(chance, model));
   if (draw < 0.74) return commands(() => randomLimit(chance, model));
@@ -364,7 +365,23 @@ function randomGates(chance: Chance, { now }: TaskModel): Command {
 /** The agents have different levels of defaults. */
 const levelOf = (agent = '') => (agent.startsWith('ann') ? ({ defaults: '0.3' } as const) : {});
 
+function randomPick(chance: Chance, model: TaskModel): Command {
+  const listed = [...model.tasks.values()].filter(({ listedIn }) => listedIn !== undefined);
+  const task = listed.length === 0 ? undefined : chance.one(listed).task;
+  const agent = task?.assignedTo ?? chance.one(['ann', 'ben']);
+  if (chance.hit(0.3)) return { do: 'countPicks', agent, capabilities: CAPABILITIES };
+  const kind = task?.assignedTo !== undefined && chance.hit(0.8) ? 'addressed' : 'started';
+  const holder = chance.one(HOLDERS.slice(0, 2));
+  const capabilities = kind === 'started' ? CAPABILITIES : [];
+  return { do: 'pick', holder, ...levelOf(holder), kind, priority: task?.priority ?? 2, agent, capabilities };
+}
+
 function randomClaim(chance: Chance, model: TaskModel): Command {
+  const [spare] = chance.hit(0.2) ? model.spare.keys() : [];
+  if (spare !== undefined) {
+    const [id, attempt] = spare.split(' ');
+    return { do: 'claim', id: id!, holder: chance.one(HOLDERS), redelivered: false, attempt: Number(attempt) };
+  }
   const id = anyTask(chance, model, 'ready', ...(chance.hit(0.2) ? (['running', 'retrying', 'limited'] as const) : []));
   const isForAll = model.tasks.get(id)?.task.capability !== 'build' || chance.hit(0.05);
   const holder = chance.one(isForAll ? HOLDERS : HOLDERS.slice(0, 2));

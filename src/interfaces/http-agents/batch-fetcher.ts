@@ -2,13 +2,27 @@
 // plans which queue fills each remaining slot, and fetches the planned messages concurrently. It never fetches more than
 // the claim takes, since a returned message counts towards its delivery limit.
 import type { Delivery } from '../../base/bus/port.js';
+import type { PriorityClass } from '../../base/priority.js';
 import type { TaskQueues } from '../../core/queue/tasks/dispatch/packs/unpacker.js';
+import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/queue/tasks/rules/pick-lists.js';
+import type { Turn } from '../../core/queue/tasks/rules/turns.js';
 import type { RoundRobin } from '../../core/runtime/agent/intake/round-robin.js';
 
 const ALL_CLASSES = [true, true, true, true];
 
-/** A message that has been fetched, or the queue from which to fetch one. */
-type Slot = Delivery | string;
+/** The turn of a pick list. */
+export interface PickTurn {
+  readonly kind: PickKind;
+  readonly priority: PriorityClass;
+}
+
+export type Fetched = Delivery | PickTurn;
+
+/** What has been fetched, or the queue from which to fetch a message. */
+interface Slot {
+  readonly source: Fetched | string;
+  readonly turn: Turn;
+}
 
 export class BatchFetcher {
   readonly #queues: Pick<TaskQueues, 'take'>;
@@ -18,13 +32,23 @@ export class BatchFetcher {
   /** An estimate has run out. The step ends, since that queue may have more and may be the most urgent. */
   #isUncertain = false;
 
-  constructor(queues: Pick<TaskQueues, 'take'>, turns: RoundRobin) {
+  readonly #turnOf = new Map<Fetched, Turn>();
+  #picks: PickCounts;
+
+  constructor(queues: Pick<TaskQueues, 'take'>, turns: RoundRobin, picks = NO_PICKS) {
     this.#queues = queues;
     this.#turns = turns;
+    this.#picks = picks;
   }
 
-  /** Up to `max` messages; none if the queues are empty. Rejects only if it has fetched nothing. */
-  async next(max: number, skipped: ReadonlySet<string>): Promise<Delivery[]> {
+  /** Call it for a message that was spare, or a pick that found no task. */
+  wasEmpty(fetched: Fetched): void {
+    if ('kind' in fetched) this.#picks = afterPick(this.#picks, fetched.kind, fetched.priority, Infinity);
+    this.#turns.restore(this.#turnOf.get(fetched)!);
+  }
+
+  /** Up to `max` messages and picks; none if the queues are empty. Rejects only if it has fetched nothing. */
+  async next(max: number, skipped: ReadonlySet<string>): Promise<Fetched[]> {
     for (;;) {
       const slots = await this.#plan(max, skipped);
       const deliveries = await this.#fill(slots);
@@ -37,9 +61,13 @@ export class BatchFetcher {
     this.#isUncertain = false;
     try {
       while (slots.length < max && !this.#isUncertain) {
-        const slot = await this.#turns.get({ get: (queue) => this.#slotFrom(queue) }, ALL_CLASSES, skipped);
-        if (slot === undefined) break;
-        slots.push(slot);
+        const source = await this.#turns.get<Slot['source']>(
+          { get: (queue) => this.#slotFrom(queue), picks: this.#picks, pick: (...args) => this.#pick(...args) },
+          ALL_CLASSES,
+          skipped,
+        );
+        if (source === undefined) break;
+        slots.push({ source, turn: this.#turns.lastTurn! });
       }
     } catch (error) {
       // Fetched messages must reach the caller. A persistent failure surfaces in the next call.
@@ -48,7 +76,12 @@ export class BatchFetcher {
     return slots;
   }
 
-  async #slotFrom(queue: string): Promise<Slot | undefined> {
+  #pick(kind: PickKind, priority: PriorityClass): PickTurn {
+    this.#picks = afterPick(this.#picks, kind, priority);
+    return { kind, priority };
+  }
+
+  async #slotFrom(queue: string): Promise<Delivery | string | undefined> {
     const depth = this.#depths.get(queue);
     if (depth === undefined) return (await this.#take(queue, 1))[0];
     if (depth === 0) return undefined;
@@ -57,15 +90,20 @@ export class BatchFetcher {
     return queue;
   }
 
-  async #fill(slots: readonly Slot[]): Promise<Delivery[]> {
+  async #fill(slots: readonly Slot[]): Promise<Fetched[]> {
     const counts = new Map<string, number>();
-    for (const slot of slots) if (typeof slot === 'string') counts.set(slot, (counts.get(slot) ?? 0) + 1);
+    for (const { source } of slots) if (typeof source === 'string') counts.set(source, (counts.get(source) ?? 0) + 1);
     const fetched = new Map<string, Delivery[]>();
     // A queue that fails here has no depth, so the next step polls it and reports the failure.
     await Promise.allSettled(
       [...counts].map(async ([queue, count]) => fetched.set(queue, await this.#take(queue, count))),
     );
-    return slots.flatMap((slot) => (typeof slot === 'string' ? (fetched.get(slot)?.shift() ?? []) : slot));
+    return slots.flatMap(({ source, turn }) => {
+      const found = typeof source === 'string' ? fetched.get(source)?.shift() : source;
+      if (found === undefined) return [];
+      this.#turnOf.set(found, turn);
+      return [found];
+    });
   }
 
   async #take(queue: string, count: number): Promise<Delivery[]> {

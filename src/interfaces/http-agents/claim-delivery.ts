@@ -12,9 +12,11 @@ import {
   type ClaimedTask,
   type Claimer,
   claimTask,
+  pickTask,
   readTask,
   type TaskToClaim,
 } from '../../core/queue/tasks/attempts/claim.js';
+import type { Fetched, PickTurn } from './batch-fetcher.js';
 
 export interface DeliveryClaimerDeps {
   readonly agentId: string;
@@ -33,6 +35,7 @@ export class DeliveryClaimer implements Claimer {
   readonly claimed: HttpTask[] = [];
   readonly #instance: Instance;
   readonly #deps: DeliveryClaimerDeps;
+  readonly #empty = new Set<Fetched>();
 
   constructor(instance: Instance, deps: DeliveryClaimerDeps) {
     this.#instance = instance;
@@ -72,9 +75,28 @@ export class DeliveryClaimer implements Claimer {
     this.#keep(await this.#claim(delivery));
   }
 
-  /** Claims concurrently, and keeps the order of the deliveries. */
-  async claimAll(deliveries: readonly Delivery[]): Promise<void> {
-    for (const task of await Promise.all(deliveries.map((delivery) => this.#claim(delivery)))) this.#keep(task);
+  onSpare(delivery: Delivery): void {
+    this.#empty.add(delivery);
+  }
+
+  /**
+   * Claims concurrently, and keeps the order. Resolves to the spare messages, and the picks that found no task.
+   * `capabilities`: those to pick from.
+   */
+  async claimAll(fetched: readonly Fetched[], capabilities: readonly string[]): Promise<Fetched[]> {
+    const claims = fetched.map((one) => ('kind' in one ? this.#pick(one, capabilities) : this.#claim(one)));
+    for (const task of await Promise.all(claims)) this.#keep(task);
+    return fetched.filter((one) => this.#empty.delete(one));
+  }
+
+  /** If the response is lost, the agent keeps the task without receiving it, and its next claim returns it. */
+  async #pick(turn: PickTurn, capabilities: readonly string[]): Promise<HttpTask | undefined> {
+    const { agentId: agent, holder, defaults } = this.#deps;
+    const claimed = await pickTask(this.#instance, { ...turn, agent, holder, defaults, capabilities }).catch(
+      (error) => void reportFailure(this.#instance.emitter, 'claim', error),
+    );
+    if (claimed === undefined) this.#empty.add(turn);
+    return claimed && this.#admit(claimed);
   }
 
   #keep(task: HttpTask | undefined): void {
@@ -89,13 +111,13 @@ export class DeliveryClaimer implements Claimer {
     const claimed = task === undefined ? undefined : await claimTask(this.#instance, task, delivery, this);
     if (claimed === undefined) return undefined;
     delivery.ack();
-    announceStart(this.#instance.emitter, claimed.grant, claimed.message, this.#deps.agentId, claimed.root);
     return this.#admit(claimed);
   }
 
   /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
-    const { holder, checkInput } = this.#deps;
+    const { agentId, holder, checkInput } = this.#deps;
+    announceStart(this.#instance.emitter, task.grant, task.message, agentId, task.root);
     try {
       if (!(await passesBreakers(this.#instance, holder, task))) return undefined;
       return await deliverable(this.#instance, holder, task, checkInput);

@@ -11,8 +11,9 @@ import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../core/queue/breakers/capability.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
+import { NO_PICKS, type PickCounts } from '../../core/queue/tasks/rules/pick-lists.js';
 import type { RoundRobin, Source } from '../../core/runtime/agent/intake/round-robin.js';
-import { BatchFetcher } from './batch-fetcher.js';
+import { BatchFetcher, type Fetched } from './batch-fetcher.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
@@ -142,22 +143,44 @@ export class HttpPoll implements QueueWaiter {
   /** Claims up to `max` of the tasks that are queued now. */
   async #claimAvailable(): Promise<void> {
     const { turns, max } = this.#deps;
-    const fetcher = new BatchFetcher(this.#instance.taskQueues, turns);
+    if (this.claimed.length >= max || this.#isAbandoned || this.#isDraining) return;
+    const picks = await this.#countPicks();
+    const fetcher = new BatchFetcher(this.#instance.taskQueues, turns, picks);
     while (this.claimed.length < max && !this.#isAbandoned && !this.#isDraining) {
-      let deliveries: Delivery[];
+      let fetched: Fetched[];
       try {
         // One at a time while a probe is due, since the first task blocks its capability.
         const count = [...this.#probeWaits().values()].includes(0) ? 1 : max - this.claimed.length;
-        deliveries = await fetcher.next(count, this.#unavailable());
-        if (deliveries.length === 0) return;
+        fetched = await fetcher.next(count, this.#unavailable());
+        if (fetched.length === 0) return;
       } catch (error) {
         // Tasks that are already claimed must reach the agent, so throw only if there are none.
         if (this.claimed.length === 0) throw error;
         return;
       }
-      if (this.#isAbandoned) for (const delivery of deliveries) delivery.requeue();
-      else await this.#claimer.claimAll(deliveries);
+      if (this.#isAbandoned) {
+        for (const one of fetched) if (!('kind' in one)) one.requeue();
+        return;
+      }
+      const empty = await this.#claimer.claimAll(fetched, this.#available(picks.capabilities));
+      for (const one of empty) fetcher.wasEmpty(one);
     }
+  }
+
+  /** Each listed task also has a message, so a failure only changes the order. */
+  #countPicks(): Promise<PickCounts> {
+    const { holder, offered } = this.#deps;
+    return this.#instance.ports.tasks
+      .countPicks({ agent: agentOf(holder), capabilities: this.#available(offered) })
+      .catch((error) => {
+        this.#report('claim', error);
+        return NO_PICKS;
+      });
+  }
+
+  #available(capabilities: readonly string[]): string[] {
+    const unavailable = this.#unavailable();
+    return capabilities.filter((name) => !unavailable.has(name));
   }
 
   async #wait(cleanUps: Cancel[]): Promise<void> {

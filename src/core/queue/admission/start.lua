@@ -43,6 +43,7 @@ local function begin_attempt(id, task, holder, level, unsaved)
   end
   redis.call('HSET', key, TASK.state, 'running', TASK.attempt, attempt, TASK.token, task.token, TASK.holder, holder,
     TASK.started_at, NOW, TASK.ready_at, task.ready_at, unpack(unsaved or {}))
+  if task.listed_in then unlist(id, task) end
   if task.reserved_agent then
     redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
     redis.call('HDEL', key, TASK.reserved_agent)

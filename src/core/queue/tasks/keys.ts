@@ -42,7 +42,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These seven are named like `waiters`, so that existing Redis users may access them.
+  // These nine are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -63,6 +63,14 @@ export const taskKeys = {
   withheld: key(
     (priority: PriorityClass, gate: string) => `waiters:#gate:p${priority}:${gate}`,
     'zset per priority and gate; "<task id> <agent>/<tenant>" -> µs when it became ready; tasks withheld for a pause or a breaker, until the gate opens',
+  ),
+  pickList: key(
+    (name: string) => `waiters:#pick:${name}`,
+    'zset per capability, and per @agent; task id -> its class, whether it is new, and ms when it is due; started and addressed tasks that wait for a slot',
+  ),
+  spare: key(
+    'waiters:#spare',
+    'zset; "<task id> <attempt>" -> ms when the attempt started ahead of its message; until an agent drops that message, or for 30 days',
   ),
   probes: key(
     'waiters:#probes',
@@ -213,6 +221,7 @@ export const TASK = defineHash('TASK', {
   waits_at: text('llw', "as the head of its lane: the limit at which it waits, or '#locks'"),
   moves: number('llm', 'as the head of its lane: how often it has moved to another limit or to its locks'),
   withheld_by: text('wh', 'for a ready task without a message: the pause or breaker that it waits for'),
+  listed_in: text('pl', 'the pick list that has an entry for it'),
   locks: text('lo', 'names of the locks it needs, one per line'),
   owns_tickets: flag('lt', '1: it has requested locks that it owns across attempts'),
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),

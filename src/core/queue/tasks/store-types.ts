@@ -8,6 +8,7 @@ import type { BreakerState } from '../breakers/store.js';
 import type { Decision } from '../journal/decisions.js';
 import type { FailureRule, Run, Task, TaskOutcome, TaskReason, TaskState } from './contract.js';
 import type { Lineage } from './lineage.js';
+import type { PickKind } from './rules/pick-lists.js';
 import type { Untrusted } from './untrusted/contract.js';
 
 /** A validated task with defaults applied. Times are Unix ms. */
@@ -220,7 +221,10 @@ type ClaimOutcome =
    * attempt from another copy of the message, or with another nonce.
    */
   | { readonly outcome: 'held'; readonly by: string; readonly second?: true }
-  /** The task has finished or is not ready, so the message is stale and can be dropped. */
+  /**
+   * The task has finished or is not ready, so the message is stale and can be dropped. `state` is 'picked' if its
+   * attempt started from a pick list.
+   */
   | { readonly outcome: 'obsolete'; readonly state: string }
   /** The claimer takes no new tasks, so the message must go to another agent. */
   | { readonly outcome: 'draining' }
@@ -245,6 +249,25 @@ export interface ClaimRequest {
   readonly nonce?: number | undefined;
   /** The holder's level of defaults. */
   readonly defaults?: DefaultsLevel | undefined;
+}
+
+/** The pick lists of an agent: its own, and those of these capabilities. */
+export interface PickScope {
+  readonly agent: string;
+  readonly capabilities: readonly string[];
+}
+
+/** With the kind 'addressed', `capabilities` must be empty. */
+export interface PickRequest extends PickScope, Pick<ClaimRequest, 'holder' | 'defaults'> {
+  readonly kind: PickKind;
+  readonly priority: PriorityClass;
+}
+
+export interface Picked {
+  readonly task: ReadyTask;
+  readonly grant: Grant;
+  /** The tasks for which its start made room. The caller must dispatch them. */
+  readonly ready: readonly ReadyTask[];
 }
 
 /** The tasks that one process of an agent is running. An attempt is lost if no heartbeat lists it for `leaseMs`. */

@@ -6,6 +6,8 @@ import type { Purge, Reviewed } from '../../ports/retention/contract.js';
 import type { CancellationStore } from './cancellation/store.js';
 import type { PastAttempt, Run, Task, TaskOutcome } from './contract.js';
 import type { TaskRepair } from './recovery/repair-store.js';
+import type { QueuedTask } from './rules/ahead.js';
+import type { PickCounts } from './rules/pick-lists.js';
 import type {
   ApprovalAnswer,
   ApprovalAnswered,
@@ -32,6 +34,9 @@ import type {
   OrderPlace,
   Overdue,
   PageFilter,
+  Picked,
+  PickRequest,
+  PickScope,
   PriorityAnswer,
   ReadyTask,
   Redrive,
@@ -80,6 +85,10 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   submit(task: NewTask, context: SubmitContext, digest: string, assigns?: boolean): Promise<SubmitAnswer>;
   submitRun(run: NewRun, context: SubmitContext): Promise<SubmitRunAnswer>;
   claim(request: ClaimRequest): Promise<ClaimAnswer>;
+  /** Counts the listed tasks that are due. The counts may include tasks that pick() finds unable to start. */
+  countPicks(scope: PickScope): Promise<PickCounts>;
+  /** Grants the listed task of a class that has been due for longest, ahead of its message. */
+  pick(request: PickRequest): Promise<Picked | undefined>;
   settle(settlement: Settlement): Promise<SettleAnswer>;
   /** Stores the progress of an attempt, from 0 to 1. Returns false if the token is stale. */
   progress(id: string, token: number, fraction: number, note: string | undefined): Promise<boolean>;
@@ -303,16 +312,7 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   /** The readers for which taskTimes() retains a run or a standalone task. */
   readers(run: string): Promise<readonly string[]>;
   /** Ready tasks, P0 first. Within a priority, the longest waiting task comes first. */
-  readyTasks(limit: number): Promise<
-    readonly {
-      readonly id: string;
-      readonly capability: string;
-      readonly priority: PriorityClass;
-      readonly dispatched: boolean;
-      /** ms since 1970, by the clock of the store. */
-      readonly readyAt: number;
-    }[]
-  >;
+  readyTasks(limit: number): Promise<readonly QueuedTask[]>;
   /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
   dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
   counts(): Promise<{

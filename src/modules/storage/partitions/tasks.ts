@@ -1,7 +1,9 @@
 // The task store of a partitioned installation. A run and all of its tasks live in one partition.
 
+import { CLASSES } from '../../../base/bus/names.js';
 import { partitionOf } from '../../../base/partitions.js';
 import type { Task } from '../../../core/queue/tasks/contract.js';
+import type { PickKind } from '../../../core/queue/tasks/rules/pick-lists.js';
 import type { TaskStore } from '../../../core/queue/tasks/store.js';
 import type {
   Openings,
@@ -96,6 +98,18 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     submitRun: (run, context) =>
       withExemptions(router, context.root, run.tasks[0], () => router.of(run.run).submitRun(run, context)),
     settle: async (settlement) => router.of(settlement.id).settle(withoutOthers(settlement)),
+    async countPicks(scope) {
+      const all = await router.available((store) => store.countPicks(scope));
+      const total = (kind: PickKind) => CLASSES.map((priority) => sum(all.map((counts) => counts[kind][priority]!)));
+      const capabilities = [...new Set(all.flatMap((counts) => counts.capabilities))];
+      return { started: total('started'), addressed: total('addressed'), capabilities };
+    },
+    async pick(request) {
+      const found = await router.upTo(1, async (store) =>
+        [await store.pick(request)].filter((one) => one !== undefined),
+      );
+      return found[0];
+    },
     recount: async (request) => router.of(request.run).recount(request),
 
     async taskTimes(ids, reader) {

@@ -48,6 +48,7 @@ export function unlessPaused(tasks: TaskStore, store: RecoveryStore): TaskStore 
 
 function maintenance(tasks: TaskStore, before: () => Promise<unknown>): Partial<TaskStore> {
   return {
+    pick: (...args) => before().then(() => tasks.pick(...args)),
     due: (...args) => before().then(() => tasks.due(...args)),
     release: (...args) => before().then(() => tasks.release(...args)),
     overdue: (...args) => before().then(() => tasks.overdue(...args)),

@@ -7,6 +7,7 @@ import { isStopped } from '../../tasks/memory/cancel-marks.js';
 import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
 import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
+import { unlist } from '../../tasks/memory/pick-lists.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
 import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
 import { hasOutdatedLimits } from './declared.js';
@@ -63,6 +64,7 @@ function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Gra
   delete record.beganWith;
   record.startedAt = model.now;
   model.ready[task.priority].delete(task.id);
+  unlist(model, record);
   addTo(model.held, holder, task.id);
   if (task.unique?.until === 'started') releaseUnique(model, record);
   model.slotsFreed.push(task.id);

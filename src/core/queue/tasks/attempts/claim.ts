@@ -30,7 +30,7 @@ import { placeOf } from '../lineage.js';
 import { prepareForeign, type Stated } from '../prepare.js';
 import { copyOf } from '../recovery/left-inboxes.js';
 import type { TaskStore } from '../store.js';
-import type { ClaimAnswer, ClaimRequest, Grant, ReadyTask, SettleAnswer } from '../store-types.js';
+import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, ReadyTask, SettleAnswer } from '../store-types.js';
 import { withoutDebounce } from '../unique.js';
 import { deadLetterMalformed } from './dead-letter.js';
 
@@ -106,6 +106,8 @@ export interface Claimer {
   onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
   /** Called if the store refuses the claim because the agent is draining. The delivery is requeued afterwards. */
   onDraining?(): Promise<void> | void;
+  /** Called if the attempt of the message was picked ahead of it. The delivery is acknowledged afterwards. */
+  onSpare?(delivery: Delivery): void;
 }
 
 /**
@@ -196,7 +198,8 @@ export async function claimTask(
           return undefined;
         case 'obsolete':
           // The message is stale. A task that must wait for its limits gets a new one.
-          if (answer.state !== 'limited')
+          if (answer.state === 'picked') claimer.onSpare?.(delivery);
+          else if (answer.state !== 'limited')
             deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
           delivery.ack();
           return undefined;
@@ -329,6 +332,18 @@ function grantOf(task: Task, token: number): Grant {
 export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next']>): ClaimedTask {
   const { body, traceparent, root, hops } = task;
   return { grant, message: JSON.parse(body) as TaskMessage, traceparent, root, hops };
+}
+
+/** Claims the first task of a class in the agent's pick lists, if there is one. */
+export async function pickTask(
+  { ports, taskCommands }: Pick<ClaimDeps, 'ports' | 'taskCommands'>,
+  request: PickRequest,
+): Promise<ClaimedTask | undefined> {
+  const capabilities = request.kind === 'started' ? request.capabilities : [];
+  const picked = await ports.tasks.pick({ ...request, capabilities });
+  if (picked === undefined) return undefined;
+  taskCommands.release(picked.ready);
+  return nextGrantedTask(picked);
 }
 
 /** Emits task.started. Capability and priority come from the task's message or record. */

@@ -17,6 +17,8 @@ export interface AgentView {
   isDraining(instance: string): boolean;
   /** The tasks that found no agent with capacity, in service order. */
   unplaced(capability: string): readonly string[];
+  /** The agent at which a slot is reserved for the task. */
+  reservedAt(id: string): string | undefined;
 }
 
 const NONE: AgentView = {
@@ -25,6 +27,7 @@ const NONE: AgentView = {
   isEligible: () => true,
   isDraining: () => false,
   unplaced: () => [],
+  reservedAt: () => undefined,
 };
 const views = new WeakMap<TaskModel, AgentView>();
 

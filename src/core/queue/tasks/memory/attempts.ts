@@ -37,6 +37,7 @@ import {
   newChanges,
   runOf,
 } from './moves.js';
+import { enlist } from './pick-lists.js';
 import { hasOldPriority } from './set-priority.js';
 import { resumeWaiters, suspend } from './suspended.js';
 
@@ -56,6 +57,7 @@ export function claim(model: TaskModel, requests: readonly ClaimRequest[]): Clai
 function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   const { id, holder, deaths, attempt, copy, nonce } = request;
   const record = model.tasks.get(id);
+  if (isSpare(model, record, request) && !hasStarted(request)) return { outcome: 'obsolete', state: 'picked' };
   if (record === undefined) return { outcome: 'unknown' };
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
@@ -84,6 +86,11 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
     if (hasStarted(request)) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
   }
   return { outcome: 'granted', ...grant };
+}
+
+/** Whether this is the message of an attempt that was picked ahead of it. Forgets that message. */
+function isSpare(model: TaskModel, record: TaskRecord | undefined, { id, attempt }: ClaimRequest): boolean {
+  return attempt !== undefined && attempt <= (record?.attempt ?? attempt) && model.spare.delete(`${id} ${attempt}`);
 }
 
 /** A message can also start a task that is not stored as ready. Makes such a task ready. */
@@ -273,6 +280,7 @@ function delay(model: TaskModel, record: TaskRecord, afterMs: number): SettleAns
   }
   record.dueAt = dueAt;
   model.timers.set(record.task.id, dueAt + BACKSTOP_MS);
+  enlist(model, record, dueAt, true);
   return { task: describe(record), afterMs };
 }
 

@@ -41,6 +41,7 @@ import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.j
 import { accepted, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
 import { giveUpOrder } from './order.js';
+import { countPicks, pick } from './picks.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { recount, repair } from './repair.js';
 import { detectDataLoss, reconcile } from './rewind.js';
@@ -68,6 +69,8 @@ const commands = {
     submitRun(model, c.run, c.context, c.part),
   claim: (model: TaskModel, c: ClaimRequest) => claim(model, [c])[0]!,
   claimBatch: (model: TaskModel, c: { requests: readonly ClaimRequest[] }) => claim(model, c.requests),
+  countPicks,
+  pick,
   settle: (model: TaskModel, c: { settlements: readonly Settlement[] }) => settle(model, c.settlements),
   markUntrusted: (model: TaskModel, c: { id: string; token: number; mark: Untrusted }) =>
     markUntrusted(model, c.id, c.token, c.mark),

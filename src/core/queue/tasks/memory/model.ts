@@ -79,6 +79,8 @@ export interface TaskRecord {
   readyAt?: number;
   /** For a ready task without a message: the gate that it waits for. */
   withheldBy?: string | undefined;
+  /** The pick list that has an entry for it. */
+  listedIn?: string | undefined;
   startedAt?: number;
   finishedAt?: number;
   /** Effect key -> JSON result, for effects that run once. */
@@ -289,6 +291,10 @@ export interface TaskModel {
   readonly ready: readonly [Index, Index, Index, Index];
   /** By capability: the number of finished tasks whose messages are still in its queues. */
   readonly leftovers: Map<string, number>;
+  /** By name: see rules/pick-lists.ts. */
+  readonly pickLists: Map<string, Index>;
+  /** By '<id> <attempt>': when that attempt was picked ahead of its message. */
+  readonly spare: Index;
   readonly timers: Index;
   readonly deadlines: Index;
   /** Suspended tasks, and when a manager next checks whether they can resume. */
@@ -385,6 +391,8 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     endLogs: new Map(),
     ready: [new Map(), new Map(), new Map(), new Map()],
     leftovers: new Map(),
+    pickLists: new Map(),
+    spare: new Map(),
     timers: new Map(),
     deadlines: new Map(),
     suspended: new Map(),

@@ -19,6 +19,7 @@ import {
   type TaskRecord,
 } from './model.js';
 import { leaveOrder } from './order.js';
+import { enlist, isStartedWork, unlist } from './pick-lists.js';
 import { markOf } from './untrusted.js';
 import { waitsUpstream } from './upstream.js';
 
@@ -58,15 +59,17 @@ export function makeReady(model: TaskModel, task: TaskRecord, changes: Changes):
 export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
   if (task.state !== 'ready') task.readyAt = model.now;
   if (!mayPublish(model, task)) return;
+  const isStarted = isStartedWork(task);
   if (task.state !== 'ready') moveTo(task, 'ready');
-  enterOutbox(model, task);
+  enterOutbox(model, task, isStarted);
   const ready = describe(task);
   const assigned = changes.assign?.(task);
   changes.ready.push(assigned === undefined ? ready : { ...ready, assigned });
 }
 
-export function enterOutbox(model: TaskModel, task: TaskRecord): void {
+export function enterOutbox(model: TaskModel, task: TaskRecord, isStarted = false): void {
   task.readyAt ??= model.now;
+  enlist(model, task, task.readyAt, isStarted);
   model.ready[task.task.priority].set(task.task.id, model.now + DISPATCH_MS);
 }
 
@@ -201,6 +204,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
   delete record.asksSince;
   if (end.reason !== undefined) record.reason = end.reason;
   model.ready[record.task.priority].delete(id);
+  unlist(model, record);
   model.timers.delete(id);
   model.deadlines.delete(id);
   if (end.isStopping !== true) leaveOrder(model, record);

@@ -13,11 +13,12 @@ import { agentsOf } from './assign.js';
 import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { accepted, type Changes, describe, moveTo, newChanges, placeReady } from './moves.js';
+import { enlist } from './pick-lists.js';
 
 const PRIORITY_IN_BODY = /"priority":"P(\d)"/;
 
 /** As in claim.lua. */
-const ABSENT_MS = 30 * 86_400_000;
+export const ABSENT_MS = 30 * 86_400_000;
 
 /** Whether a message with this priority predates a change. */
 export function hasOldPriority({ task, submittedPriority }: TaskRecord, priority: PriorityClass | undefined): boolean {
@@ -51,6 +52,7 @@ export function setPriority(
   admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
   if (dueAt === undefined) return answer;
   delete record.confirmedDueAt;
+  enlist(model, record, dueAt, true);
   return { ...answer, delayed: { task: describe(record), afterMs: Math.max(0, dueAt - model.now) } };
 }
 

@@ -234,6 +234,14 @@ class MemoryTaskStore implements TaskStore {
     return this.#world.claim(request);
   }
 
+  countPicks: TaskStore['countPicks'] = async (scope) => this.#world.carryOut({ do: 'countPicks', ...scope });
+
+  async pick(request: Parameters<TaskStore['pick']>[0]): ReturnType<TaskStore['pick']> {
+    const picked = this.#world.carryOut({ do: 'pick', ...request });
+    if (picked !== undefined) this.#world.registry.watch(request.holder);
+    return picked;
+  }
+
   async settle(settlement: Parameters<TaskStore['settle']>[0]): ReturnType<TaskStore['settle']> {
     return this.#world.carryOut({ do: 'settle', settlements: [structuredClone(settlement)] })[0]!;
   }

@@ -2,7 +2,6 @@
 
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { joinTaskId } from '../../../../base/names.js';
-import type { PriorityClass } from '../../../../base/priority.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import type { Run, Task, TaskOutcome } from '../contract.js';
 import {
@@ -20,6 +19,7 @@ import {
   toTreeDetails,
   toTreeTask,
 } from '../records.js';
+import type { QueuedTask } from '../rules/ahead.js';
 import { aboutApprovals, QUESTION, RISK } from '../rules/approvals.js';
 import { isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -334,12 +334,21 @@ function limitedTasks(model: TaskModel): string[] {
 }
 
 export function readyTasks(model: TaskModel, limit: number): Answer<'readyTasks'> {
-  const found: { id: string; capability: string; priority: PriorityClass; dispatched: boolean; readyAt: number }[] = [];
+  const found: QueuedTask[] = [];
   for (const priority of CLASSES) {
     for (const id of inOrder(model.ready[priority]).slice(0, limit - found.length)) {
       const record = model.tasks.get(id)!;
       const dispatched = isConfirmed(model.ready[priority].get(id)!);
-      found.push({ id, capability: record.task.capability, priority, dispatched, readyAt: record.readyAt ?? 0 });
+      const { capability, assignedTo } = record.task;
+      found.push({
+        id,
+        capability,
+        priority,
+        dispatched,
+        readyAt: record.readyAt ?? 0,
+        ...(record.attempt > 0 && record.listedIn && { isStarted: true }),
+        ...(assignedTo && { assignedTo }),
+      });
     }
   }
   return found;

@@ -35,6 +35,8 @@ import type {
   Observed,
   OnceAnswer,
   Openings,
+  PickRequest,
+  PickScope,
   Redrive,
   RedriveAnswer,
   ReleaseAnswer,
@@ -59,6 +61,8 @@ import {
   followedEnds,
   fullAnswer,
   observed,
+  pickCounts,
+  picked,
   priorityAnswer,
   type Released,
   readyTask,
@@ -155,6 +159,14 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
     claim: batched(BATCH, claimBatch),
     settle: batched(BATCH, settleBatch),
     release,
+
+    async countPicks({ agent, capabilities }: PickScope): ReturnType<TaskStore['countPicks']> {
+      return pickCounts(await call('countPicks', [agent, ...capabilities]));
+    },
+
+    async pick({ holder, defaults, kind, priority, agent, capabilities }: PickRequest): ReturnType<TaskStore['pick']> {
+      return picked(await call('pick', [holder, indexOfLevel(defaults), kind, priority, agent, ...capabilities]));
+    },
 
     submit: (task: NewTask, context: SubmitContext, digest: string, assigns?: boolean) =>
       submit({ task, context, digest, assigns }).then((reply) => submitAnswer(unlessArchived(reply), task, context)),

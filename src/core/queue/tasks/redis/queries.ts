@@ -22,6 +22,7 @@ import {
   toPastAttempt,
   toRun,
 } from '../records.js';
+import type { QueuedTask } from '../rules/ahead.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
@@ -459,23 +460,20 @@ export function taskQueries(connection: TaskConnection) {
 
     readyTasks(limit: number): ReturnType<TaskStore['readyTasks']> {
       return query('readyTasks', async () => {
-        const found: {
-          id: string;
-          capability: string;
-          priority: PriorityClass;
-          dispatched: boolean;
-          readyAt: number;
-        }[] = [];
+        const found: QueuedTask[] = [];
         for (const priority of CLASSES) {
           if (found.length >= limit) break;
           const until = String(limit - found.length - 1);
           const entries = await redis.zrange(keys.ready(priority), 0, until, 'WITHSCORES');
           const ids = entries.filter((_, i) => i % 2 === 0);
           const pipeline = redis.pipeline();
-          for (const id of ids) pipeline.hmget(keys.task(id), TASK.capability.stored, TASK.ready_at.stored);
+          const fields = [TASK.capability, TASK.ready_at, TASK.attempt, TASK.assigned_to, TASK.listed_in].map(
+            ({ stored }) => stored,
+          );
+          for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
           const records = (await replies(pipeline)) as (string | null)[][];
           ids.forEach((id, i) => {
-            const [capability, readyAt] = records[i]!;
+            const [capability, readyAt, attempt, assignedTo, listedIn] = records[i]!;
             // The task ended and was deleted between the two reads.
             if (typeof capability !== 'string') return;
             found.push({
@@ -484,6 +482,8 @@ export function taskQueries(connection: TaskConnection) {
               priority,
               dispatched: isConfirmed(Number(entries[2 * i + 1])),
               readyAt: Number(readyAt),
+              ...(Number(attempt) > 0 && listedIn && { isStarted: true }),
+              ...(assignedTo && { assignedTo }),
             });
           });
         }

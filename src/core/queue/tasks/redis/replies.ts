@@ -5,6 +5,7 @@ import type { PriorityClass } from '../../../../base/priority.js';
 import type { Reply } from '../../../../base/redis/script.js';
 import type { TaskReason } from '../contract.js';
 import { loggedEnds } from '../rules/end-log.js';
+import { NO_PICKS, type PickCounts } from '../rules/pick-lists.js';
 import type {
   AboveWatermark,
   ApprovalAnswered,
@@ -14,6 +15,7 @@ import type {
   NewTask,
   Observed,
   ObservedTask,
+  Picked,
   PriorityAnswer,
   ReadyTask,
   RedriveAnswer,
@@ -153,6 +155,17 @@ export function claimAnswer(id: string, reply: Reply): ClaimAnswer {
     default:
       return { outcome: 'unknown' };
   }
+}
+
+export function pickCounts(reply: Reply): PickCounts {
+  const [started, addressed, capabilities] = reply as [] | [number[], number[], string[]];
+  return started === undefined ? NO_PICKS : { started, addressed: addressed!, capabilities: capabilities! };
+}
+
+export function picked(reply: Reply): Picked | undefined {
+  const [described, granted, ready] = reply as [] | [ReadyReply, GrantReply, Reply];
+  if (described === undefined) return undefined;
+  return { task: readyTask(described), grant: grant(described[0], granted!), ready: readyTasks(ready!) };
 }
 
 export function settleAnswer(reply: Reply): SettleAnswer {

@@ -77,6 +77,8 @@ export const scripts = {
   ),
   submitRun: taskScript('submit-run', WATERMARK, 'run-indexes', ...MERGES, SUSPENDED, ...FINISHING, ...ASSIGNING),
   claim: taskScript('claim', ...STARTING),
+  countPicks: taskReader('count-picks'),
+  pick: taskScript('pick', ...STARTING),
   settle: taskScript('settle', SUSPENDED, WAIT_CYCLES, ...FINISHING, ...ASSIGNING),
   cancel: taskScript('cancel', OUTBOX, SUSPENDED, ...FINISHING),
   approve: taskScript('approve', OUTBOX, SUSPENDED, 'open-approvals'),

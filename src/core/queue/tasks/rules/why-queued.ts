@@ -25,6 +25,9 @@ import {
 /** After this time, a missing publisher confirm is reported as the cause. */
 const DISPATCH_GRACE_MS = 3000;
 
+/** The reasons for which a task waits only for its turn. */
+const IN_QUEUE: readonly WhyReason[] = ['agents_full', 'assigned_agent_busy', 'queued', 'rescued'];
+
 interface Fleet {
   readonly offline: readonly AgentRecord[];
   readonly unhealthy: readonly AgentRecord[];
@@ -45,7 +48,7 @@ export function explainQueued(snapshot: StoredTaskSnapshot): Explained {
   const [reason, text, more] = findCause(snapshot, fleet);
   return {
     reason,
-    sentence: `${opening(reason)} for ${durationSince(from, nowMs)}: ${text}${lostAttempts(snapshot)}${stuckSlots(snapshot, fleet)}`,
+    sentence: `${opening(reason)} for ${durationSince(from, nowMs)}: ${text}${IN_QUEUE.includes(reason) ? outlook(snapshot) : ''}${lostAttempts(snapshot)}${stuckSlots(snapshot, fleet)}`,
     facts: { ...factsOf(snapshot, fleet, msSince(from, nowMs)), ...more },
   };
 }
@@ -224,6 +227,20 @@ function inQueue(snapshot: StoredTaskSnapshot, fleet: Fleet): Cause {
       : `${ahead.atLeast ? 'at least ' : ''}${count(total, 'task')} ${total === 1 ? 'is' : 'are'} ahead (${classes.filter((text) => text !== '').join(', ')})`;
   const reason = fleet.free.length === 0 ? 'agents_full' : task.lost_attempts > 0 ? 'rescued' : 'queued';
   return [reason, `${who}; ${line}`];
+}
+
+function outlook({ queue }: StoredTaskSnapshot): string {
+  if (queue === undefined) return '';
+  const { position, position_is_lower_bound: isLowerBound, expected_wait_ms: ms } = queue;
+  const about = isLowerBound ? 'at least ' : position === 1 ? '' : 'about ';
+  const wait = ms === null ? `unknown (${queue.unknown_because})` : roughly(ms);
+  return `; position ${about}${position.toLocaleString('en-US')}, expected wait ${wait}`;
+}
+
+function roughly(ms: number): string {
+  if (ms < 1000) return 'under 1 s';
+  if (ms < 90_000) return `about ${Math.round(ms / 1000)} s`;
+  return ms < 90 * 60_000 ? `about ${Math.round(ms / 60_000)} min` : `about ${Math.round(ms / 3_600_000)} h`;
 }
 
 /** For example, '2 are at capacity (4 of 4) and 1 is draining'. */

@@ -12,7 +12,7 @@ import type { AgentRecord } from '../../registry/contract.js';
 import type { Pause } from '../../registry/store.js';
 import type { CancelMark } from '../cancellation/store.js';
 import type { Task } from '../contract.js';
-import type { WhyAction, WhyReason } from '../views/contract.js';
+import type { QueuePosition, WhyAction, WhyReason } from '../views/contract.js';
 import { errorLine } from './error-line.js';
 import { formatDuration } from './waterfall.js';
 import type { OpenApproval } from './why-approval.js';
@@ -29,6 +29,7 @@ export interface Why {
   /** The suggested command. */
   readonly hint?: string;
   readonly action?: WhyAction;
+  readonly queue?: QueuePosition;
   readonly facts: Readonly<Record<string, unknown>>;
 }
 
@@ -60,6 +61,7 @@ export interface WhySnapshot {
   readonly breaker?: BreakerState & { readonly tenant?: string };
   /** Ready tasks of the same capability that are ahead, for P0 to P3. `atLeast`: not all tasks were read. */
   readonly ahead: { readonly byClass: readonly [number, number, number, number]; readonly atLeast: boolean };
+  readonly queue?: QueuePosition;
   /** Number of running managers. */
   readonly managers: number;
   readonly broker: 'ready' | 'blocked' | 'unreachable';

@@ -52,6 +52,7 @@ export function why(snapshot: WhySnapshot): Why {
     sentence: endSentence(sentence),
     plain: endSentence(plain),
     ...help,
+    ...(snapshot.queue && { queue: snapshot.queue }),
     facts,
   };
 }

@@ -188,6 +188,18 @@ const whyAction = z.discriminatedUnion('do', [
 ]);
 export type WhyAction = z.infer<typeof whyAction>;
 
+const queuePosition = z.strictObject({
+  position: z.int().meta({
+    description: 'Approximately when its turn comes, among all tasks of the agents that can run it. 1 is next.',
+  }),
+  position_is_lower_bound: z.boolean(),
+  expected_wait_ms: z.int().nullable().meta({
+    description: 'Assumes that no agent joins or leaves, and that no more urgent task arrives. null if unknown.',
+  }),
+  unknown_because: z.string().optional(),
+});
+export type QueuePosition = z.infer<typeof queuePosition>;
+
 export const why = gives(
   'Why',
   z.strictObject({
@@ -199,6 +211,7 @@ export const why = gives(
     hint: z.string().optional().meta({ description: 'The suggested command. Upper-case words are placeholders.' }),
     action: whyAction.optional().meta({ description: 'The suggested action and its arguments.' }),
     facts: z.record(z.string(), z.unknown()).meta({ description: 'The numbers and names in the sentence, as data.' }),
+    queue: queuePosition.optional().meta({ description: 'Set for a task that waits in a queue.' }),
     logs: lastLogLines,
   }),
 );

@@ -16,7 +16,6 @@ import { rootOfTask } from '../records.js';
 import { remedyCommand } from '../replay/advice.js';
 import { Ancestry } from '../replay/ancestry.js';
 import { findSupersededTask } from '../replay/superseded.js';
-import { countAhead } from '../rules/ahead.js';
 import { quotedFailure } from '../rules/error-line.js';
 import { isCompensation } from '../rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../rules/reserved-keys.js';
@@ -24,9 +23,8 @@ import { why } from '../rules/why.js';
 import { budgetWaitOf } from '../rules/why-budget.js';
 import type { Relative, Why, WhySnapshot } from '../rules/why-snapshot.js';
 import { tasksWithPaths } from '../tree-view/paths.js';
+import { positionOf } from './position.js';
 
-/** How many ready tasks to read when counting those ahead. Beyond this, the count is a lower bound. */
-const MAX_AHEAD = 20_000;
 const MAX_RELATIVES = 100;
 /** How many dependencies to follow in search of the root cause of a failure. */
 const MAX_HOPS = 1000;
@@ -82,20 +80,20 @@ async function readFleet({ agents, config, now }: CoreReader): Promise<Fleet> {
 
 async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<WhySnapshot> {
   const waiting = task.status === 'ready' || task.status === 'dispatched';
-  const [fleet, paused, breaker, ahead, broker, dependencies, origin, limited, locks, rule, question] =
-    await Promise.all([
-      readFleet(stores),
-      stores.agents.pauses(),
-      waiting ? breakerOf(stores, task) : undefined,
-      waiting ? aheadOf(stores, task) : NONE_AHEAD.ahead,
-      waiting ? stores.broker() : ('ready' as const),
-      dependenciesOf(stores, task),
-      task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : quotedOrigin(stores, task),
-      task.status === 'limited' ? limitOf(stores, task) : undefined,
-      task.status === 'limited' ? locksOf(stores, task) : [],
-      task.status === 'blocked' && task.risk !== undefined ? stores.risks.rule(task.capability) : undefined,
-      questionOf(stores, task),
-    ]);
+  const [fleet, paused, breaker, broker, dependencies, origin, limited, locks, rule, question] = await Promise.all([
+    readFleet(stores),
+    stores.agents.pauses(),
+    waiting ? breakerOf(stores, task) : undefined,
+    waiting ? stores.broker() : ('ready' as const),
+    dependenciesOf(stores, task),
+    task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : quotedOrigin(stores, task),
+    task.status === 'limited' ? limitOf(stores, task) : undefined,
+    task.status === 'limited' ? locksOf(stores, task) : [],
+    task.status === 'blocked' && task.risk !== undefined ? stores.risks.rule(task.capability) : undefined,
+    questionOf(stores, task),
+  ]);
+  const surroundings = { ...fleet, paused, hasOpenBreaker: breaker !== undefined };
+  const position = waiting ? await positionOf(stores, task, surroundings) : { ahead: NONE_AHEAD.ahead };
   const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
   const budget = await budgetQuestionOf(stores, task, dependencies);
   const isExplained = mark !== undefined || budget.budgetAsk !== undefined;
@@ -107,7 +105,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     paused: paused.has(task.capability),
     pause: paused.get(task.capability),
     breaker,
-    ahead,
+    ...position,
     broker,
     dependencies,
     origin: origin && relative(origin),
@@ -211,11 +209,6 @@ async function limitOf({ limits }: CoreReader, task: Task): Promise<WhySnapshot[
 async function locksOf({ locks }: CoreReader, task: Task): Promise<readonly LockState[]> {
   const found = await Promise.all((task.locks ?? []).map((lock) => locks.find(lock)));
   return found.filter((state) => state !== undefined && state.holders.length > 0) as LockState[];
-}
-
-async function aheadOf({ tasks }: CoreReader, task: Task): Promise<WhySnapshot['ahead']> {
-  const ready = await tasks.readyTasks(MAX_AHEAD);
-  return { byClass: countAhead(ready, task.id), atLeast: ready.length >= MAX_AHEAD };
 }
 
 /** The dependencies that the task waits for, or waited for; completed ones last. */

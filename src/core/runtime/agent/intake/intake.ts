@@ -15,6 +15,7 @@ import { LocalTasks, type Work } from './local-tasks.js';
 import { LockDemand } from './lock-demand.js';
 import { OpenCapabilities } from './open-capabilities.js';
 import type { DrainMode } from './pace.js';
+import { PickSource } from './pick-source.js';
 import { QueueAccess } from './queue-access.js';
 import { QueueSource } from './queue-source.js';
 import { sourcesOf } from './round-robin.js';
@@ -44,6 +45,7 @@ export class Intake {
   readonly #scheduler: Scheduler;
   readonly #queues: QueueSource;
   readonly #assigned: AssignedSource;
+  readonly #picks: PickSource;
   readonly #verifier: ClaimVerifier;
   readonly #lent: LentSlots;
   /** A handler that lends its slot starts the next one, which must not inherit its locks, callbacks or other state. */
@@ -103,6 +105,7 @@ export class Intake {
       onWork,
       defaults: options.attempt.defaults,
     });
+    this.#picks = new PickSource(instance, agentId, scheduler);
     this.#lent = new LentSlots({
       agents: ports.agents,
       clock,
@@ -112,6 +115,7 @@ export class Intake {
     });
     scheduler.on('work', update);
     scheduler.on('demand', () => this.#queues.fetchSoon());
+    scheduler.on('contended', () => this.#picks.refresh());
     scheduler.on('busy', options.onBusy);
     scheduler.on('settings', () => {
       this.#queues.configure();
@@ -160,7 +164,8 @@ export class Intake {
     this.gates.enter(work);
     await this.runner.run(work, slot);
     this.gates.leave(work);
-    this.#scheduler.taskEnded(work.priority);
+    if (work.isEmpty) this.#scheduler.restoreTurn(work);
+    else this.#scheduler.taskEnded(work.priority);
     slot.free();
   }
 
@@ -178,8 +183,8 @@ export class Intake {
   }
 
   /** Begins to read the queues. */
-  start(): Promise<void> {
-    return this.#queues.start();
+  async start(): Promise<void> {
+    await Promise.all([this.#picks.read(), this.#queues.start()]);
   }
 
   /** Begins to accept assigned tasks, and starts the runner's background checks. */

@@ -3,7 +3,7 @@
 //   message, slot free:     waiting -> claiming ----------------------+
 //   message, no slot yet:   prefetching -> prefetched -> verifying ---+-> running -> finished
 //   assigned by the store:                 prefetched -> verifying ---+
-//   granted on settlement:                               granted -----+
+//   granted on settlement, or picked:                    granted -----+
 //
 // A task also passes through 'verifying' after 'claiming' or 'granted' if there is reason to doubt the grant.
 
@@ -11,6 +11,8 @@ import { InFlightMap } from '../../../../base/async/in-flight-map.js';
 import type { Delivery } from '../../../../base/bus/port.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { ClaimedTask } from '../../../queue/tasks/attempts/claim.js';
+import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
+import type { Turn } from '../../../queue/tasks/rules/turns.js';
 import type { ProcessPlace } from '../../../spans.js';
 import type { Attempt } from '../attempt/attempt.js';
 
@@ -24,7 +26,13 @@ export type WorkState =
   | 'running'
   | 'finished';
 
-/** A message to claim, a claimed task, or both. A class, for the reason given in base/async/in-flight-map.ts. */
+/** A pick is replaced by the work of its task before anything is traced. */
+const NO_PLACE: ProcessPlace = { exchange: '', routingKey: '', queue: '' };
+
+/**
+ * A message to claim, a claimed task, both, or the turn of a pick list. A class, for the reason given in
+ * base/async/in-flight-map.ts.
+ */
 export class Work {
   /** Where it came from, for traces. */
   readonly place: ProcessPlace;
@@ -36,6 +44,12 @@ export class Work {
   /** Set once the store has granted the task to this agent. */
   task: ClaimedTask | undefined;
   attempt: Attempt | undefined;
+  /** Set if the store chooses the task. */
+  pick: PickKind | undefined;
+  /** The turn in which it got its slot. */
+  turn: Turn | undefined;
+  /** Its message was spare, or its pick found no task. */
+  isEmpty = false;
   /** When it began to wait for a slot, on the monotonic clock. */
   queuedAt = 0;
   /** For a duplicate message of a task that runs elsewhere: when that was first seen, on the monotonic clock. */
@@ -63,6 +77,12 @@ export class Work {
   static ofTask(task: ClaimedTask, priority: PriorityClass, place: ProcessPlace): Work {
     const work = new Work(place, priority, task.message.capability);
     work.task = task;
+    return work;
+  }
+
+  static ofPick(kind: PickKind, priority: PriorityClass): Work {
+    const work = new Work(NO_PLACE, priority, undefined);
+    work.pick = kind;
     return work;
   }
 

@@ -2,12 +2,15 @@
 //   pull  Fetches one message for each free slot, in one step. An empty queue is watched instead of polled.
 //   push  Consumes from every queue with a prefetch. For short tasks, where a round trip for each would cost too much.
 //
+// The inbox is always consumed, well ahead of the slots: it has all classes, and no other agent needs its messages.
+//
 // Pull mode has no permanent consumer with a prefetch of the slots: each task from another queue would leave a surplus
 // message here, and lowering a prefetch means cancelling the consumer.
 
 import { type FailureEmitter, reportFailure } from '../../../../base/async/service.js';
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import type { Delivery } from '../../../../base/bus/port.js';
+import { INBOX_READ_AHEAD } from '../../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Batch } from '../../../queue/tasks/dispatch/packs/unpacker.js';
@@ -80,6 +83,7 @@ interface Plan {
 export class QueueSource {
   readonly #deps: QueueSourceDeps;
   readonly #all: readonly Queue[];
+  readonly #shared: readonly Queue[];
   readonly #byClass: readonly (readonly Queue[])[];
   /** By class: the index of the queue whose turn is next. */
   readonly #turns = [0, 0, 0, 0];
@@ -87,8 +91,6 @@ export class QueueSource {
   #mode: 'pull' | 'push' | undefined;
   #isFetching = false;
   #isFetchDue = false;
-  /** The inbox begins with a message that may not use a reserved slot. */
-  #isInboxBlocked = false;
   #cancelRetry: Cancel | undefined;
 
   constructor(deps: QueueSourceDeps) {
@@ -98,7 +100,8 @@ export class QueueSource {
       const queue: Queue = { ...source, consumer, state: 'off', depth: 0, readAt: 0, wasLate: false };
       return queue;
     });
-    this.#byClass = [0, 1, 2, 3].map((priority) => this.#all.filter((queue) => queue.priority === priority));
+    this.#shared = this.#all.filter((queue) => !isInbox(queue));
+    this.#byClass = [0, 1, 2, 3].map((priority) => this.#shared.filter((queue) => queue.priority === priority));
   }
 
   /** In push mode, rejects if the broker does not accept the consumers. */
@@ -127,6 +130,10 @@ export class QueueSource {
     const changes = this.#all.flatMap((queue) => {
       if (!scheduler.accepts(queue.capability)) return this.#set(queue, 'off') ?? [];
       if (queue.state === 'failed') return [];
+      if (isInbox(queue)) {
+        const change = this.#set(queue, 'consumed', prefetch + INBOX_READ_AHEAD);
+        return (this.#mode === 'push' && change) || [];
+      }
       if (this.#mode === 'push') return this.#set(queue, 'consumed', prefetch) ?? [];
       return (hasSwitched || queue.state === 'off' ? this.#set(queue, 'unknown') : undefined) ?? [];
     });
@@ -146,15 +153,11 @@ export class QueueSource {
     if (this.#mode !== 'pull') return;
     const { scheduler } = this.#deps;
     const { openClasses, expectsFreeSlot } = scheduler;
-    for (const queue of this.#all) {
-      if (openClasses[queue.priority]) continue;
-      const isEmpty = queue.state === 'empty' || queue.state === 'consumed';
-      // The inbox is fetched with class P1, but its first message may be a P0 task for a reserved slot.
-      const mayHaveP0 =
-        openClasses[0] && isInbox(queue) && (isEmpty || (mayHaveMessages(queue) && !this.#isInboxBlocked));
-      if (mayHaveP0 || (isEmpty && expectsFreeSlot)) this.#watch(queue);
+    for (const queue of this.#shared) {
+      if (openClasses[queue.priority] || (queue.state !== 'empty' && queue.state !== 'consumed')) continue;
+      if (expectsFreeSlot) this.#watch(queue);
       // A consumer would take a message that this agent cannot start soon.
-      else if (isEmpty) this.#set(queue, 'unknown');
+      else this.#set(queue, 'unknown');
     }
     // A changed backlog may let buffered work start. update() is called again after that.
     if (!this.#reportBacklog()) this.#fetchForSlots();
@@ -179,9 +182,7 @@ export class QueueSource {
       const unknown = this.#all.filter(
         ({ state, priority }) => state === 'unknown' && (priority === blockedBy || openClasses[priority]),
       );
-      // The inbox expires unless it is read, and an inspection does not count as a read.
-      for (const inbox of unknown.filter(isInbox)) counts.set(inbox, 1);
-      this.#inspect(unknown.filter((queue) => !isInbox(queue)));
+      this.#inspect(unknown);
     }
     if (counts.size > 0) this.#fetch(counts);
     else if (blockedBy === undefined) for (const queue of this.#all) if (queue.state === 'empty') this.#watch(queue);
@@ -190,7 +191,8 @@ export class QueueSource {
   /** Resolves once the message can be returned to its queue without coming straight back. */
   prepareReturn({ message }: Delivery): Promise<void> {
     const queue = this.#all.find((one) => one.queue === message.queue)!;
-    if (this.#mode === 'pull' && queue.state !== 'off' && queue.state !== 'failed' && queue.state !== 'slow') {
+    const isFetched = this.#mode === 'pull' && !isInbox(queue);
+    if (isFetched && queue.state !== 'off' && queue.state !== 'failed' && queue.state !== 'slow') {
       queue.depth = queue.state === 'backlog' ? queue.depth + 1 : 1;
       this.#set(queue, 'backlog');
       this.#reportBacklog();
@@ -214,18 +216,17 @@ export class QueueSource {
   }
 
   #onDelivery(queue: Queue, delivery: Delivery): void {
-    if (this.#mode === 'pull' && queue.state === 'consumed') this.#set(queue, 'unknown');
+    if (this.#mode === 'pull' && queue.state === 'consumed' && !isInbox(queue)) this.#set(queue, 'unknown');
     this.#emit(queue, delivery);
     if (this.#mode === 'pull') this.#reportBacklog();
   }
 
   #emit(queue: Queue, delivery: Delivery, isOverdue = false): void {
-    // The inbox holds all classes but is fetched in the turn of one. A less urgent message must still get the slot that
-    // it was fetched for. So must an overdue one, unless another queue with a backlog has kept the turn of its class.
+    // A fetched message must get the slot that it was fetched for. So must an overdue one, unless another queue with a
+    // backlog has kept the turn of its class.
     const hasLostTurn = isOverdue && !this.#byClass[queue.priority]!.some(({ state }) => state === 'backlog');
-    const priority =
-      this.#mode === 'pull' ? Math.min(classOf(delivery), queue.priority, hasLostTurn ? 1 : 3) : classOf(delivery);
-    if (isInbox(queue)) this.#isInboxBlocked = priority > 0 && !this.#deps.scheduler.openClasses[1];
+    const isFetched = this.#mode === 'pull' && !isInbox(queue);
+    const priority = isFetched ? Math.min(classOf(delivery), queue.priority, hasLostTurn ? 1 : 3) : classOf(delivery);
     const work = Work.ofMessage(delivery, priority as PriorityClass, queue.capability);
     work.isOverdue = isOverdue;
     this.#deps.onWork(work);
@@ -347,7 +348,6 @@ export class QueueSource {
     for (const [queue, { remaining }] of batches) {
       if (!mayHaveMessages(queue) && queue.state !== 'slow') continue;
       this.#setDepth(queue, remaining);
-      if (isInbox(queue) && remaining === 0) this.#isInboxBlocked = false;
     }
     if (!hasMessages) return;
     for (const queue of this.#all)

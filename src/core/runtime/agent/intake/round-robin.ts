@@ -1,11 +1,12 @@
-// Chooses the queue of an HTTP agent's next message. The class is chosen by core/queue/tasks/rules/class-order.ts.
-// Within a class, capabilities are served round-robin.
+// Chooses the queue of an HTTP agent's next message. core/queue/tasks/rules/turns.ts chooses the class, and
+// whether started work goes first. Within a class, capabilities and the inbox are served round-robin.
 
 import type { Delivery } from '../../../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../../../base/bus/topology.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import type { PriorityClass } from '../../../../base/priority.js';
-import { type ClassOrder, NEW_CLASS_ORDER, nextClass } from '../../../queue/tasks/rules/class-order.js';
+import { NO_PICKS, type PickCounts, type PickKind } from '../../../queue/tasks/rules/pick-lists.js';
+import { NEW_TURNS, nextTurn, type Turn, type Turns, withTurnRestored } from '../../../queue/tasks/rules/turns.js';
 
 export interface Source {
   readonly queue: string;
@@ -16,43 +17,81 @@ export interface Source {
 
 interface Getter<T> {
   get(queue: string): Promise<T | undefined>;
+  /** The agent's pick lists, if they were read. pick() must lower the counts. */
+  readonly picks?: PickCounts;
+  pick?(kind: PickKind, priority: PriorityClass): T;
 }
 
 export class RoundRobin {
   readonly #sources: readonly Source[];
   /** By class: the index of the source to poll first. */
   readonly #nextIndex = [0, 0, 0, 0];
-  #order: ClassOrder = NEW_CLASS_ORDER;
+  #turns: Turns = NEW_TURNS;
+  /** The turn of the latest result of get(). */
+  lastTurn: Turn | undefined;
 
   constructor(sources: readonly Source[]) {
     this.#sources = sources;
   }
 
   /**
-   * The next message in class order, and round-robin within a class. A class counts as served only if it had a message.
-   * A queue without a leader is skipped. Its error is thrown only if the other queues are empty.
+   * The next message or pick. A class counts as served only if it had one. A queue without a leader is skipped. Its
+   * error is thrown only if the other queues are empty.
    */
   async get<T>(queues: Getter<T>, open: readonly boolean[], paused: ReadonlySet<string>): Promise<T | undefined> {
-    const waiting = [...open];
+    const others = [...open];
     const skipped: MusterError[] = [];
     for (;;) {
-      const choice = nextClass(this.#order, waiting);
-      if (choice === undefined && skipped.length > 0) throw skipped.at(-1);
-      if (choice === undefined) return undefined;
-      const sources = this.#sources.filter(
-        (source) =>
-          source.priority === choice.class && (source.capability === undefined || !paused.has(source.capability)),
-      );
-      for (let i = 0; i < sources.length; i++) {
-        const source = sources[(this.#nextIndex[choice.class]! + i) % sources.length]!;
-        const delivery = await getOrSkip(queues, source.queue, skipped);
-        if (delivery === undefined) continue;
-        this.#nextIndex[choice.class] = (this.#nextIndex[choice.class]! + i + 1) % sources.length;
-        this.#order = choice.state;
-        return delivery;
+      const turn = nextTurn(this.#turns, (queues.picks ?? NO_PICKS).started, others);
+      if (turn === undefined && skipped.length > 0) throw skipped.at(-1);
+      if (turn === undefined) return undefined;
+      const found = turn.isStarted
+        ? queues.pick!('started', turn.class)
+        : await this.#getOther(queues, turn.class, paused, skipped);
+      if (found !== undefined) {
+        this.#turns = turn.after;
+        this.lastTurn = turn;
+        return found;
       }
-      waiting[choice.class] = false;
+      others[turn.class] = false;
     }
+  }
+
+  /** For a turn that had no task after all. */
+  restore(turn: Turn): void {
+    this.#turns = withTurnRestored(this.#turns, turn);
+  }
+
+  /**
+   * The inbox is read in the turn of the least urgent task that is listed for it. More urgent ones are picked, since
+   * their messages may be anywhere in it.
+   */
+  async #getOther<T>(
+    queues: Getter<T>,
+    priority: PriorityClass,
+    paused: ReadonlySet<string>,
+    skipped: MusterError[],
+  ): Promise<T | undefined> {
+    const { addressed } = queues.picks ?? NO_PICKS;
+    const leastUrgent = addressed.findLastIndex((count) => count > 0);
+    const readsInbox = (source: Source): boolean => priority === (leastUrgent < 0 ? source.priority : leastUrgent);
+    const sources = this.#sources.filter((source) =>
+      source.capability === undefined
+        ? readsInbox(source) || addressed[priority]! > 0
+        : source.priority === priority && !paused.has(source.capability),
+    );
+    for (let i = 0; i < sources.length; i++) {
+      const index = (this.#nextIndex[priority]! + i) % sources.length;
+      const source = sources[index]!;
+      const found =
+        source.capability === undefined && !readsInbox(source)
+          ? queues.pick!('addressed', priority)
+          : await getOrSkip(queues, source.queue, skipped);
+      if (found === undefined) continue;
+      this.#nextIndex[priority] = (index + 1) % sources.length;
+      return found;
+    }
+    return undefined;
   }
 }
 
@@ -78,7 +117,10 @@ export function classOf(delivery: Delivery): PriorityClass {
   return routingKey.endsWith('p2') ? 2 : (BY_NAME[routingKey.slice(-2).toUpperCase()] ?? 2);
 }
 
-/** The sources of an agent's tasks: four queues for each capability, and its inbox, which is read with class P1. */
+/**
+ * The sources of an agent's tasks: four queues for each capability, and its inbox, which has the class P1 while the
+ * classes of its tasks are unknown.
+ */
 export function sourcesOf(prefix: string, agentId: string, capabilities: readonly string[]): Source[] {
   const classes = [0, 1, 2, 3] as const;
   return [

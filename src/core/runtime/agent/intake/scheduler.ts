@@ -3,17 +3,15 @@
 
 import { EventEmitter } from 'node:events';
 import { COPY_HEADER } from '../../../../base/bus/names.js';
+import { INBOX_TTL_MS } from '../../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../../../base/time/clock.js';
 import { isNearDeliveryLimit, isRoutable } from '../../../queue/tasks/dispatch/packs/unpacker.js';
-import {
-  type ClassOrder,
-  DEFAULT_WEIGHTS,
-  NEW_CLASS_ORDER,
-  nextClass,
-} from '../../../queue/tasks/rules/class-order.js';
+import { NO_PICKS, type PickCounts } from '../../../queue/tasks/rules/pick-lists.js';
+import { NEW_TURNS, nextTurn, type Turns, withTurnRestored } from '../../../queue/tasks/rules/turns.js';
 import type { WaitingTaskFilter } from '../../../queue/tasks/store-types.js';
 import type { LocalTasks, Work } from './local-tasks.js';
+import { OwnWork } from './own-work.js';
 import { type DrainMode, Pace } from './pace.js';
 import { LONG_WAIT_MS, Prefetch } from './prefetch.js';
 import { Slots } from './slots.js';
@@ -50,6 +48,8 @@ interface SchedulerEvents {
   demand: [];
   /** The mode, the prefetch or the accepted capabilities have changed. */
   settings: [];
+  /** Several tasks may be waiting for a slot that is about to become free, so the pick lists matter. */
+  contended: [];
   busy: [slots: number];
   lent: [];
 }
@@ -61,15 +61,18 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   readonly reserveP0: number;
   readonly #deps: SchedulerDeps;
   readonly #pace: Pace;
-  /** Work that waits for a slot, by class, oldest first. */
+  /** Work that any agent could run, and that waits here for a slot. By class, oldest first. */
   readonly #buffers: Work[][] = [[], [], [], []];
+  readonly #own = new OwnWork();
+  /** By class: addressed tasks and those of the shared queues alternate. */
+  readonly #isAddressedNext = [true, true, true, true];
   readonly #surplus: Work[] = [];
   readonly #paused = new Set<string>();
   #refused: readonly string[] = [];
   #grantable: readonly string[];
   /** By class: whether the queues may hold messages that have not been fetched. */
   #backlog: readonly boolean[] = [false, false, false, false];
-  #order: ClassOrder = NEW_CLASS_ORDER;
+  #turns: Turns = NEW_TURNS;
   /** The backlog at the last switch to push, and when it is no longer expected, on the monotonic clock. */
   #expected: { readonly classes: readonly boolean[]; readonly until: number } | undefined;
   #isStopped = false;
@@ -96,7 +99,10 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
         this.#pace.setBusy(busy, this.slots.isReserved(priority));
         this.emit('busy', busy);
       },
-      onLent: () => this.emit('lent'),
+      onLent: () => {
+        this.#checkContention();
+        this.emit('lent');
+      },
       onFree: () => this.emit('work'),
     });
   }
@@ -126,6 +132,11 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return this.#grantable;
   }
 
+  /** Those of them that have tasks in pick lists. */
+  get pickable(): readonly string[] {
+    return this.#own.picks.capabilities.filter((name) => this.#grantable.includes(name));
+  }
+
   setStopped(isStopped: boolean): void {
     this.#isStopped = isStopped;
     this.#cancelCheck?.();
@@ -148,7 +159,12 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   #settingsChanged(): void {
     this.#grantable = this.#deps.capabilities.filter((name) => this.accepts(name) && !this.#refused.includes(name));
     this.#evict((work) => !this.accepts(work.capability));
+    if (this.#isStopped) {
+      this.#surplus.push(...this.#own.evict(() => true));
+      this.#own.picks = NO_PICKS;
+    }
     this.emit('settings');
+    this.#checkContention();
   }
 
   // ---------------------------------------------------------------- input
@@ -159,6 +175,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     work.queuedAt = this.#deps.clock.monotonic();
     this.#mayHoldLimits ||= holdsLimits(work);
     if (!this.accepts(work.capability) || this.#wouldOvertake(work)) this.#surplus.push(work);
+    else if (isFromInbox(work)) this.#own.add(work);
     else if (isFirst) this.#buffers[work.priority]!.unshift(work);
     else this.#buffers[work.priority]!.push(work);
     this.emit('work');
@@ -179,7 +196,24 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return true;
   }
 
+  setPicks(picks: PickCounts): void {
+    if (this.#isStopped || picks === this.#own.picks) return;
+    this.#own.picks = picks;
+    this.emit('work');
+  }
+
+  #checkContention(): void {
+    if (this.#buffered > 0 || this.#own.size > 0 || this.#backlog.includes(true)) this.emit('contended');
+  }
+
+  /** Call it instead of taskEnded() for work that had no task. */
+  restoreTurn({ turn, pick, priority }: Work): void {
+    if (pick !== undefined) this.#own.exhausted(pick, priority);
+    this.#turns = withTurnRestored(this.#turns, turn!);
+  }
+
   handlerEnded(priority: PriorityClass): void {
+    this.#checkContention();
     this.#settling += 1;
     this.#pace.handlerEnded(this.slots.isReserved(priority));
     if (this.mode === 'pull') this.emit('demand');
@@ -209,18 +243,40 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * that is not fetched yet.
    */
   next(): Work | undefined {
-    if (this.slots.isFull || this.#buffered === 0) return undefined;
-    const waiting = this.#buffers.map((buffer, priority) => buffer.length > 0 || this.#backlog[priority]!);
+    const own = this.#own;
+    if (this.slots.isFull || (this.#buffered === 0 && own.isEmpty)) return undefined;
+    const others = this.slots.open(CLASSES.map((priority) => this.#hasShared(priority) || own.addressed(priority) > 0));
+    const started = own.picks.started.map((count, priority) =>
+      count > 0 && this.slots.freeFor(priority as PriorityClass) > 0 ? count : 0,
+    );
     if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())
       this.#expected = undefined;
-    const choice = nextClass(this.#order, this.slots.open(waiting), DEFAULT_WEIGHTS, this.#expected?.classes);
-    if (choice === undefined) return undefined;
-    const buffer = this.#buffers[choice.class]!;
+    const turn = nextTurn(this.#turns, started, others, this.#expected?.classes);
+    const work = turn?.isStarted ? own.take('started', turn.class) : turn && this.#takeOther(turn.class);
+    if (turn === undefined || work === undefined) return undefined;
+    work.turn = turn;
+    // The other classes do not compete for a reserved slot, and keep their place in the order.
+    this.#turns = this.slots.freeFor(1) > 0 ? turn.after : { ...turn.after, classes: turn.before.classes };
+    return work;
+  }
+
+  #hasShared(priority: PriorityClass): boolean {
+    return this.#buffers[priority]!.length > 0 || this.#backlog[priority]!;
+  }
+
+  #takeOther(priority: PriorityClass): Work | undefined {
+    const isAddressed =
+      this.#own.addressed(priority) > 0 && (this.#isAddressedNext[priority]! || !this.#hasShared(priority));
+    const work = isAddressed ? this.#own.take('addressed', priority) : this.#takeShared(priority);
+    if (work !== undefined) this.#isAddressedNext[priority] = !isAddressed;
+    return work;
+  }
+
+  #takeShared(priority: PriorityClass): Work | undefined {
+    const buffer = this.#buffers[priority]!;
     // In pull mode an assigned task is usually newer than those in the queues, which then go first.
     const queued = this.mode === 'pull' ? buffer.findIndex(isFromQueue) : -1;
-    if (queued < 0 && this.#backlog[choice.class]) return undefined;
-    // The other classes do not compete for a reserved slot, and keep their place in the order.
-    if (this.slots.freeFor(1) > 0) this.#order = choice.state;
+    if (queued < 0 && this.#backlog[priority]) return undefined;
     return queued > 0 && !precedes(buffer[0]!, buffer[queued]!) ? buffer.splice(queued, 1)[0] : buffer.shift();
   }
 
@@ -232,19 +288,31 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     const buffered = this.#buffers.map(
       (buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length,
     );
-    let order = this.#order;
+    const hasShared = (priority: PriorityClass): boolean => buffered[priority]! > 0 || backlog[priority]!;
+    const started = [...this.#own.picks.started];
+    const addressed = CLASSES.map((priority) => this.#own.addressed(priority));
+    const isAddressedNext = [...this.#isAddressedNext];
+    let turns = this.#turns;
     // While slots turn over quickly, the next task is fetched while the result of the previous one is being stored.
     const soon = this.#isTurningOver ? this.#settling : 0;
     let unreserved = this.slots.freeFor(1) + soon;
     const isOpen = (priority: PriorityClass): boolean => priority === 0 || unreserved > 0;
     for (let free = this.slots.freeFor(0) + soon; free > 0; free--) {
-      const waiting = CLASSES.map((priority) => isOpen(priority) && (buffered[priority]! > 0 || backlog[priority]!));
-      const choice = nextClass(order, waiting);
-      if (choice === undefined) return;
-      order = choice.state;
-      if (choice.class > 0) unreserved -= 1;
-      if (buffered[choice.class]! > 0) buffered[choice.class]! -= 1;
-      else yield choice.class;
+      const others = CLASSES.map((priority) => isOpen(priority) && (hasShared(priority) || addressed[priority]! > 0));
+      const turn = nextTurn(turns, unreserved > 0 ? started : [started[0]!, 0, 0, 0], others);
+      if (turn === undefined) return;
+      const priority = turn.class;
+      turns = turn.after;
+      if (priority > 0) unreserved -= 1;
+      if (turn.isStarted) {
+        started[priority]! -= 1;
+        continue;
+      }
+      const isAddressed = addressed[priority]! > 0 && (isAddressedNext[priority]! || !hasShared(priority));
+      isAddressedNext[priority] = !isAddressed;
+      if (isAddressed) addressed[priority]! -= 1;
+      else if (buffered[priority]! > 0) buffered[priority]! -= 1;
+      else yield priority;
     }
   }
 
@@ -267,7 +335,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * behind it must not be lost with it each time.
    */
   shouldPrefetch({ delivery, capability }: Work): boolean {
-    if (this.mode !== 'push' || !this.slots.isFull || delivery === undefined || !this.accepts(capability)) return false;
+    if (this.mode !== 'push' || !this.slots.isFull || delivery === undefined) return false;
+    if (capability === undefined || !this.accepts(capability)) return false;
     const { redelivered, headers } = delivery.message;
     const isFirst = !redelivered && headers['x-muster-attempt'] === undefined && headers[COPY_HEADER] === undefined;
     return isFirst && this.#buffered + this.#deps.tasks.count('prefetching') < this.prefetch.count;
@@ -297,7 +366,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * other tasks.
    */
   dependentsWanted(settling: PriorityClass): readonly string[] | undefined {
-    const isIdle = this.#buffered === 0 && !this.#backlog.includes(true);
+    const isIdle = this.#buffered === 0 && this.#own.isEmpty && !this.#backlog.includes(true);
     return isIdle && !this.#isStopped && !this.#mayBeReserved(settling) ? this.#grantable : undefined;
   }
 
@@ -305,13 +374,15 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * Which of the tasks that wait for the least loaded agent may take over the slot of the settling task. Tasks from
    * queues get every second slot, and precede less urgent ones.
    */
-  waitingWanted(settling: PriorityClass): WaitingTaskFilter | undefined {
+  waitingWanted(settling: PriorityClass, isRouted: boolean): WaitingTaskFilter | undefined {
+    // Routed tasks wait without a message, so only the store knows their backlog.
+    if (isRouted) this.emit('contended');
     const capabilities = this.#grantable;
     if (capabilities.length === 0 || this.slots.busy > this.capacity) return undefined;
     this.#settlements = (this.#settlements + 1) % POLL_EVERY;
     if (this.#settlements === 0) return undefined;
     const isTurnOfQueues = this.#settlements % 2 === 0;
-    const buffered = this.#buffers.findIndex((buffer) => buffer.length > 0);
+    const buffered = this.#buffers.findIndex((buffer, priority) => buffer.length > 0 || this.#own.has(priority));
     // Most tasks that are being prefetched have the default class.
     const first = buffered < 0 && this.#deps.tasks.count('prefetching') > 0 ? 2 : buffered;
     const least = Math.min(this.#mayBeReserved(settling) ? 0 : 3, first < 0 ? 3 : first - (isTurnOfQueues ? 1 : 0));
@@ -330,8 +401,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   /** Whether tasks below P0 run or may be waiting. */
   get #hasLowerClasses(): boolean {
-    const isWaiting = (priority: PriorityClass): boolean =>
-      this.#backlog[priority]! || this.#buffers[priority]!.length > 0;
+    const isWaiting = (priority: PriorityClass): boolean => this.#hasShared(priority) || this.#own.has(priority);
     return this.slots.busyBelowP0 > 0 || isWaiting(1) || isWaiting(2) || isWaiting(3);
   }
 
@@ -350,9 +420,17 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * Leaves push mode, even if it is configured, once a message has waited this long for a slot. Returning only that
    * message would not do: a consumer would receive it again. Keeping it would let RabbitMQ's consumer_timeout close the
    * channel repeatedly, until the waiting tasks reach the delivery limit.
+   *
+   * An old inbox message is returned. It then expires, and a manager sends its task again.
    */
   limitWait(ms: number): void {
-    const since = this.#deps.clock.monotonic() - ms;
+    const now = this.#deps.clock.monotonic();
+    const expired = this.#own.evict(({ queuedAt }) => now - queuedAt > Math.min(ms, INBOX_TTL_MS));
+    if (expired.length > 0) {
+      this.#surplus.push(...expired);
+      this.emit('work');
+    }
+    const since = now - ms;
     const isTooOld = (work: Work): boolean => isFromQueue(work) && work.queuedAt < since;
     if (this.mode !== 'push' || !this.#buffers.some((buffer) => buffer.some(isTooOld))) return;
     this.#pace.stalled();
@@ -402,6 +480,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 }
 
 const isFromQueue = (work: Work): boolean => work.delivery !== undefined;
+const isFromInbox = (work: Work): boolean => isFromQueue(work) && work.capability === undefined;
 const isClaimed = (work: Work): boolean => work.task !== undefined;
 const holdsLimits = (work: Work): boolean => work.task?.message.limits !== undefined;
 

@@ -15,11 +15,13 @@ import {
   type Claimer,
   claimTask,
   nextGrantedTask,
+  pickTask,
   readTask,
   type TaskToClaim,
 } from '../../../queue/tasks/attempts/claim.js';
 import { dispatchReleased } from '../../../queue/tasks/attempts/settle.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
+import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import { type ProcessPlace, processSpan } from '../../../spans.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { OfferedTask } from '../attempt/offered-task.js';
@@ -85,7 +87,9 @@ export class TaskRunner {
     let work: Work | undefined = first;
     let successor: Work | undefined;
     try {
-      if (!(await (first.task === undefined ? this.#claim(first, 'claiming') : this.#verifyPrefetched(first)))) return;
+      if (first.pick !== undefined) work = await this.#pick(first, first.pick);
+      else if (!(await (first.task === undefined ? this.#claim(first, 'claiming') : this.#verifyPrefetched(first))))
+        return;
       while (work !== undefined) {
         const forgotten = tasks.forgotten(work.task!.grant);
         if (forgotten !== undefined) await this.#end(forgotten);
@@ -143,6 +147,30 @@ export class TaskRunner {
     const { emitter, ports } = this.#deps.instance;
     await reportAndWait(ports.clock, emitter, 'attempt', error);
     delivery?.requeue('failed');
+  }
+
+  /** If the response is lost, lost-claims.ts hands the task back. Never rejects. */
+  async #pick(turn: Work, kind: PickKind): Promise<Work | undefined> {
+    const { instance, tasks, scheduler, attempt } = this.#deps;
+    const { priority } = turn;
+    const { agentId: agent, defaults } = attempt;
+    const mayClaim = this.mayClaim();
+    const task =
+      mayClaim !== undefined && !(await mayClaim)
+        ? undefined
+        : await pickTask(instance, {
+            holder: instance.id,
+            defaults,
+            kind,
+            priority,
+            agent,
+            capabilities: scheduler.pickable,
+          }).catch((error) => void reportFailure(instance.emitter, 'claim', error));
+    turn.isEmpty = task === undefined;
+    if (task === undefined) return undefined;
+    const work = Work.ofTask(task, priority, this.#handover);
+    tasks.set(work, 'granted');
+    return work;
   }
 
   /** false: there is nothing to run, and the message is taken care of. */
@@ -263,8 +291,9 @@ export class TaskRunner {
     if (scheduler.mode === 'push' || work.delivery === undefined)
       executor.mayTakeNext = () => scheduler.dependentsWanted(work.priority);
     // The lookup would slow down every short task, so in push mode only a routed task makes it.
-    if (task.message.route === 'least-connections' || scheduler.mode === 'pull')
-      executor.waitingWanted = () => scheduler.waitingWanted(work.priority);
+    const isRouted = task.message.route === 'least-connections';
+    if (isRouted || scheduler.mode === 'pull')
+      executor.waitingWanted = () => scheduler.waitingWanted(work.priority, isRouted);
     work.attempt = attempt;
     tasks.set(work, 'running');
     const traced = {
@@ -410,6 +439,10 @@ class WorkClaimer implements Claimer {
   async onDraining(): Promise<void> {
     const { scheduler, instance } = this.#deps;
     if (!scheduler.isStopped) await sleep(instance.ports.clock, RETRY_DELAY_MS);
+  }
+
+  onSpare(): void {
+    this.#work.isEmpty = true;
   }
 
   onHeld(task: TaskToClaim, holder: string): void {

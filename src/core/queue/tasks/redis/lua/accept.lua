@@ -145,6 +145,10 @@ local function accept(i, watermark, lineage)
       if grant then
         return 'running ' .. holder .. ' ' .. task.token .. (task.defaults and ' ' .. task.defaults or ''), following
       end
+    else
+      for n = first, following - 1, 2 do
+        if ARGV[n] == TASK.assigned_to then enlist(id, { assigned_to = ARGV[n + 1], priority = class }, now, false) end
+      end
     end
     -- The caller already has the task's data, so the reply omits it.
     collect(into_sorted_sets, ready_key(class), digits(now + DISPATCH_MS), id)

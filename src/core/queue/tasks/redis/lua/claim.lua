@@ -13,7 +13,7 @@
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
---   {"obsolete", state}: the message is stale
+--   {"obsolete", state | "picked"}: the message is stale
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
@@ -122,8 +122,15 @@ local function has_old_priority(id, task, class)
   return differ(class, current or '')
 end
 
+-- Whether this is the message of an attempt that was picked ahead of it (pick.lua). Forgets that message.
+local function is_spare(id, task, attempt)
+  if attempt == '' or task.state and tonumber(attempt) > (tonumber(task.attempt) or 0) then return false end
+  return redis.call('ZREM', SPARE, id .. ' ' .. attempt) == 1
+end
+
 local function claim(id, holder, redelivered, deaths, attempt, copy, class, level, nonce)
   local task = read_task(id)
+  if is_spare(id, task, attempt) and not (is_bus_only(holder) and nonce == '') then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
   -- The task was redriven since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end

@@ -240,6 +240,27 @@ local function ask_if_last(id, approval, since)
   end
 end
 
+-- Pick lists: see rules/pick-lists.ts. `SPARE` has the messages of the tasks that were picked.
+local SPARE = PREFIX .. ':waiters:#spare'
+local function pick_list(name) return PREFIX .. ':waiters:#pick:' .. name end
+local function pick_list_of(task) return task.assigned_to and '@' .. task.assigned_to or task.capability end
+local function pick_band(class, is_started) return (2 * class + (is_started and 0 or 1)) * 1e13 end
+
+local function unlist(id, task)
+  redis.call('ZREM', pick_list(task.listed_in), id)
+  redis.call('HDEL', key_of('task', id), TASK.listed_in)
+  task.listed_in = nil
+end
+
+-- Lists a started or addressed task that is due at `due_at`.
+local function enlist(id, task, due_at, is_started)
+  if task.listed_in then unlist(id, task) end
+  if not is_started and not task.assigned_to then return end
+  task.listed_in = pick_list_of(task)
+  redis.call('ZADD', pick_list(task.listed_in), digits(pick_band(task.priority, is_started) + due_at), id)
+  redis.call('HSET', key_of('task', id), TASK.listed_in, task.listed_in)
+end
+
 -- A script may set this to assign_task (assign-ready.lua). An assigned task is then never stored as ready.
 local assign_directly
 
@@ -250,6 +271,9 @@ local function place_ready(id, task, ready)
   local described = describe(id, task)
   ready[#ready + 1] = described
   if assign_directly and assign_directly(described) then return end
+  -- A dead letter that is replayed counts as new work.
+  local is_new = task.state == 'dead' or task.state == 'blocked' or task.state == 'scheduled'
+  enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0)
   task.state = 'ready'
   redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)

@@ -65,6 +65,7 @@ else
   store_class()
   if is_delayed then
     redis.call('HDEL', key, TASK.confirmed_due_at)
+    enlist(id, task, task.due_at, true)
     delayed = { describe(id, task), math.max(0, task.due_at - now) }
   end
 end

@@ -52,6 +52,7 @@ local function delay(id, ms)
   end
   redis.call('HSET', key, TASK.due_at, due_at)
   redis.call('ZADD', PREFIX .. ':timers', due_at + BACKSTOP_MS, id)
+  enlist(id, task, due_at, true)
   return describe(id, task)
 end
 

@@ -1,0 +1,111 @@
+// Counts and grants the tasks in pick lists. The model of count-picks.lua and pick.lua.
+
+import { CLASSES } from '../../../../base/bus/names.js';
+import type { PriorityClass } from '../../../../base/priority.js';
+import { hasBusOnlyAgent } from '../../admission/memory/invitations.js';
+import { admitFreed, admitLater } from '../../admission/memory/limits.js';
+import { isDraining, tryStart } from '../../admission/memory/start.js';
+import { bandOf, listOfAgent, type PickCounts, SPARE_MS } from '../rules/pick-lists.js';
+import type { Grant, Picked, PickRequest, PickScope } from '../store-types.js';
+import { agentsOf } from './assign.js';
+import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
+import { describe, newChanges } from './moves.js';
+import { pickListOf, removeEntry, unlist } from './pick-lists.js';
+import { ABSENT_MS } from './set-priority.js';
+
+/** The maximum number of outdated entries that one call removes. */
+const MAX_SKIPPED = 100;
+
+function dueIn(model: TaskModel, name: string, priority: PriorityClass, isStarted: boolean): [string, number][] {
+  const band = bandOf(priority, isStarted);
+  return [...(model.pickLists.get(name) ?? [])].filter(([, score]) => score >= band && score <= band + model.now);
+}
+
+export function countPicks(model: TaskModel, { agent, capabilities }: PickScope): PickCounts {
+  const own = listOfAgent(agent);
+  const count = (names: readonly string[], priority: PriorityClass, isStarted: boolean): number =>
+    names.reduce((sum, name) => sum + dueIn(model, name, priority, isStarted).length, 0);
+  const listed = capabilities.filter((name) => CLASSES.some((priority) => count([name], priority, true) > 0));
+  return {
+    started: CLASSES.map((priority) => count([own, ...listed], priority, true)),
+    addressed: CLASSES.map((priority) => count([own], priority, true) + count([own], priority, false)),
+    capabilities: listed,
+  };
+}
+
+/** The task that has been due for longest. */
+function firstListed(model: TaskModel, { agent, capabilities, priority }: PickRequest, isStarted: boolean) {
+  let first: { readonly id: string; readonly list: string; readonly score: number } | undefined;
+  for (const list of [listOfAgent(agent), ...capabilities]) {
+    for (const [id, score] of dueIn(model, list, priority, isStarted)) {
+      const winsTie = score === first?.score && list === first.list && id < first.id;
+      if (first === undefined || score < first.score || winsTie) first = { id, list, score };
+    }
+  }
+  return first;
+}
+
+/** An eager agent would run the spare message. One that has left may return. */
+const hasEagerAgent = (model: TaskModel, capability: string): boolean =>
+  hasBusOnlyAgent(model, capability) ||
+  (model.busOnly.get(capability) ?? Number.NEGATIVE_INFINITY) + ABSENT_MS > model.now;
+
+function isPickable(model: TaskModel, record: TaskRecord, list: string, { agent, priority }: PickRequest): boolean {
+  const { state, dueAt, task } = record;
+  const isDue = state === 'retrying' && dueAt !== undefined && dueAt <= model.now;
+  if ((state !== 'ready' && !isDue) || task.priority !== priority || pickListOf(record) !== list) return false;
+  // A routed task that has a slot at another agent is about to start there.
+  if ((agentsOf(model).reservedAt(task.id) ?? agent) !== agent) return false;
+  return task.assignedTo !== undefined || !hasEagerAgent(model, task.capability);
+}
+
+/** The record of the task may be deleted before its message arrives, which would then store and run the task again. */
+function recordSpare(model: TaskModel, { task, attempt }: TaskRecord): void {
+  const entry = `${task.id} ${attempt}`;
+  // The map is kept in the order of time.
+  model.spare.delete(entry);
+  model.spare.set(entry, model.now);
+  for (const [other, since] of model.spare) {
+    if (since > model.now - SPARE_MS) break;
+    model.spare.delete(other);
+  }
+  if (task.assignedTo === undefined)
+    model.leftovers.set(task.capability, (model.leftovers.get(task.capability) ?? 0) + 1);
+}
+
+function start(model: TaskModel, record: TaskRecord, request: PickRequest): Grant | undefined {
+  const { state, readyAt, task } = record;
+  // A routed task has no message until it has a slot.
+  const hasMessage =
+    task.assignedTo !== undefined || !task.leastConnections || agentsOf(model).reservedAt(task.id) !== undefined;
+  if (state === 'retrying') record.readyAt = record.dueAt;
+  const started = tryStart(model, record, request);
+  if (typeof started === 'string') {
+    record.readyAt = readyAt;
+    return undefined;
+  }
+  if (state === 'retrying') model.timers.delete(task.id);
+  if (hasMessage) recordSpare(model, record);
+  return started.grant;
+}
+
+export function pick(model: TaskModel, request: PickRequest): Picked | undefined {
+  if (isDraining(model, request.holder)) return undefined;
+  for (let skipped = 0; skipped < MAX_SKIPPED; skipped++) {
+    const first =
+      firstListed(model, request, true) ??
+      (request.kind === 'addressed' ? firstListed(model, request, false) : undefined);
+    if (first === undefined) break;
+    const record = model.tasks.get(first.id);
+    const task = record && describe(record);
+    const grant = record && isPickable(model, record, first.list, request) ? start(model, record, request) : undefined;
+    if (record?.listedIn === first.list) unlist(model, record);
+    else removeEntry(model, first.list, first.id);
+    if (grant === undefined) continue;
+    const changes = newChanges();
+    admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
+    admitLater(model);
+    return { task: task!, grant, ready: changes.ready };
+  }
+  return undefined;
+}

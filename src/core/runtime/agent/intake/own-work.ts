@@ -1,0 +1,58 @@
+// The work that an agent takes beside its shared queues: the messages of its inbox, which it reads ahead to sort them by
+// class, and the tasks in its pick lists. Part of the scheduler.
+
+import type { PriorityClass } from '../../../../base/priority.js';
+import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../../queue/tasks/rules/pick-lists.js';
+import { Work } from './local-tasks.js';
+
+export class OwnWork {
+  /** By class, oldest first. */
+  readonly #inbox: Work[][] = [[], [], [], []];
+  #size = 0;
+  picks: PickCounts = NO_PICKS;
+
+  /** The number of inbox messages that wait for a slot. */
+  get size(): number {
+    return this.#size;
+  }
+
+  get isEmpty(): boolean {
+    return this.#size === 0 && (this.picks === NO_PICKS || !this.#inbox.some((_, priority) => this.has(priority)));
+  }
+
+  has(priority: number): boolean {
+    return this.addressed(priority) > 0 || this.picks.started[priority]! > 0;
+  }
+
+  /** The pick list also has the tasks that are beyond the part of the inbox that was read. */
+  addressed(priority: number): number {
+    return Math.max(this.#inbox[priority]!.length, this.picks.addressed[priority]!);
+  }
+
+  add(work: Work): void {
+    this.#inbox[work.priority]!.push(work);
+    this.#size += 1;
+  }
+
+  take(kind: PickKind, priority: PriorityClass): Work {
+    if (this.picks[kind][priority]! > 0) this.picks = afterPick(this.picks, kind, priority);
+    const message = kind === 'addressed' ? this.#inbox[priority]!.shift() : undefined;
+    if (message === undefined) return Work.ofPick(kind, priority);
+    this.#size -= 1;
+    return message;
+  }
+
+  /** A pick has found no task. */
+  exhausted(kind: PickKind, priority: PriorityClass): void {
+    this.picks = afterPick(this.picks, kind, priority, Number.POSITIVE_INFINITY);
+  }
+
+  /** Removes and returns these inbox messages. */
+  evict(isSurplus: (work: Work) => boolean): Work[] {
+    const surplus: Work[] = [];
+    for (const buffer of this.#inbox)
+      for (const work of buffer.splice(0)) (isSurplus(work) ? surplus : buffer).push(work);
+    this.#size -= surplus.length;
+    return surplus;
+  }
+}
