@@ -39,20 +39,12 @@ it('stops watching its queues if its first tasks do not end soon', async () => {
   expect(consumers).toBe(0);
 });
 
-it('reads its empty inbox while it is busy, since an unread inbox expires', async () => {
+it('consumes its empty inbox while it is busy, since an unread inbox expires', async () => {
   const fleet = await new Fleet().open();
   const { instance } = await fleet.join('ann', { concurrency: 1 });
   await fleet.submit(times(5, { ms: 1000 }));
   await fleet.advance(500);
-  const { bus } = instance.ports;
-  const get = bus.get.bind(bus);
-  const read: string[] = [];
-  bus.get = (queue) => {
-    read.push(queue);
-    return get(queue);
-  };
-  await fleet.advance(3000);
-  expect(read.filter((queue) => queue.includes('inbox'))).toHaveLength(3);
+  expect(await fleet.until(instance.ports.bus.inspect('intake.inbox.ann'))).toMatchObject({ consumers: 1 });
 });
 
 it('polls the queues that it may not inspect, and does not repeat the refused request', async () => {

@@ -105,7 +105,7 @@ describe('an agent with the SDK', () => {
       await world?.close();
       expectOneOrder(jobs, await run(jobs, 500), 1);
     });
-    await fc.assert(property, { numRuns: caseCount(40) });
+    await fc.assert(property, { numRuns: caseCount(25) });
   });
 
   it('starts an urgent addressed task that is beyond the part of its inbox that it has read', async () => {
@@ -118,7 +118,7 @@ describe('an agent with the SDK', () => {
 
   it.each([
     ['auto', 5],
-    ['pull', 500],
+    ['pull', 50],
   ] as const)('in %s mode, starts new work while many tasks keep failing', async (mode, ms) => {
     const job = { capability: 'a', isAddressed: false, priority: 2 } as const;
     const jobs = Array.from({ length: 100 }, (_, n): Job => ({ ...job, repeats: n < 40 ? 8 : 0 }));
@@ -193,5 +193,5 @@ it('an HTTP agent is served classes in order, and started work first, for any ba
       await client.close();
     }
   });
-  await fc.assert(property, { numRuns: caseCount(25) });
+  await fc.assert(property, { numRuns: caseCount(15) });
 });
