@@ -35,7 +35,7 @@ test('a batch has the messages that one get after another would return, and no o
       remaining: queues.get(queue)!.length,
     });
     const fetcher = new BatchFetcher({ take }, new RoundRobin(sources));
-    const fetched: Delivery[] = [];
+    const fetched: object[] = [];
     for (let before = -1; fetched.length > before && fetched.length < max; ) {
       before = fetched.length;
       fetched.push(...(await fetcher.next(max - before, new Set())));

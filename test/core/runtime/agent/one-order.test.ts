@@ -117,6 +117,27 @@ describe('an agent with the SDK', () => {
   });
 
   it.each([
+    ['agent', 'ann'],
+    ['task', 'task.a.p2'],
+  ] as const)(
+    'orders the addressed tasks that another program publishes to muster.%s',
+    async (exchange, routingKey) => {
+      await open();
+      const { bus } = world.client.instance.ports;
+      const starts: unknown[] = [];
+      const offer = capability('a').handle((_, { priority }) => sleep(world.clock, 1000 * starts.push(priority)));
+      await world.until(agent('ann', offer, { concurrency: 1 }).start(world.client));
+      for (const [n, priority] of ['P2', 'low', 2, 'P1', 'P3', 10].entries()) {
+        const body = Buffer.from(JSON.stringify({ id: `t${n}`, capability: 'a', assigned_to: 'ann', priority }));
+        await world.until(bus.publish({ exchange: `muster.${exchange}`, routingKey, body }));
+        await world.advance(100);
+      }
+      await world.advance(30_000);
+      expect(starts).toEqual(['P2', 'P0', 'P1', 'P3', 'P3', 'P3']);
+    },
+  );
+
+  it.each([
     ['auto', 5],
     ['pull', 50],
   ] as const)('in %s mode, starts new work while many tasks keep failing', async (mode, ms) => {

@@ -19,7 +19,7 @@ const MAX_AGENTS = 32;
 const MAX_RUNNING = 64;
 const MAX_CAPABILITIES = 20;
 const MAX_DURATIONS = 30;
-const MAX_PAGES = 3;
+const MAX_PAGES = 2;
 
 interface Surroundings {
   readonly agents: readonly AgentRecord[];

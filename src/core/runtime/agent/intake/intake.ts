@@ -96,7 +96,17 @@ export class Intake {
     this.gates = gates;
     this.runner = new TaskRunner({ instance, tasks, scheduler, verifier, gates, agentName, attempt, ackAfterMs });
     const hasPacks = config.MUSTER_PACK.length > 0;
-    this.#queues = new QueueSource({ queues, sources, scheduler, clock, emitter, hasPacks, onWork, onChange: update });
+    this.#queues = new QueueSource({
+      queues,
+      sources,
+      scheduler,
+      clock,
+      emitter,
+      hasPacks,
+      maxPayload: config.MUSTER_MAX_PAYLOAD,
+      onWork,
+      onChange: update,
+    });
     this.#assigned = new AssignedSource({
       instance,
       agentId,

@@ -17,7 +17,7 @@ import type { Batch } from '../../../queue/tasks/dispatch/packs/unpacker.js';
 import { Work } from './local-tasks.js';
 import type { QueueAccess } from './queue-access.js';
 import { QueueConsumer } from './queue-consumer.js';
-import { classOf, type Source } from './round-robin.js';
+import { classInInbox, classOf, type Source } from './round-robin.js';
 import type { Scheduler } from './scheduler.js';
 
 /**
@@ -42,6 +42,7 @@ export interface QueueSourceDeps {
   readonly emitter: FailureEmitter;
   /** Whether this installation packs tasks. */
   readonly hasPacks: boolean;
+  readonly maxPayload: number;
   readonly onWork: (work: Work) => void;
   /** Called when update() has something to do, although the scheduler has not changed. */
   readonly onChange: () => void;
@@ -222,14 +223,18 @@ export class QueueSource {
   }
 
   #emit(queue: Queue, delivery: Delivery, isOverdue = false): void {
+    const work = Work.ofMessage(delivery, this.#classOf(queue, delivery, isOverdue), queue.capability);
+    work.isOverdue = isOverdue;
+    this.#deps.onWork(work);
+  }
+
+  #classOf(queue: Queue, delivery: Delivery, isOverdue: boolean): PriorityClass {
+    if (isInbox(queue)) return classInInbox(delivery, this.#deps.maxPayload);
+    if (this.#mode === 'push') return classOf(delivery);
     // A fetched message must get the slot that it was fetched for. So must an overdue one, unless another queue with a
     // backlog has kept the turn of its class.
     const hasLostTurn = isOverdue && !this.#byClass[queue.priority]!.some(({ state }) => state === 'backlog');
-    const isFetched = this.#mode === 'pull' && !isInbox(queue);
-    const priority = isFetched ? Math.min(classOf(delivery), queue.priority, hasLostTurn ? 1 : 3) : classOf(delivery);
-    const work = Work.ofMessage(delivery, priority as PriorityClass, queue.capability);
-    work.isOverdue = isOverdue;
-    this.#deps.onWork(work);
+    return Math.min(classOf(delivery), queue.priority, hasLostTurn ? 1 : 3) as PriorityClass;
   }
 
   #plan(): Plan {

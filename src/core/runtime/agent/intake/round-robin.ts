@@ -4,7 +4,8 @@
 import type { Delivery } from '../../../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../../../base/bus/topology.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
-import type { PriorityClass } from '../../../../base/priority.js';
+import { type PriorityClass, toClass } from '../../../../base/priority.js';
+import { decodeTask } from '../../../queue/tasks/dispatch/read-message.js';
 import { NO_PICKS, type PickCounts, type PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import { NEW_TURNS, nextTurn, type Turn, type Turns, withTurnRestored } from '../../../queue/tasks/rules/turns.js';
 
@@ -106,15 +107,23 @@ function getOrSkip<T>(queues: Getter<T>, queue: string, skipped: MusterError[]):
 
 const BY_NAME: Readonly<Record<string, PriorityClass>> = { P0: 0, P1: 1, P2: 2, P3: 3 };
 
-/**
- * The priority class of a delivery: from its header, since an inbox holds all classes, or else from the suffix of its
- * routing key.
- */
-export function classOf(delivery: Delivery): PriorityClass {
-  const header = delivery.message.headers['x-muster-priority'];
+/** The class of a message in a task queue: from its header, or else from the suffix of its routing key. */
+export function classOf({ message }: Delivery): PriorityClass {
+  const header = message.headers['x-muster-priority'];
   if (typeof header === 'string') return BY_NAME[header] ?? 2;
-  const { routingKey } = delivery.message;
+  const { routingKey } = message;
   return routingKey.endsWith('p2') ? 2 : (BY_NAME[routingKey.slice(-2).toUpperCase()] ?? 2);
+}
+
+/** The routing key of an inbox is the agent's id, and other programs state the priority only in the body. */
+export function classInInbox(delivery: Delivery, maxPayload: number): PriorityClass {
+  if (delivery.message.headers['x-muster-priority'] !== undefined) return classOf(delivery);
+  try {
+    return toClass(decodeTask(delivery.message, { maxPayload }).task.priority);
+  } catch {
+    // The claim finds the same error, and reports it in the dead letter.
+    return 2;
+  }
 }
 
 /**
