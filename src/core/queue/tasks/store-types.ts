@@ -90,6 +90,8 @@ export interface SubmitContext {
    * replayed, which may try again.
    */
   readonly mergeDigest?: string;
+  /** The task comes from a message, not from a caller: it was accepted before, or another program has published it. */
+  readonly isRestored?: boolean;
   /** Set for new work: the percentage of `maxmemory` from which Redis refuses it. The memory store has no limit. */
   readonly watermark?: number | undefined;
 }

@@ -7,7 +7,7 @@ import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import type { CoreInstance } from '../../instance.js';
 import type { Task, TaskMessage } from '../../queue/tasks/contract.js';
 import { placeOf } from '../../queue/tasks/lineage.js';
-import type { SubmittedWith, TaskBackup } from '../../queue/tasks/recovery/backup.js';
+import { RESTORED_DIGEST, type SubmittedWith, type TaskBackup } from '../../queue/tasks/recovery/backup.js';
 import { undoneBy } from '../../queue/tasks/rules/of-workflow.js';
 import { APPROVAL } from '../../queue/tasks/rules/reserved-keys.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
@@ -94,7 +94,15 @@ export class WorkflowBackup implements TaskBackup {
     if (body === undefined) return;
     const dependencies = after.map(({ task, on_failure }) => ({ key: task, rule: on_failure }));
     const { hops } = placeOf(id, JSON.parse(body));
-    await this.#save(id, { body, traceparent, root, hops, digest: 'adopted', dependencies, labels: found?.labels });
+    await this.#save(id, {
+      body,
+      traceparent,
+      root,
+      hops,
+      digest: RESTORED_DIGEST,
+      dependencies,
+      labels: found?.labels,
+    });
   }
 
   recover(id: string): Promise<boolean> {

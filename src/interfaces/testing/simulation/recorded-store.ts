@@ -114,7 +114,7 @@ export class RecordedTaskWorld extends MemoryTaskWorld {
           })),
           maxAttempts: record.task.maxAttempts,
           ...(deadlineAt === undefined ? {} : { deadlineAt: deadlineAt - startedAt }),
-          adopted: record.digest === 'adopted',
+          adopted: record.context.isRestored === true,
           ...(record.task.limit === undefined ? {} : { limit: record.task.limit }),
           ...(command === 'fireSchedule' ? { scheduled: true } : {}),
         });

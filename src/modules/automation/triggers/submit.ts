@@ -9,7 +9,7 @@ import { submitTask } from '../../../core/queue/tasks/client.js';
 import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import type { Origin } from '../../../core/queue/tasks/origin.js';
 import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
-import type { Submitted } from '../../../core/queue/tasks/submissions.js';
+import type { Submitted } from '../../../core/queue/tasks/submit/single.js';
 import { WorkTooLarge } from './errors.js';
 
 const callerOf = (trigger: string): string => `trigger ${trigger}`;

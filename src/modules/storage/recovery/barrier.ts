@@ -62,7 +62,7 @@ function submissions({ tasks, retention }: Stores, recovery: Coordinator): Parti
     async submit(task, context, digest, assigns) {
       const { id, lineage } = task;
       if (digest !== '' || hasKey(task) || !recovery.wasOpen(id)) await recovery.recall([id, context.root || id]);
-      if (digest === 'adopted' && lineage?.parent !== undefined) {
+      if (context.isRestored === true && lineage?.parent !== undefined) {
         const { loss, now } = await recovery.open(id);
         const { insider } = recovery;
         if (insider && loss && now < loss.at + retention.known.tasksMs) await recoverStep(insider, task, context);

@@ -34,7 +34,12 @@ export function testCancellingTrees(stage: () => Stage): void {
       expect(await stage().store.submitRun(run, below)).toEqual(refused);
       expect(await stage().store.missing(['new', 'r.a'])).toEqual(['new', 'r.a']);
       expect(await submit(['top'], 'old')).toEqual({ outcome: 'duplicate' });
-      expect(await submit(['top'], 'restored', 'adopted')).toMatchObject({ outcome: 'accepted' });
+      const restored = await stage().store.submit(
+        childOf(['top'], 'restored'),
+        { ...below, isRestored: true },
+        'adopted',
+      );
+      expect(restored).toMatchObject({ outcome: 'accepted' });
       expect(await claim('restored')).toBe('obsolete');
     });
 

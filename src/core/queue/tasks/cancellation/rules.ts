@@ -29,8 +29,8 @@ export const isNamed = ({ id, mark: { top } }: CoveredTask): boolean =>
  * Whether the store refuses this task if its parent is cancelled. A task that is restored from a message or a backup was
  * accepted before, so it is stored, and a sweep ends it.
  */
-export const isRefusable = ({ lineage }: NewTask, { owner }: SubmitContext, digest: string): boolean =>
-  lineage?.parent !== undefined && owner !== '' && digest !== 'adopted';
+export const isRefusable = ({ lineage }: NewTask, { owner, isRestored }: SubmitContext): boolean =>
+  lineage?.parent !== undefined && owner !== '' && isRestored !== true;
 
 /** Such as "run 'release' was cancelled with its descendants by ann". */
 export function cancelledText({ top, by = '' }: Pick<CancelMark, 'top'> & Partial<CancelMark>): string {

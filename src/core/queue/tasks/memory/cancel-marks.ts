@@ -89,9 +89,8 @@ export function cancelledAbove(
   model: TaskModel,
   task: NewTask | undefined,
   context: SubmitContext,
-  digest: string,
 ): CancelMark | undefined {
-  if (task === undefined || !isRefusable(task, context, digest)) return undefined;
+  if (task === undefined || !isRefusable(task, context)) return undefined;
   return along(model, context.root, pathOf(task.lineage!), task.lineage!.detached_ancestor);
 }
 

@@ -82,7 +82,7 @@ export function joinOrder(model: TaskModel, record: TaskRecord): boolean {
   const { id, orderKey } = record.task;
   if (orderKey === undefined) return false;
   const [head] = queueOf(model, orderKey);
-  const ancestors = isRefusable(record.task, record.context, record.digest ?? '') ? pathOf(record.task.lineage!) : [];
+  const ancestors = isRefusable(record.task, record.context) ? pathOf(record.task.lineage!) : [];
   // A manager dispatches the successor.
   if (head !== undefined && ancestors.includes(head.id)) giveUpOrder(model, head);
   model.order.last += 1;

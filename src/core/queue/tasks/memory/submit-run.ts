@@ -46,7 +46,7 @@ export function submitRun(
 ): SubmitRunAnswer {
   const refusal = run.append ? refuseAppend(model, run) : refuseNew(model, run, part);
   if (refusal !== undefined) return refusal;
-  const mark = cancelledAbove(model, run.tasks[0], context, run.digest);
+  const mark = cancelledAbove(model, run.tasks[0], context);
   if (mark !== undefined) return { outcome: 'tree_cancelled', top: mark.top };
   const ordered = [...countByOrderKey(run.tasks)];
   const full = ordered.find(([key, tasks]) => !hasRoomInOrder(model, key, tasks));

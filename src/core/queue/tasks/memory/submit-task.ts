@@ -26,7 +26,7 @@ export function submit(
 ): SubmitAnswer {
   const known = model.tasks.get(task.id);
   if (known !== undefined) return { outcome: known.digest === digest ? 'duplicate' : 'conflict' };
-  const mark = cancelledAbove(model, task, context, digest);
+  const mark = cancelledAbove(model, task, context);
   if (mark !== undefined) return { outcome: 'tree_cancelled', top: mark.top };
   if (model.runs.has(task.id)) return { outcome: 'conflict' };
   const { mergeDigest } = context;

@@ -120,7 +120,7 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels, run.tasks),
     part.mode === 'new' ? countSameTenant(run.tasks) : 0,
     part.mode === 'new' && hasOwnBudget(run.tasks[0]) ? 1 : 0,
-    lineageArgument(run.tasks?.[0], context, run.digest),
+    lineageArgument(run.tasks?.[0], context),
     ordered.length === 0 ? '' : JSON.stringify(ordered),
     // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
     context.watermark === undefined ? '' : part.mode === 'more' ? 100 : context.watermark,
@@ -175,7 +175,7 @@ export function span({ until }: UniqueClaim): string | number {
 }
 
 /** '<root> <nearest detached ancestor> <ancestors from the top down>', or '' if the task cannot be refused. */
-export function lineageArgument(task: NewTask | undefined, context: SubmitContext, digest: string): string {
-  if (task === undefined || !isRefusable(task, context, digest)) return '';
+export function lineageArgument(task: NewTask | undefined, context: SubmitContext): string {
+  if (task === undefined || !isRefusable(task, context)) return '';
   return `${context.root} ${task.lineage!.detached_ancestor ?? ''} ${pathOf(task.lineage!).join(' ')}`;
 }

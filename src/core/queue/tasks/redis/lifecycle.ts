@@ -106,7 +106,7 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
     const args: Argument[] = [];
     for (const { task, context, digest, assigns } of items) {
       const { maxDescendants: max, root, watermark = '' } = context;
-      args.push(watermark, max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context, digest));
+      args.push(watermark, max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context));
       args.push(...acceptedTask(task, context, digest, assigns));
     }
     return (await call('submit', args)) as Reply[];
