@@ -31,7 +31,7 @@ function messageFields(): Record<string, Schema> {
 
 function or(schema: Schema, type: string): Schema {
   const { description, ...rest } = schema;
-  if (rest.anyOf?.some((one) => one.type === type)) return schema;
+  if (rest.type === type || rest.anyOf?.some((one) => one.type === type)) return schema;
   // An empty schema already accepts every type.
   if (Object.values(rest).every((keyword) => keyword === undefined)) return schema;
   return { description, default: rest.default, anyOf: [...(rest.anyOf ?? [rest]), { type }] };
@@ -47,7 +47,8 @@ function ofRequest(body: BodyAliases, schema: Schema): Schema {
     const items = ofRequest(table, properties[name]!.items!);
     properties[name] = { ...properties[name], items: table.named ? or(items, 'string') : items };
   }
-  for (const [name, value] of Object.entries(constants)) properties[name] = { type: 'string', const: value };
+  for (const [name, value] of Object.entries(constants))
+    properties[name] = value === null ? { type: 'null' } : { type: 'string', const: value };
   const replacedBy = new Map(derived?.fields.map((field) => [field, derived.with]));
   if (envelope !== undefined) {
     Object.assign(properties, messageFields());

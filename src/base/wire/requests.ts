@@ -30,7 +30,7 @@ export interface BodyAliases {
   readonly nested?: Readonly<Record<string, BodyAliases>>;
   readonly lists?: Readonly<Record<string, ListAliases>>;
   /** Optional fields that have one possible value, and no effect. */
-  readonly constants?: Readonly<Record<string, string>>;
+  readonly constants?: Readonly<Record<string, string | null>>;
   /** The body may be wrapped in a coordination message of this type. */
   readonly envelope?: EnvelopeUse;
   /** The fields of a body that have no effect, and that the core would refuse. */
@@ -46,15 +46,17 @@ export interface BodyAliases {
 /** For the items of a list. `named`: a string stands for an item with that `name`. */
 type ListAliases = BodyAliases & { readonly named?: true };
 
-export const TASK_ALIASES: BodyAliases = {
+const taskFields: BodyAliases = {
   aliases: { type: 'capability' },
   nested: {
     constraints: { widened: { timeout: { type: 'string', schema: duration.transform((ms) => ms / 1000) } } },
   },
 };
+/** A new task may state the status and the result that every new task has. */
+export const TASK_ALIASES: BodyAliases = { ...taskFields, constants: { status: 'pending', result: null } };
 export const RUN_ALIASES: BodyAliases = { lists: { tasks: TASK_ALIASES } };
 const card: BodyAliases = { lists: { capabilities: { named: true } } };
-export const REPORT_ALIASES: BodyAliases = { nested: { agent: card, task: TASK_ALIASES } };
+export const REPORT_ALIASES: BodyAliases = { nested: { agent: card, task: taskFields } };
 
 const finding: BodyAliases = {
   widened: { content: { type: 'object', schema: objectAsText } },
@@ -197,6 +199,7 @@ function translateFields(
     }
   }
   for (const [name, value] of Object.entries(table.constants ?? {})) {
+    if (!Object.hasOwn(given, name)) continue;
     read([...path, name], z.literal(value).nullish(), given[name]);
     delete body[name];
   }

@@ -39,7 +39,9 @@ it('submits a task with its own id, and publishes its events under both names', 
   const constraints = { timeout: '5m', requires_approval: null };
   const task = { id: 't-1', type: 'echo', priority: 8, assigned_to: null, parameters: { password: 'x' }, constraints };
   expect(await post('/api/v1/tasks', task)).toMatchObject({ id: 't-1' });
-  expect(await post('/api/v1/tasks', task)).toMatchObject({ id: 't-1' });
+  expect(await post('/api/v1/tasks', { ...task, status: 'pending', result: null })).toMatchObject({ id: 't-1' });
+  for (const ended of [{ status: 'completed' }, { result: 1 }])
+    expect((await post('/api/v1/tasks', { ...task, ...ended })).code).toBe('INVALID_INPUT');
   expect((await post('/api/v1/tasks', { ...task, priority: 1 })).code).toBe('IDEMPOTENCY_CONFLICT');
   expect(JSON.parse((await client.instance.ports.tasks.body('t-1'))!).constraints).toEqual({ timeout: 300 });
   expect(await get('/api/v1/tasks/t-1')).toMatchObject({ type: 'echo', capability: 'echo' });

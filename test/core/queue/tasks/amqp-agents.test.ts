@@ -368,6 +368,8 @@ describe.each([true, false])('with asks_to_start: %s', (asks) => {
       type: 'work',
       priority: 8,
       assigned_to: null,
+      status: 'pending',
+      result: null,
       constraints,
       retry: { max_attempts: 1, base_ms: null },
     };
