@@ -16,6 +16,7 @@ import { validate } from '../../base/validation/validate.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
 import { KeptBroadcasts } from '../../core/queue/requests/kept-broadcasts.js';
+import { whileJoining } from '../../core/queue/tasks/dispatch/agent-queues.js';
 import { TaskCancelled } from '../../core/queue/tasks/errors.js';
 import { rescueAll } from '../../core/queue/tasks/recovery/rescuer.js';
 import { type AgentOptions, cardOf } from '../../core/runtime/agent/agent-options.js';
@@ -188,10 +189,12 @@ export class RunningAgent {
     const { ports, outcomes, mailbox, config } = this.#instance;
     const names = [...this.#offers.keys()];
     this.#lease.prepare();
-    await declareAgentQueues(this.#instance, this.id, names);
-    this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
-    mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
-    await waitForAll([this.#intake.gates.start(), this.#join(), this.#broadcasts.start(this.id)]);
+    await whileJoining(ports, this.id, names, async () => {
+      await declareAgentQueues(this.#instance, this.id, names);
+      this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
+      mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
+      await waitForAll([this.#intake.gates.start(), this.#join(), this.#broadcasts.start(this.id)]);
+    });
     // Subscribe after joining, not concurrently. The round trip gives the join notification time to reach the clients
     // in this process, so that a request sent right after start() finds the agent.
     this.#offs.push(

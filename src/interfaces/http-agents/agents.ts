@@ -26,6 +26,7 @@ import { failedWith, reportedFailure } from '../../core/queue/tasks/attempts/set
 import { settleFor, settleForDeps } from '../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { reportsOf } from '../../core/queue/tasks/bus-only/reports.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
+import { whileJoining } from '../../core/queue/tasks/dispatch/agent-queues.js';
 import { LeaseLost, Suspended } from '../../core/queue/tasks/errors.js';
 import { removeFromRegistry } from '../../core/queue/tasks/recovery/remove-agent.js';
 import type { AttemptEnd } from '../../core/queue/tasks/rules/verdict.js';
@@ -110,10 +111,10 @@ export class HttpAgents {
     const checked = { ...given, lease_ms: shortLeaseMs, stuck_slots: undefined };
     const { agent_id: id } = checked;
     const capabilities = checked.capabilities.map(({ name }) => name);
-    await declareAgentQueues(this.#instance, id, capabilities, 'once');
-    const found = isHttpInstanceOf(instance, id) ? await ports.agents.find(id, instance) : undefined;
-    const before = found?.instance === instance ? found : undefined;
     const join = async (): Promise<AgentRecord> => {
+      await declareAgentQueues(this.#instance, id, capabilities, 'once');
+      const found = isHttpInstanceOf(instance, id) ? await ports.agents.find(id, instance) : undefined;
+      const before = found?.instance === instance ? found : undefined;
       if (before !== undefined) {
         await this.#requests.declare(checked, before.instance);
         const updated = { ...checked, agent_id: before.agent_id, stuck_slots: before.stuck_slots };
@@ -128,7 +129,7 @@ export class HttpAgents {
       if (shortLeaseMs === undefined) return ports.agents.join(checked, own, 'http', this.#leaseMs);
       return this.#replicas.join(checked, own, instance !== undefined);
     };
-    const agent = await join();
+    const agent = await whileJoining(ports, id, capabilities, join);
     if (isReplica(agent)) await declareAgentQueues(this.#instance, agent.agent_id, [], 'once');
     bindReturns(this.#instance, agent.agent_id, capabilities, 'once');
     if (agent.instance !== instance)

@@ -26,7 +26,7 @@ import { claimReported } from '../attempts/claim.js';
 import { failedWith } from '../attempts/settle.js';
 import { heldAttempt, type SettleForDeps, settleFor, settleForDeps } from '../attempts/settle-on-behalf.js';
 import type { Task } from '../contract.js';
-import { openAgentQueues } from '../dispatch/agent-queues.js';
+import { openAgentQueues, whileJoining } from '../dispatch/agent-queues.js';
 import { readForeignTask, withPriorityOfKey } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
 import { type Lineage, placeOf } from '../lineage.js';
@@ -216,8 +216,10 @@ export class Reports {
         'The agent card',
         `'${guarded}' is guarded against untrusted work, which Muster cannot enforce for an agent that starts its tasks unasked; set 'asks_to_start', or use the SDK or the HTTP API`,
       );
-    await openAgentQueues(this.#deps, card.agent_id, names);
-    const joined = await agents.join(card, instance, 'bus', this.#leaseMs(card));
+    const joined = await whileJoining(this.#deps, card.agent_id, names, async () => {
+      await openAgentQueues(this.#deps, card.agent_id, names);
+      return agents.join(card, instance, 'bus', this.#leaseMs(card));
+    });
     reportUnenforced(emitter, joined);
     emitter.emit('agent.joined', {
       agent: card.agent_id,

@@ -44,6 +44,8 @@ export function topologiesOf(prefix: string, name: string): Topology[] {
 
 /** The poll interval while a manager removes a capability's queues, which takes about a second. */
 const REMOVAL_POLL_MS = 100;
+/** Well below the minimum of MUSTER_QUEUE_IDLE_MS. The value that counts is a manager's, which an agent cannot see. */
+const RENEW_MS = 300;
 /** Concurrent declarations take turns on one channel, so they all end at about the same time. */
 const DECLARED_TOGETHER = 10;
 /** How long a declared tap is assumed to exist. */
@@ -67,6 +69,31 @@ export async function needQueues(
     if (left.length > 0) await sleep(clock, REMOVAL_POLL_MS);
   }
   return true;
+}
+
+/**
+ * Runs `join`, which declares an agent's queues and registers the agent. Until then only the mark of needQueues() keeps
+ * managers from deleting the queues, so it is renewed for as long as `join` takes.
+ */
+export async function whileJoining<T>(
+  { agents, clock }: Pick<QueuePorts, 'agents' | 'clock'>,
+  agentId: string,
+  capabilities: readonly string[],
+  join: () => Promise<T>,
+): Promise<T> {
+  let isJoining = true;
+  const renew = async (): Promise<void> => {
+    // While Redis is unavailable, managers remove no queues.
+    await agents.needQueues([...capabilities, inboxName(agentId)]).catch(() => []);
+    if (isJoining) cancel = clock.after(RENEW_MS, renew);
+  };
+  let cancel = clock.after(RENEW_MS, renew);
+  try {
+    return await join();
+  } finally {
+    isJoining = false;
+    cancel();
+  }
 }
 
 /**
