@@ -192,6 +192,7 @@ export abstract class CoreInstance {
     this.watermark = new Watermark(ports.clock, ports.redis && ((partition) => ports.overviews.memory(partition)));
     this.taskCommands = new TaskCommands({
       watermark: this.watermark,
+      storeTime: () => ports.schedules.now(),
       bus,
       budgets: ports.budgets,
       charges: ports.charges,

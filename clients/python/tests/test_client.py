@@ -102,8 +102,7 @@ def test_results_have_the_requested_type(client: Client) -> None:
 def test_a_submission_with_a_key_can_be_repeated(client: Client) -> None:
     deadline = datetime.now() + timedelta(hours=1)
     assert len({client.submit("add", {"a": 1}, idempotency_key="größe\n", deadline=deadline) for _ in range(2)}) == 1
-    with pytest.raises(InvalidInput, match="pass a datetime"):
-        client.submit("add", {"a": 1}, idempotency_key="k", deadline=60)
+    assert len({client.submit("add", {"a": 1}, idempotency_key="k", not_before=1, deadline=60) for _ in range(2)}) == 1
 
 
 def test_a_step_is_not_retried_for_a_subclass_of_a_listed_exception(client: Client) -> None:

@@ -2,6 +2,7 @@
 
 import inspect
 from collections.abc import Mapping
+from datetime import datetime
 from typing import Any
 
 import httpx
@@ -22,6 +23,8 @@ OMITTED_FOR_TASKS = {
     "on_failure": "it belongs to `after`",
     "step": "the steps of a workflow or handler set it",
     "type": "an alias of `capability`",
+    "status": "it has no effect",
+    "result": "it has no effect",
 }
 OMITTED_FOR_CAPABILITIES = {"cost_estimate": "free text that only the registry shows; the description can hold it"}
 
@@ -75,6 +78,7 @@ def test_the_options_of_a_task(document: Any) -> None:
     )
     assert options.keys() == TaskOptions.__annotations__.keys()
     known, offered = declared(body_of(document, "/api/v1/tasks"), document), sent(task_body("echo", 1, options))
+    offered |= sent(task_body("echo", 1, TaskOptions(not_before=datetime.now(), deadline=datetime.now())))
     assert offered - known == set()
     assert known - offered == OMITTED_FOR_TASKS.keys()
 

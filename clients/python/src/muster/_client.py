@@ -15,7 +15,7 @@ from ._json import present
 from ._limits import Limits, SyncLimits
 from ._messaging import Messaging
 from ._operating import Operating
-from ._options import TaskOptions, require_repeatable, task_body
+from ._options import TaskOptions, task_body
 from ._redirect import ClientTransport
 from ._schedules import Schedules, SyncSchedules
 from ._schema import schema_of
@@ -87,7 +87,6 @@ class AsyncClient(Messaging, Operating):
         **options: Unpack[TaskOptions],
     ) -> str:
         """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task."""
-        require_repeatable(options, idempotency_key)
         created = await self._create("/api/v1/tasks", task_body(capability, input, options), idempotency_key)
         return str(created["id"])
 
@@ -102,7 +101,6 @@ class AsyncClient(Messaging, Operating):
         """Submits one task per input, as one run, and returns their ids in the same order."""
         if not inputs:
             return []
-        require_repeatable(options, idempotency_key)
         shared = task_body(capability, None, options)
         run_fields = ["labels", "budget", "on_budget_spent", "parent"]
         run = {name: shared.pop(name) for name in run_fields if name in shared}

@@ -7,7 +7,6 @@ from typing import Any, Literal, TypedDict
 
 from ._json import present
 from ._time import Duration, instant, milliseconds, seconds
-from .errors import InvalidInput
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -120,18 +119,17 @@ class TaskOptions(RecurringOptions, total=False):
     """The keyword arguments of a submission."""
 
     not_before: datetime | Duration
+    """A duration counts from the first submission, on the clock of Redis."""
     deadline: datetime | Duration
+    """A duration counts from the first submission, and includes any delay."""
     parent: str
     detached: bool
     unique: str | Unique
     """A string is short for `Unique(key)`."""
 
 
-def require_repeatable(options: TaskOptions, idempotency_key: str | None) -> None:
-    """A duration from now is another time in each submission, so the API would refuse the key when it is repeated."""
-    for name in ("not_before", "deadline"):
-        if idempotency_key and not isinstance(options.get(name), datetime | None):
-            raise InvalidInput(f"With an idempotency key, '{name}' must be the same each time. Next: pass a datetime.")
+_TIMES = (("not_before", "not_before", "delay_ms"), ("deadline", "deadline_at", "deadline_ms"))
+"""Each option, with its field for a datetime and for a duration."""
 
 
 def task_body(capability: str, input: object, options: RecurringOptions, known: type = TaskOptions) -> dict[str, Any]:
@@ -147,8 +145,9 @@ def task_body(capability: str, input: object, options: RecurringOptions, known: 
         body["unique"] = (Unique(unique) if isinstance(unique, str) else unique).to_json()
     if "retry" in body:
         body["retry"] = body["retry"].to_json()
-    if "not_before" in body:
-        body["not_before"] = instant(body["not_before"])
-    if "deadline" in body:
-        body["deadline_at"] = instant(body.pop("deadline"))
+    for option, time, duration in _TIMES:
+        if isinstance(when := body.pop(option, None), datetime):
+            body[time] = instant(when)
+        elif when is not None:
+            body[duration] = max(0, milliseconds(when))
     return body

@@ -25,7 +25,6 @@ import {
   taskMessage,
   type Uniqueness,
 } from './contract.js';
-import { IdempotencyConflict } from './errors.js';
 import { survivorsOf } from './merged.js';
 import { carriedBy, type Origin } from './origin.js';
 import { originOfParent } from './parent.js';
@@ -86,8 +85,18 @@ export interface SubmitOptions {
   readonly timeoutMs?: number;
   /** If the task has not finished by this time, it becomes dead with the reason 'deadline', even if it is running. */
   readonly deadlineAt?: Date;
+  /**
+   * Instead of `deadlineAt`: the time from the first submission to the deadline, including any delay. It is measured on
+   * the clock of Redis, and is safe to repeat with an `idempotencyKey`.
+   */
+  readonly deadlineMs?: number;
   /** The earliest time at which the task may start. */
   readonly notBefore?: Date;
+  /**
+   * Instead of `notBefore`: the time from the first submission to the earliest start. It is measured on the clock of
+   * Redis, and is safe to repeat with an `idempotencyKey`.
+   */
+  readonly delayMs?: number;
   /** Whether the task waits for a person to approve it, with `client.approve` or `muster task approve`. */
   readonly requiresApproval?: boolean;
   /**
@@ -167,7 +176,9 @@ const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   key: true,
   timeoutMs: true,
   deadlineAt: true,
+  deadlineMs: true,
   notBefore: true,
+  delayMs: true,
   requiresApproval: true,
   risk: true,
   assignedTo: true,
@@ -256,6 +267,8 @@ export function toSpec(capability: string, input: unknown, options: SubmitOption
     detached: options.detached,
     on_budget_spent: options.onBudgetSpent,
     deadline_at: isoOf(options.deadlineAt),
+    delay_ms: options.delayMs,
+    deadline_ms: options.deadlineMs,
     constraints: Object.keys(constraints).length === 0 ? undefined : constraints,
   };
   const checked = validate(singleTaskSpec, spec, 'The task');
@@ -356,7 +369,7 @@ export async function submitTask(
       .catch(async (error) => {
         if (once === undefined || errorRecord(error).code !== 'DUPLICATE_TASK') throw error;
         const first = joinTaskId(run, once);
-        if (!(await taskCommands.submissions.isInRun(first, task))) throw IdempotencyConflict(idempotencyKey!);
+        await taskCommands.submissions.requireInRun(first, task, idempotencyKey!);
         return { tasks: [first] };
       });
     offerWatch?.submitted(spec.capability, added.tasks[0]!);

@@ -48,6 +48,8 @@ export interface TaskCommandsDeps extends PlacementDeps {
   readonly journal: Journal;
   readonly values: Values;
   readonly watermark: Watermark;
+  /** Ms since 1970 on the store's clock. */
+  readonly storeTime: () => Promise<number>;
   readonly history: HistoryRecorder;
   /** Closes the threads of a finished task's pending handoffs. Never rejects. */
   readonly closeHandoffs: (task: string) => Promise<void>;

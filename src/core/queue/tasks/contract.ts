@@ -199,6 +199,9 @@ const taskFields = {
     .meta({ description: 'If true, the task and its descendants continue when the tree above it is cancelled.' }),
 } as const;
 
+/** At most 100 years. */
+const relativeMs = z.number().min(0).max(3_155_760_000_000);
+
 /** One task of a run, as submitted by a client. Unknown fields are rejected to catch typos. */
 export const taskSpec = z.strictObject({
   key: name.optional().meta({ description: "The task's name within its run." }),
@@ -209,6 +212,13 @@ export const taskSpec = z.strictObject({
     .meta({ description: 'Keys of the tasks in this run that must finish first.' }),
   on_failure: failureRule.optional().meta({ description: 'The default failure rule for the entries of `after`.' }),
   ...taskFields,
+  delay_ms: relativeMs.optional().meta({
+    description: 'Instead of `not_before`: the task starts no earlier than this many ms after its first submission.',
+  }),
+  deadline_ms: relativeMs.optional().meta({
+    description:
+      'Instead of `deadline_at`: the task becomes dead if it has not finished this many ms after its first submission. A delay counts towards it.',
+  }),
 });
 export type TaskSpec = z.infer<typeof taskSpec>;
 

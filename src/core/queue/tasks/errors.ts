@@ -30,6 +30,12 @@ export const IdempotencyConflict = defineError(
   (key: string) =>
     `Idempotency key '${key}' was already used with a different body. The first submission is unchanged; use a new key for different work.`,
 );
+export const SubmissionDiffers = defineError(
+  'IDEMPOTENCY_CONFLICT',
+  { status: 409, retryable: false },
+  (key: string, how: string, next: string) =>
+    `Idempotency key '${key}' was already used with a different body: ${how}. The first submission is unchanged; ${next}.`,
+);
 export const SubmissionInProgress = defineError(
   'SUBMISSION_IN_PROGRESS',
   { status: 409, retryable: true },

@@ -149,13 +149,20 @@ export function digestOfPublished({ body }: NewTask): string {
 export type Stated = Pick<TaskMessage, 'priority'> & {
   /** A bus-only agent reported the task without the envelope of a CloudEvent, if it had one. */
   readonly isUnwrapped?: boolean;
+  /** Set if the sender gave a duration. The stored task has only the time at which it ends. */
+  readonly delay_ms?: unknown;
+  readonly deadline_ms?: unknown;
 };
 
+/** Whether the stored body describes the same task as `again`, a result of prepareForeign(). */
+export const isSameTask = (stored: string, again: NewTask, stated: Stated): boolean =>
+  differingFields(stored, again, stated).length === 0;
+
 /**
- * Whether the stored body describes the same task as `again`, a result of prepareForeign(). Fields added by Muster are
- * ignored, as is event_source if the stored body lacks it, because earlier versions did not store it.
+ * The fields in which `again` differs from the stored body. Fields added by Muster are ignored, as is event_source if
+ * the stored body lacks it, because earlier versions did not store it.
  */
-export function isSameTask(stored: string, again: NewTask, stated: Stated): boolean {
+export function differingFields(stored: string, again: NewTask, stated: Stated): string[] {
   const [known, given] = [stored, again.body].map((body) => JSON.parse(body) as TaskMessage) as [
     TaskMessage,
     TaskMessage,
@@ -166,13 +173,14 @@ export function isSameTask(stored: string, again: NewTask, stated: Stated): bool
   // A default priority depends on the parent, the routing key and the version that stored the task.
   if (stated.priority === undefined) given.priority = known.priority;
   if (stated.isUnwrapped === true) given.event_source ??= known.event_source;
+  // A duration ends at another time in each submission, so it matches any stored time.
+  if (stated.delay_ms !== undefined) given.not_before = known.not_before ?? '';
+  if (stated.deadline_ms !== undefined) given.deadline_at = known.deadline_at ?? '';
   const fields = Object.keys(taskMessage.shape).filter(
     (name) => !NOT_COMPARED.includes(name) && (name !== 'event_source' || known.event_source !== undefined),
   );
-  return (
-    inputDigest(known) === inputDigest(given) &&
-    fields.every((name) => canonical(known[name]) === canonical(given[name]))
-  );
+  const differing = fields.filter((name) => canonical(known[name]) !== canonical(given[name]));
+  return inputDigest(known) === inputDigest(given) ? differing : ['parameters', ...differing];
 }
 
 /** The stored body of a task with the priority that it was submitted with. */

@@ -7,10 +7,11 @@ import { toClass } from '../../../base/priority.js';
 import { storeFull } from '../../../base/redis/memory.js';
 import type { TaskCommandsDeps } from './commands.js';
 import type { RunSpec, SingleTaskSpec, Task, TaskMessage } from './contract.js';
-import { OrderKeyFull } from './errors.js';
+import { IdempotencyConflict, OrderKeyFull } from './errors.js';
 import type { Origin } from './origin.js';
 import {
   asSubmitted,
+  differingFields,
   digestOfPublished,
   isSameTask,
   NO_LIMITS,
@@ -21,6 +22,7 @@ import {
 import { RESTORED_DIGEST } from './recovery/backup.js';
 import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewTask, ReadyTask, SubmitAnswer } from './store-types.js';
+import { conflictOf } from './submit/conflict.js';
 import { submit } from './submit/pipeline.js';
 import { RunSubmission, readJoined, type SubmittedRun } from './submit/run.js';
 import { SingleSubmission, type Submitted } from './submit/single.js';
@@ -102,17 +104,23 @@ export class Submissions {
     return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
   }
 
-  /** Whether the stored task with this id matches `spec`. Dependencies are not compared. */
-  async isInRun(id: string, spec: Omit<SingleTaskSpec, 'budget'>): Promise<boolean> {
-    const { labels } = await readJoined(this.#deps.tasks, splitTaskId(id).run);
-    const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
-    if (await this.isStored(task, spec)) return true;
+  /** Rejects with IDEMPOTENCY_CONFLICT unless the stored task with this id matches `spec`, apart from dependencies. */
+  async requireInRun(id: string, spec: Omit<SingleTaskSpec, 'budget'>, key: string): Promise<void> {
     const { tasks } = this.#deps;
+    const { labels } = await readJoined(tasks, splitTaskId(id).run);
+    const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
+    if (await this.isStored(task, spec)) return;
     const [handoffs, body, known] = await Promise.all([tasks.handoffs(id), tasks.body(id), tasks.find(id)]);
-    if (handoffs.length === 0 || body === undefined) return false;
+    if (body === undefined) throw IdempotencyConflict(key);
     // A handoff changes these two fields.
-    const { capability, assigned_to } = JSON.parse(task.body) as TaskMessage;
-    return isSameTask(JSON.stringify({ ...JSON.parse(asSubmitted(body, known)), capability, assigned_to }), task, spec);
+    const changed = handoffs.length === 0 ? [] : ['capability', 'assigned_to'];
+    const fields = differingFields(asSubmitted(body, known), task, spec).filter((field) => !changed.includes(field));
+    if (fields.length === 0 && handoffs.length > 0) return;
+    throw conflictOf(
+      key,
+      id,
+      fields.map((field) => ({ field, isCertain: true })),
+    );
   }
 
   /**

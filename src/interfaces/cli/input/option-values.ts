@@ -21,16 +21,16 @@ export function readDuration(text: string, option: string): number {
   return ms;
 }
 
-/** Reads a future time: ISO 8601 with an offset, or a duration from now. */
-export function readFutureTime(text: string, option: string, now: number): Date {
-  return /^\s*\d{4}-/.test(text)
-    ? new Date(readAs(timestamp, text, option))
-    : new Date(now + readDuration(text, option));
+/** Reads a future time: ISO 8601 with an offset, or a duration in ms, which the store adds to its own clock. */
+export function readFutureTime(text: string, option: string): Date | number {
+  return isTimestamp(text) ? new Date(readAs(timestamp, text, option)) : readDuration(text, option);
 }
+
+const isTimestamp = (text: string): boolean => /^\s*\d{4}-/.test(text);
 
 /** Reads a past time: ISO 8601 with an offset, or how long ago. */
 export function readPastTime(text: string, option: string, now: number): Date {
-  if (/^\s*\d{4}-/.test(text)) return readFutureTime(text, option, now);
+  if (isTimestamp(text)) return new Date(readAs(timestamp, text, option));
   if (/^\d/.test(text)) return new Date(now - readDuration(text, option));
   throw InvalidInput(
     option,

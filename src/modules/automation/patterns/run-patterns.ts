@@ -161,8 +161,8 @@ class PatternRun {
 
   async #tasks(name: string, step: PatternStep, scope: Scope): Promise<unknown> {
     const { each, on_failure: rule, priority, timeout_ms: timeoutMs, deadline_ms: withinMs } = step;
-    const { clock } = this.#flow.context.client.instance.ports;
-    const deadline = withinMs && (await this.#flow.step(`${name} due`, () => clock.now() + withinMs));
+    const { schedules } = this.#flow.context.client.instance.ports;
+    const deadline = withinMs && (await this.#flow.step(`${name} due`, async () => (await schedules.now()) + withinMs));
     const one = (own: Scope): TaskOfAll => {
       const agent = step.agent === undefined ? null : this.#fill(step.agent, own);
       const options = {

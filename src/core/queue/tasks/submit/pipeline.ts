@@ -17,6 +17,7 @@ import { oversize } from '../prepare.js';
 import type { NewTask } from '../store-types.js';
 import { mayCollide, storedIdempotencyKey } from '../tenant-keys.js';
 import type { Entrance } from '../watermark.js';
+import { hasRelativeTime, withAbsoluteTimes } from './relative-times.js';
 import { contextOf } from './writer.js';
 
 /** What the caller has asked for. */
@@ -59,7 +60,8 @@ export async function submit<Answer, Result>(
 ): Promise<Result> {
   checkAccepting(deps);
   const origin = await submission.admit(caller);
-  const placed = await place(deps, submission.request, origin);
+  let placed = await place(deps, submission.request, origin);
+  if (placed.tasks.some(hasRelativeTime)) placed = await resolveTimes(deps, placed);
   const records = await submission.build(placed);
   const entrance = await provision(deps, submission.request, placed, records);
   const answer = await submission.store(placed, records, entrance);
@@ -88,6 +90,12 @@ async function place(deps: TaskCommandsDeps, request: SubmitRequest, origin: Ori
   checkColocated(id, request.tasks);
   checkBudgetTerms(request.terms);
   return { id, origin, tasks };
+}
+
+/** One reading of the store's clock serves all tasks of a run. */
+async function resolveTimes(deps: TaskCommandsDeps, placed: Placed): Promise<Placed> {
+  const now = await deps.storeTime();
+  return { ...placed, tasks: placed.tasks.map((task) => withAbsoluteTimes(task, now)) };
 }
 
 /**

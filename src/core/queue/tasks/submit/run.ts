@@ -6,14 +6,7 @@ import { digestOf } from '../../../../base/json/digest.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { storeFull } from '../../../../base/redis/memory.js';
 import type { RunSpec } from '../contract.js';
-import {
-  DuplicateTask,
-  IdempotencyConflict,
-  OrderKeyFull,
-  SubmissionInProgress,
-  TaskNotFound,
-  UnknownDependency,
-} from '../errors.js';
+import { DuplicateTask, OrderKeyFull, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../errors.js';
 import { checkLabels, inherit } from '../lineage.js';
 import type { Origin } from '../origin.js';
 import { mayJoinPayer, originBelowPayer, originOfParent } from '../parent.js';
@@ -23,6 +16,7 @@ import type { TaskStore } from '../store.js';
 import type { NewRun, NewTask, SubmitRunAnswer } from '../store-types.js';
 import { hasTenantKeys, withStoredKeys } from '../tenant-keys.js';
 import type { Entrance } from '../watermark.js';
+import { conflictOf, runDifferences } from './conflict.js';
 import { isRepeatable, type Placed, type Submission, type SubmitRequest } from './pipeline.js';
 import { contextOf, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
@@ -138,8 +132,10 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
       case 'duplicate':
         if (backup !== undefined) await this.#addLost(placed, records);
         break;
-      case 'conflict':
-        throw IdempotencyConflict(this.#spec.idempotency_key ?? run, { details: { id: run } });
+      case 'conflict': {
+        const differences = await runDifferences(writer.deps.tasks, run, records, this.#spec.tasks);
+        throw conflictOf(this.#spec.idempotency_key ?? run, run, differences, this.#spec);
+      }
       case 'too_many':
         throw writer.tooMany(origin);
       case 'full':

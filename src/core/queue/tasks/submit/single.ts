@@ -5,7 +5,7 @@ import { digestOf } from '../../../../base/json/digest.js';
 import { isKnown, PartitionUnknown, partitionOf } from '../../../../base/partitions.js';
 import { storeFull } from '../../../../base/redis/memory.js';
 import type { SingleTaskSpec } from '../contract.js';
-import { IdempotencyConflict, OrderKeyFull } from '../errors.js';
+import { OrderKeyFull } from '../errors.js';
 import { checkLabels, inherit } from '../lineage.js';
 import type { Origin } from '../origin.js';
 import { mayJoinPayer, originBelowPayer } from '../parent.js';
@@ -14,6 +14,7 @@ import { MAX_PER_ORDER_KEY } from '../rules/order.js';
 import type { NewTask, SubmitAnswer } from '../store-types.js';
 import { findOwner, hasTenantKeys, withStoredKeys } from '../tenant-keys.js';
 import type { Entrance } from '../watermark.js';
+import { conflictOf, taskDifferences } from './conflict.js';
 import { isRepeatable, type Placed, type Submission, type SubmitRequest } from './pipeline.js';
 import { contextOf, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
@@ -107,8 +108,10 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
         break;
       case 'conflict':
         await writer.requireOwnId(id, key, task);
-        if (!(await this.#wasRestored(task, origin)))
-          throw IdempotencyConflict(this.request.id ?? key ?? id, { details: { id } });
+        if (!(await this.#wasRestored(task, origin))) {
+          const differences = await taskDifferences(writer.deps.tasks, task, this.#spec);
+          throw conflictOf(this.request.id ?? key ?? id, id, differences, this.#spec);
+        }
     }
     if (writer.deps.backup !== undefined) {
       const { budget, on_budget_spent } = this.#spec;

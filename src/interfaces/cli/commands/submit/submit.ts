@@ -104,7 +104,6 @@ function print(output: Output, printer: StreamPrinter | undefined, document: unk
 }
 
 function readOptions(options: Options): SubmitOptions {
-  const now = Date.now();
   const after = ((options.after as string[] | undefined) ?? []).map(readTaskId);
   const [priority, key, idempotencyKey] = ['priority', 'key', 'idempotencyKey'].map((name) => text(options, name));
   const [timeout, deadline, delay, agent] = ['timeout', 'deadline', 'delay', 'agent'].map((name) =>
@@ -141,14 +140,19 @@ function readOptions(options: Options): SubmitOptions {
     ...(key === undefined ? {} : { key: readName(key, '--key') }),
     idempotencyKey,
     ...(timeout === undefined ? {} : { timeoutMs: readDuration(timeout, '--timeout') }),
-    ...(deadline === undefined ? {} : { deadlineAt: readFutureTime(deadline, '--deadline', now) }),
-    ...(delay === undefined ? {} : { notBefore: new Date(now + readDuration(delay, '--delay')) }),
+    ...(deadline === undefined ? {} : deadlineOf(deadline)),
+    ...(delay === undefined ? {} : { delayMs: readDuration(delay, '--delay') }),
     ...(agent === undefined ? {} : { assignedTo: readName(agent, '--agent') }),
     ...retryOf(options),
     ...(options.leastConnections === true ? { route: 'least-connections' as const } : {}),
     ...(options.approval === true ? { requiresApproval: true } : {}),
     ...(risk === undefined ? {} : { risk: validate(riskSchema, Number(risk), '--risk') }),
   };
+}
+
+function deadlineOf(given: string): Pick<SubmitOptions, 'deadlineAt' | 'deadlineMs'> {
+  const deadline = readFutureTime(given, '--deadline');
+  return deadline instanceof Date ? { deadlineAt: deadline } : { deadlineMs: deadline };
 }
 
 /** Only the options that were given. The capability's policy supplies the rest. */
