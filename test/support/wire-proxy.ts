@@ -13,7 +13,7 @@ export interface Splitter<U extends { readonly bytes: Buffer }> {
  * What happens to a unit that does not simply pass. `cut-before`: the connection breaks before it arrives. `cut-after`:
  * the connection breaks after it arrives. `swallow`: it is silently dropped.
  */
-export type Fate = 'pass' | 'cut-before' | 'cut-after' | 'swallow';
+export type Fate = 'pass' | 'cut-before' | 'cut-after' | 'swallow' | { readonly replacedBy: Buffer };
 
 export interface Protocol<U extends { readonly bytes: Buffer }> {
   /** One pair per connection, so that a reply can be matched with its request. */
@@ -157,6 +157,7 @@ class Link<U extends { readonly bytes: Buffer }> {
     for (const unit of units) {
       if (this.#ended) return;
       const fate = this.#rules.fateOf(unit, way);
+      if (typeof fate === 'object') this.send(fate.replacedBy, way);
       if (fate === 'pass' || fate === 'cut-after') this.send(unit.bytes, way);
       if (fate === 'cut-before' || fate === 'cut-after') this.#endAfterFlush();
     }

@@ -1,10 +1,13 @@
 // The RabbitMQ implementation of Bus. It publishes and consumes on separate connections, so that the broker still reads
 // acks while a memory alarm blocks publishers. Connections, topology and consumers are restored automatically.
+// Consuming takes further connections if it needs more channels than one allows (channel-supply.ts).
 
 import { waitForAll } from '../async/wait-for-all.js';
+import { isBrokerLimit } from '../net/unreachable.js';
 import { type Cancel, type Clock, type Random, sleep, systemClock, systemRandom } from '../time/clock.js';
 import { AcceptedMessages } from './accepted-messages.js';
 import { causeCode } from './amqp-errors.js';
+import { ChannelSupply } from './channel-supply.js';
 import { Connection } from './connection.js';
 import { Consumer, type ConsumerContext } from './consumer.js';
 import { Declarer, type TopologyMode } from './declarer.js';
@@ -22,7 +25,7 @@ import { within } from './within.js';
 export interface BusOptions extends Partial<PublishLimits> {
   /** The brokers of one cluster: amqp:// or amqps://, with user, password and virtual host. */
   readonly urls: readonly string[];
-  /** Connections appear in the management UI as '<name> publish' and '<name> consume'. */
+  /** Connections appear in the management UI as '<name> publish', '<name> consume', '<name> consume 2' and so on. */
   readonly name: string;
   /** For TLS: ca, cert, key, passphrase, servername. */
   readonly tls?: Readonly<Record<string, unknown>>;
@@ -44,6 +47,7 @@ const CLOSE_MS = 5000;
 // How long a publish waits for the topology after a reconnect. Without the wait the broker would return the message.
 const TOPOLOGY_WAIT_MS = 2000;
 const INSTANCE_WAIT_MS = 1000;
+const EXTRA_OPEN_TIMEOUT_MS = 5000;
 
 /**
  * Connects. Rejects immediately with BROKER_REFUSED (login, virtual host), or with BROKER_UNAVAILABLE after the
@@ -95,14 +99,39 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     },
   });
   const pause = (ms: number) => sleep(clock, ms);
-  const inspector = new Inspector(consuming, clock);
+  const supply = new ChannelSupply({ main: consuming, createExtra, closeIdle, clock });
+  const inspector = new Inspector(supply, clock);
   const declarer = new Declarer(consuming, pause, onProblem, options.topology ?? 'create', inspector);
-  const channels = new ChannelPool(() => consuming.openChannel('plain'), clock);
+  const channels = new ChannelPool(supply, (queue) => declarer.isInstanceQueue(queue), clock);
   const suspensions = new QueueSuspensions(consuming, declarer, clock);
   const getter = new Getter(consuming, declarer, channels, suspensions);
   const publisher = new Publisher(publishing, declarer, clock, limits, acceptance);
   const sender = new Sender(publishing, declarer, acceptance, limits.maxPayloadBytes);
   const context: ConsumerContext = { connection: consuming, channels, declarer, suspensions, clock, random, onProblem };
+
+  function createExtra(number: number): Connection {
+    return new Connection({
+      ...shared,
+      // The node that has declared a queue knows it first.
+      urls: [consuming.url],
+      name: `${options.name} consume ${number}`,
+      openTimeoutMs: EXTRA_OPEN_TIMEOUT_MS,
+      isDisposable: true,
+      restore: async () => {},
+      lost: (why) => {
+        suspensions.lost(why);
+        // A repeated call would meet the same limit.
+        if (!isBrokerLimit(why)) consuming.interrupt();
+      },
+      onState: () => {},
+    });
+  }
+
+  function closeIdle(): void {
+    inspector.closeIdle();
+    channels.closeIdle();
+    getter.releaseIdle();
+  }
 
   async function restoreConsuming(): Promise<void> {
     await declarer.restoreShared();
@@ -165,7 +194,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     for (const consumer of consumers) consumer.abandon();
     await publisher.close(publishing.model === undefined ? 0 : CLOSE_MS - 1000);
     await within(clock, left() / 2, Promise.all([channels.close(), sender.flush()]));
-    await Promise.all([publishing.close(left()), consuming.close(left())]);
+    await Promise.all([publishing.close(left()), consuming.close(left()), supply.close(left())]);
   }
 
   const abortOpen = (): Promise<unknown> => Promise.all([publishing.close(0), consuming.close(0)]);

@@ -3,12 +3,12 @@
 import type { Channel, ChannelModel, ConfirmChannel } from 'amqplib';
 import { BrokerRefused, BrokerUnavailable, Closed, InvalidConfig } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
-import { isBrokerFault, isCertificateRefused, withTlsSettings } from '../net/unreachable.js';
+import { isBrokerFault, isBrokerLimit, isCertificateRefused, withTlsSettings } from '../net/unreachable.js';
 import type { Clock, Random } from '../time/clock.js';
 import { amqpCode, isRefusal, reason, translate } from './amqp-errors.js';
 import { dial } from './dial.js';
 import type { BusState } from './port.js';
-import { coalesceWrites, destroySocket, writeDirectly } from './socket.js';
+import { channelMax, coalesceWrites, destroySocket, usedChannels, writeDirectly } from './socket.js';
 import { within } from './within.js';
 
 const RPC_TIMEOUT_MS = 10_000;
@@ -29,6 +29,8 @@ export interface ConnectionOptions {
   readonly random: Random;
   /** How long open() retries an unresponsive broker. */
   readonly openTimeoutMs: number;
+  /** If true, the connection stays lost once it is lost. */
+  readonly isDisposable?: boolean;
   /** For TLS: ca, cert, key, passphrase, servername. */
   readonly tls?: Readonly<Record<string, unknown>>;
   /** Restores what belongs to this connection, such as channels. The connection counts as ready once this resolves. */
@@ -38,6 +40,8 @@ export interface ConnectionOptions {
   readonly onState: (state: BusState, why?: string) => void;
   readonly onProblem: (where: string, error: unknown) => void;
 }
+
+const owners = new WeakMap<Channel, Connection>();
 
 export class Connection {
   state: BusState = 'connecting';
@@ -49,6 +53,7 @@ export class Connection {
   /** The address that `why` refers to. `where` may already point to the next broker. */
   #failedAt: string | undefined;
   #attempt = 0;
+  #interruptions = 0;
   #urlIndex: number;
   #abort: AbortController | undefined;
   #ended: Promise<void> = Promise.resolve();
@@ -69,6 +74,23 @@ export class Connection {
     return `${url.protocol}//${url.host}${url.pathname}`;
   }
 
+  /** The address with user and password. */
+  get url(): string {
+    return this.#urls[this.#urlIndex % this.#urls.length]!.href;
+  }
+
+  get usedChannels(): number {
+    return this.model === undefined ? 0 : usedChannels(this.model);
+  }
+
+  get freeChannels(): number {
+    return this.model === undefined ? 0 : channelMax(this.model) - usedChannels(this.model);
+  }
+
+  owns(channel: Channel): boolean {
+    return owners.get(channel) === this;
+  }
+
   /**
    * Connects for the first time. Rejects immediately with BROKER_REFUSED. Rejects with BROKER_UNAVAILABLE after the
    * timeout, or if certificate verification fails for every broker.
@@ -82,7 +104,7 @@ export class Connection {
       const where = this.where;
       try {
         await this.#connect(Math.max(1000, Math.min(CONNECT_TIMEOUT_MS, openTimeoutMs)));
-        void this.#supervise();
+        if (this.#options.isDisposable !== true) void this.#supervise();
         return;
       } catch (error) {
         if (this.#isClosed()) throw Closed('The bus');
@@ -104,6 +126,8 @@ export class Connection {
   async openChannel(kind: 'confirm' | 'plain'): Promise<Channel> {
     const model = this.model;
     if (model === undefined) throw this.unavailable();
+    if (this.freeChannels <= 0)
+      throw new Error(`the number of channels opened has reached the negotiated channel_max (${channelMax(model)})`);
     const opening = kind === 'confirm' ? model.createConfirmChannel() : model.createChannel();
     const channel = await this.rpc('channel.open', opening);
     // Without an 'error' listener amqplib closes the whole connection after a channel error. If a listener throws, it
@@ -111,6 +135,7 @@ export class Connection {
     channel.on('error', noop);
     channel.on('handler-error', (error) => this.#options.onProblem('channel', error));
     writeDirectly(model, channel);
+    owners.set(channel, this);
     return channel;
   }
 
@@ -130,13 +155,20 @@ export class Connection {
     for (;;) {
       await this.#connected(deadline);
       const model = this.model;
+      const interruptions = this.#interruptions;
       try {
         return await action();
       } catch (error) {
         if (this.state === 'closed') throw Closed('The bus');
-        if (model !== undefined && this.model === model) throw error;
+        const isInterrupted = this.#interruptions !== interruptions && this.#options.clock.monotonic() < deadline;
+        if (model !== undefined && this.model === model && !isInterrupted) throw error;
       }
     }
+  }
+
+  /** Makes attempt() repeat the actions in progress if they fail, because another connection that they use was lost. */
+  interrupt(): void {
+    this.#interruptions += 1;
   }
 
   async #connected(deadline: number): Promise<void> {
@@ -156,9 +188,10 @@ export class Connection {
 
   /**
    * The error for a failed call. After a lost connection it gives the cause, where amqplib reports only 'Channel
-   * ended'.
+   * ended'. `channel`: that of the call, if it may belong to another connection.
    */
-  errorOf(error: unknown): unknown {
+  errorOf(error: unknown, channel?: Channel): unknown {
+    if (channel !== undefined) return (owners.get(channel) ?? this).errorOf(error);
     const isLost = this.model === undefined && this.why !== '';
     return isLost && amqpCode(error) === undefined && !(error instanceof MusterError)
       ? this.unavailable({ cause: error })
@@ -192,7 +225,10 @@ export class Connection {
       const since = this.#options.clock.monotonic();
       await this.#ended;
       // A faulty broker accepts each new connection and then fails on the same call. Keep backing off in that case.
-      const isFailing = isBrokerFault(this.why) && this.#options.clock.monotonic() - since < BACKOFF_CAP_MS;
+      // So does a broker that allows fewer channels than this process needs.
+      const isFailing =
+        (isBrokerFault(this.why) || isBrokerLimit(this.why)) &&
+        this.#options.clock.monotonic() - since < BACKOFF_CAP_MS;
       if (!isFailing) this.#attempt = 0;
       // Try the next node: the broken one would accept the connection again.
       if (isBrokerFault(this.why)) this.#urlIndex += 1;
@@ -203,7 +239,7 @@ export class Connection {
         try {
           await this.#connect(CONNECT_TIMEOUT_MS);
         } catch (error) {
-          this.#setState('connecting', reason(error));
+          this.#disconnected(reason(error));
         }
       }
     }
@@ -275,7 +311,14 @@ export class Connection {
     this.model = undefined;
     this.#failedAt = this.where;
     this.#options.lost(why);
+    this.#disconnected(why);
+  }
+
+  /** A limit is reported with its remedy, because it does not pass like an outage. */
+  #disconnected(why: string): void {
+    const isNew = why !== this.why;
     this.#setState('connecting', why);
+    if (isNew && isBrokerLimit(why) && !this.#isClosed()) this.#options.onProblem('connection', this.unavailable());
   }
 
   #isClosed(): boolean {

@@ -170,7 +170,7 @@ export class Consumer implements Subscription {
         channel.onLost = undefined;
         this.#context.channels.retire(channel);
       }
-      throw this.#context.connection.errorOf(error);
+      throw this.#context.connection.errorOf(error, channel?.amqp);
     }
   }
 
@@ -193,7 +193,12 @@ export class Consumer implements Subscription {
       },
     };
     // basic.qos applies separately to each consumer that starts after it.
-    if (!this.#noAck) await connection.rpc('basic.qos', channel.amqp.prefetch(spare));
+    if (!this.#noAck) {
+      const limited = connection.rpc('basic.qos', channel.amqp.prefetch(spare));
+      // On a shared channel, another basic.qos must not come between the two calls. If this one fails, so does the next.
+      if (channel.isShared) limited.catch(() => {});
+      else await limited;
+    }
     const receive = (raw: ConsumeMessage | null) => this.#receive(channel, consumer, raw);
     const consuming = channel.amqp.consume(this.queue, receive, { noAck: this.#noAck });
     this.#tags.push(consumer);

@@ -226,10 +226,16 @@ export class Declarer {
   }
 
   async inspect(queue: string): Promise<QueueState | undefined> {
-    const state = await this.#inspector.inspect(queue);
+    const state = await (this.isInstanceQueue(queue) ? this.#inspectOwn(queue) : this.#inspector.inspect(queue));
     if (state === undefined) this.#seenQueues.delete(queue);
     else this.#rememberQueue(queue);
     return state;
+  }
+
+  /** Only this connection may inspect its exclusive queues, and the inspector's channels may belong to another. */
+  async #inspectOwn(queue: string): Promise<QueueState | undefined> {
+    const found = await this.#connection.attempt(() => this.#found('queue.declare', (ch) => ch.checkQueue(queue)));
+    return found && { messages: found.messageCount, consumers: found.consumerCount };
   }
 
   async removeQueue(queue: string): Promise<void> {

@@ -2,11 +2,14 @@
 // run of settled deliveries, and those behind an unsettled delivery are acked individually.
 import type { Channel, Message } from 'amqplib';
 import { type Clock, sleep } from '../time/clock.js';
+import type { ChannelSupply } from './channel-supply.js';
 
 const FLUSH_AT = 32;
 
 export class DeliveryChannel {
   readonly amqp: Channel;
+  /** Other instances receive deliveries on `amqp` too, so this one may neither close it nor ack several at once. */
+  readonly isShared: boolean;
   readonly #clock: Clock;
   /**
    * False once the channel closes. Its delivery tags are then invalid, and identify other messages on the next channel.
@@ -26,14 +29,21 @@ export class DeliveryChannel {
     this.#scheduled = false;
     this.flush();
   };
+  readonly #onClose = () => {
+    this.isOpen = false;
+    this.onLost?.();
+  };
 
-  constructor(amqp: Channel, clock: Clock) {
+  constructor(amqp: Channel, clock: Clock, isShared = false) {
     this.amqp = amqp;
+    this.isShared = isShared;
     this.#clock = clock;
-    amqp.on('close', () => {
-      this.isOpen = false;
-      this.onLost?.();
-    });
+    amqp.on('close', this.#onClose);
+  }
+
+  /** Leaves a shared channel open for its other users. */
+  detach(): void {
+    this.amqp.off('close', this.#onClose);
   }
 
   get unsettled(): number {
@@ -86,7 +96,7 @@ export class DeliveryChannel {
     let last = 0;
     let covered = 0;
     for (const tag of acked) {
-      if (tag > oldest) this.amqp.ack(tagged(tag), false);
+      if (tag > oldest || this.isShared) this.amqp.ack(tagged(tag), false);
       else {
         covered += 1;
         if (tag > last) last = tag;
@@ -108,39 +118,77 @@ const MAX_IDLE = 128;
 // others are being committed, and drops that buffer when the channel closes.
 const ACK_MS = 50;
 
-/** The open channels of a connection. They are reused, since an idle agent resubscribes after each pause. */
+/** The channels that receive deliveries. They are reused, since an idle agent resubscribes after each pause. */
 export class ChannelPool {
-  readonly #open: () => Promise<Channel>;
+  readonly #supply: ChannelSupply;
+  readonly #isExclusive: (queue: string) => boolean;
   readonly #clock: Clock;
   #idle: DeliveryChannel[] = [];
   /**
    * By queue: the released channels that have unsettled deliveries. Only that queue may use them, since the failure of
-   * another would close them. Without reuse, each long task could occupy a channel, and a connection has only 2,047.
+   * another would close them. Without reuse, each long task could occupy a channel.
    */
   readonly #settling = new Map<string, Set<DeliveryChannel>>();
   readonly #all = new Set<DeliveryChannel>();
+  /** The reserved channel that readers of exclusive queues share while the main connection has no other. */
+  #reserved: Promise<Channel> | undefined;
 
-  constructor(open: () => Promise<Channel>, clock: Clock) {
-    this.#open = open;
+  /** `isExclusive`: whether only the main connection may read a queue. */
+  constructor(supply: ChannelSupply, isExclusive: (queue: string) => boolean, clock: Clock) {
+    this.#supply = supply;
+    this.#isExclusive = isExclusive;
     this.#clock = clock;
   }
 
-  /** `queue`: the only queue that the caller will read. */
+  /** `queue`: the only queue that the caller will read. It must be given for an exclusive queue. */
   async take(queue?: string): Promise<DeliveryChannel> {
     const [settling] = (queue !== undefined && this.#settling.get(queue)) || [];
     if (settling !== undefined) {
       this.#stopSettling(settling, queue!);
       return settling;
     }
-    const idle = this.#idle.pop();
+    const supply = this.#supply;
+    const isExclusive = queue !== undefined && this.#isExclusive(queue);
+    // The main connection comes first, so that extra connections become unused.
+    const onMain = this.#idle.findLastIndex(({ amqp }) => supply.main.owns(amqp));
+    const mayUseExtra = !isExclusive && onMain < 0 && this.#idle.length > 0 && !supply.hasRoomOnMain;
+    const [idle] = onMain >= 0 || mayUseExtra ? this.#idle.splice(onMain, 1) : [];
     if (idle?.isOpen) return idle;
-    const channel = new DeliveryChannel(await this.#open(), this.#clock);
+    if (isExclusive && !supply.hasRoomOnMain) {
+      const share = new DeliveryChannel(await this.#openReserved(), this.#clock, true);
+      this.#all.add(share);
+      return share;
+    }
+    const channel = new DeliveryChannel(await supply.open(), this.#clock);
     this.#all.add(channel);
     channel.amqp.on('close', () => {
       this.#all.delete(channel);
       this.#idle = this.#idle.filter((other) => other.isOpen);
     });
     return channel;
+  }
+
+  #openReserved(): Promise<Channel> {
+    if (this.#reserved !== undefined) return this.#reserved;
+    const forget = (): void => {
+      this.#reserved = undefined;
+      for (const channel of this.#all) if (channel.isShared) this.#all.delete(channel);
+    };
+    this.#reserved = this.#supply.main.openChannel('plain');
+    // Each of its users listens for its end.
+    this.#reserved.then((channel) => channel.setMaxListeners(0).on('close', forget), forget);
+    return this.#reserved;
+  }
+
+  /** Closes the idle channels, except those whose last acks may not be committed yet. */
+  closeIdle(): void {
+    const idle = this.#idle;
+    this.#idle = [];
+    for (const channel of idle) {
+      channel.flush();
+      if (channel.flushedAt + ACK_MS > this.#clock.monotonic()) this.#idle.push(channel);
+      else this.retire(channel);
+    }
   }
 
   /** Returns a channel that was used for `queue`. Other queues may use it once all its deliveries are settled. */
@@ -153,7 +201,7 @@ export class ChannelPool {
       channel.onLost = channel.onIdle;
       return;
     }
-    if (this.#idle.length < MAX_IDLE) this.#idle.push(channel);
+    if (this.#idle.length < MAX_IDLE && !channel.isShared) this.#idle.push(channel);
     else this.retire(channel);
   }
 
@@ -187,6 +235,11 @@ export class ChannelPool {
     if (!channel.isOpen) return;
     // From here on amqplib throws on any send. The broker redelivers the unsettled messages.
     channel.isOpen = false;
+    if (channel.isShared) {
+      channel.detach();
+      this.#all.delete(channel);
+      return;
+    }
     // amqplib's promise never settles if the connection is lost before the response.
     const closed = new Promise<void>((resolve) => channel.amqp.once('close', resolve));
     await Promise.race([channel.amqp.close(), closed]);

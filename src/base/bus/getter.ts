@@ -14,6 +14,11 @@ const MAX_CHANNELS = 32;
 // Bounds the memory of an API process, which reads the inboxes of agents that come and go.
 const MAX_READABLE = 10_000;
 
+/** A shared channel has deliveries of many queues, so no reader may take it until they are settled. */
+const NO_QUEUE = '';
+
+const noop = (): void => {};
+
 interface SharedChannel {
   channel: Promise<DeliveryChannel>;
   busy: number;
@@ -46,15 +51,25 @@ export class Getter {
     return this.#connection.attempt(() => this.#suspensions.read(queue, () => this.#getNow(queue)));
   }
 
-  /** Forgets the channels of a lost connection. */
+  /** Starts over after the loss of the main connection. The channels of other connections are still open. */
   lost(): void {
-    this.#shared = [];
+    for (const { channel } of this.#shared.splice(0)) channel.then((open) => this.#channels.retire(open), noop);
     this.#readable.clear();
   }
 
+  /** Returns the channels without a get in progress to the pool. */
+  releaseIdle(): void {
+    for (const shared of this.#shared.filter(({ busy }) => busy === 0)) {
+      this.#drop(shared);
+      shared.channel.then((channel) => this.#channels.release(channel, NO_QUEUE), noop);
+    }
+  }
+
   async #getNow(queue: string): Promise<PulledDelivery | undefined> {
-    const isShared = this.#readable.has(queue);
-    const shared = isShared ? this.#leastBusy() : { channel: this.#channels.take(), busy: 0 };
+    // The shared channels may belong to any connection.
+    const exclusive = this.#declarer.isInstanceQueue(queue) ? queue : undefined;
+    const isShared = exclusive === undefined && this.#readable.has(queue);
+    const shared = isShared ? this.#leastBusy() : { channel: this.#channels.take(exclusive), busy: 0 };
     shared.busy += 1;
     let response: ReturnType<DeliveryChannel['amqp']['get']> | undefined;
     try {
@@ -80,7 +95,7 @@ export class Getter {
       response?.then((late) => late && channel?.amqp.nack(late, false, true)).catch(() => {});
       if (amqpCode(error) === 404) this.#declarer.forgetQueue(queue);
       shared.channel.then((channel) => this.#channels.retire(channel)).catch(() => {});
-      throw this.#connection.errorOf(error);
+      throw this.#connection.errorOf(error, channel?.amqp);
     } finally {
       shared.busy -= 1;
     }
@@ -94,7 +109,9 @@ export class Getter {
     if (least !== undefined && (least.busy === 0 || this.#shared.length >= MAX_CHANNELS)) return least;
     const shared: SharedChannel = { channel: this.#channels.take(), busy: 0 };
     shared.channel.then(
-      (channel) => channel.amqp.on('close', () => this.#drop(shared)),
+      (channel) => {
+        channel.onLost = () => this.#drop(shared);
+      },
       () => this.#drop(shared),
     );
     this.#shared.push(shared);

@@ -3,6 +3,7 @@
 import type { Channel } from 'amqplib';
 import type { Clock } from '../time/clock.js';
 import { amqpCode } from './amqp-errors.js';
+import type { ChannelSupply } from './channel-supply.js';
 import type { Connection } from './connection.js';
 import type { QueueState } from './port.js';
 
@@ -17,6 +18,7 @@ const MAX_TRIES = 5;
 
 export class Inspector {
   readonly #connection: Connection;
+  readonly #supply: ChannelSupply;
   readonly #clock: Clock;
   readonly #idle = new Set<Channel>();
   /** The inspections that wait for a channel, oldest first. */
@@ -24,8 +26,9 @@ export class Inspector {
   #running = 0;
   #overdue = 0;
 
-  constructor(connection: Connection, clock: Clock) {
-    this.#connection = connection;
+  constructor(supply: ChannelSupply, clock: Clock) {
+    this.#connection = supply.main;
+    this.#supply = supply;
     this.#clock = clock;
   }
 
@@ -36,6 +39,11 @@ export class Inspector {
       const isUnsure = state?.messages === 0 && state.consumers === 0 && ms >= SLOW_MS;
       if (!isUnsure || tries === MAX_TRIES) return state;
     }
+  }
+
+  closeIdle(): void {
+    for (const channel of this.#idle) channel.close().catch(() => {});
+    this.#idle.clear();
   }
 
   async #inTurn<T>(action: () => Promise<T>): Promise<T> {
@@ -75,12 +83,12 @@ export class Inspector {
       // A response may still arrive after a timeout, and must not be mistaken for that of the next call.
       channel.close().catch(() => {});
       if (amqpCode(error) === 404) return { state: undefined, ms: 0 };
-      throw this.#connection.errorOf(error);
+      throw this.#connection.errorOf(error, channel);
     }
   }
 
   async #open(): Promise<Channel> {
-    const channel = await this.#connection.openChannel('plain');
+    const channel = await this.#supply.open();
     channel.on('close', () => this.#idle.delete(channel));
     return channel;
   }

@@ -8,6 +8,7 @@ import type { Channel, ChannelModel } from 'amqplib';
 
 interface Internals {
   readonly stream?: Socket;
+  readonly channelMax?: number;
   readonly channels?: ({ buffer: { write(frame: Buffer): boolean; end(): void } } | null)[];
 }
 
@@ -25,6 +26,18 @@ export function unsentBytes(model: ChannelModel): number {
  */
 export function destroySocket(model: ChannelModel): void {
   socketOf(model)?.destroy(new Error('hung up'));
+}
+
+/** The negotiated channel_max. */
+export function channelMax(model: ChannelModel): number {
+  return (model.connection as unknown as Internals).channelMax ?? Number.POSITIVE_INFINITY;
+}
+
+/** The channels that count towards channel_max: a channel counts from the call that opens it until it has closed. */
+export function usedChannels(model: ChannelModel): number {
+  const { channels = [] } = model.connection as unknown as Internals;
+  // Channel 0 is the connection itself.
+  return channels.reduce((used, slot, number) => (slot === null || number === 0 ? used : used + 1), 0);
 }
 
 function socketOf(model: ChannelModel): Socket | undefined {

@@ -1,7 +1,7 @@
 // Errors that belong to no feature. An error has a code, traits, and a message that gives the cause, effect and next
 // step. Callers branch on the code, never on the message. app/catalog.ts lists all errors.
 
-import { isBrokerFault } from '../net/unreachable.js';
+import { isBrokerFault, isBrokerLimit } from '../net/unreachable.js';
 import { defineError } from './muster-error.js';
 
 // Input and size limits. Dead-letter fingerprints hash these four messages and that of MALFORMED, so rewording them
@@ -64,9 +64,11 @@ export const BrokerUnavailable = defineError(
   'BROKER_UNAVAILABLE',
   { status: 503, retryable: true },
   (where: string, why: string) =>
-    !isBrokerFault(why)
-      ? `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`
-      : `RabbitMQ at ${where} failed and closed the connection: ${why}. Nothing was sent; see the broker's log for the cause. If this persists, restart that node.`,
+    isBrokerLimit(why)
+      ? `RabbitMQ at ${where} refuses more connections or channels: ${why}. Nothing was sent; raise that limit, or run fewer processes and capabilities. 'rabbitmqctl list_user_limits --global' and 'list_vhost_limits' show those of users and virtual hosts, and rabbitmq.conf has the others.`
+      : !isBrokerFault(why)
+        ? `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`
+        : `RabbitMQ at ${where} failed and closed the connection: ${why}. Nothing was sent; see the broker's log for the cause. If this persists, restart that node.`,
 );
 export const BrokerRefused = defineError(
   'BROKER_REFUSED',

@@ -46,10 +46,7 @@ export interface ClaimRequest {
 
 /** The maximum number of agents whose round-robin position over classes and capabilities is cached. */
 const MAX_TURNS = 10_000;
-/**
- * Each poll needs a channel for its agent's inbox. Polls may use half of a connection's channels, which leaves the
- * other half to the rest of the process.
- */
+/** Each poll needs a channel for its agent's inbox, so this bounds the channels and connections of the process. */
 const MAX_POLLS = 1000;
 
 interface OpenClaim {

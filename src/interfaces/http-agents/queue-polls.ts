@@ -1,5 +1,5 @@
-// Long polls on a queue of requests or events. Each needs a channel until its deliveries are settled, and a connection
-// has only about 2,000, so their number is limited.
+// Long polls on a queue of requests or events. Each needs a channel until its deliveries are settled, so their
+// number is limited to bound the channels and connections of the process.
 
 import type { Instance } from '../../app/instance.js';
 import { onAbort } from '../../base/async/on-abort.js';
