@@ -64,10 +64,10 @@ export const BrokerUnavailable = defineError(
   'BROKER_UNAVAILABLE',
   { status: 503, retryable: true },
   (where: string, why: string) =>
-    isBrokerLimit(why)
-      ? `RabbitMQ at ${where} refuses more connections or channels: ${why}. Nothing was sent; raise that limit, or run fewer processes and capabilities. 'rabbitmqctl list_user_limits --global' and 'list_vhost_limits' show those of users and virtual hosts, and rabbitmq.conf has the others.`
-      : !isBrokerFault(why)
-        ? `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`
+    !isBrokerFault(why) && !isBrokerLimit(why)
+      ? `RabbitMQ at ${where} cannot be reached: ${why}. Nothing was sent; 'muster doctor' checks the address and the login.`
+      : isBrokerLimit(why)
+        ? `RabbitMQ at ${where} refuses more connections or channels: ${why}. Nothing was sent; raise that limit, or run fewer processes and capabilities. 'rabbitmqctl list_user_limits --global' and 'list_vhost_limits' show those of users and virtual hosts, and rabbitmq.conf has the others.`
         : `RabbitMQ at ${where} failed and closed the connection: ${why}. Nothing was sent; see the broker's log for the cause. If this persists, restart that node.`,
 );
 export const BrokerRefused = defineError(
