@@ -18,7 +18,7 @@ from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, AIMessageChunk, ToolMessage
 from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
 from langchain_core.runnables import RunnableLambda
-from langchain_core.tools import tool
+from langchain_core.tools import InjectedToolCallId, tool
 from langgraph import func
 from langgraph.config import get_config
 from langgraph.graph import START, MessagesState, StateGraph
@@ -471,3 +471,47 @@ graph_capability(Agent("shop"), "graph", entrypoint()(lambda input: input))
 def test_a_langgraph_with_other_internals_is_refused() -> None:
     ended = subprocess.run([sys.executable, "-c", OTHER_VERSION], capture_output=True, text=True, check=False)
     assert "ToolNode._run_one, ToolNode._combine_tool_outputs" in ended.stderr
+
+
+class Cashier(BaseChatModel):
+    """Numbers its calls from zero in each of two responses."""
+
+    @property
+    def _llm_type(self) -> str:
+        return "scripted"
+
+    def bind_tools(self, *tools: Any, **options: Any) -> Any:
+        return self
+
+    def _generate(self, messages: Any, *args: Any, **options: Any) -> ChatResult:
+        payee = f"{messages[0].text} {len(messages)}"
+        calls = [{"id": "call_0", "name": "pay_to", "args": {"payee": payee}}] if len(messages) < 5 else []
+        return ChatResult(generations=[ChatGeneration(message=AIMessage("", tool_calls=calls))])
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_calls_with_a_reused_id_each_have_one_effect(muster_world: World, is_async: bool) -> None:
+    failures = [ConnectionError("down")]
+
+    @tool
+    def pay_to(payee: str, id: Annotated[str, InjectedToolCallId]) -> None:
+        """Pays."""
+        sync_task_context().once(f"pay {id}", lambda: did.append(payee))
+
+    inner: Any = create_agent(Cashier(), [pay_to])
+
+    def in_thread(state: Any) -> None:
+        for name in ("ann", "bob"):
+            inner.invoke({"messages": [name]})
+            if failures:
+                raise failures.pop()
+
+    async def on_loop(state: Any) -> None:
+        for name in ("ann", "bob"):
+            await inner.ainvoke({"messages": [name]})
+            if failures:
+                raise failures.pop()
+
+    with deployed(parallel(work=on_loop if is_async else in_thread), "0.3"):
+        muster_world.result(muster_world.client.submit("graph", {"log": []}))
+    assert did == ["ann 1", "ann 3", "bob 1", "bob 3"]

@@ -17,7 +17,7 @@ from muster import Agent, Context, Flow, NonRetryable
 from muster._reading import read_stored
 from muster._schema import schema_of
 from muster.errors import InvalidInput
-from muster.pydantic_ai import MusterDurability
+from muster.pydantic_ai import MusterDurability, idempotency_key
 from muster.testing import World
 
 numbers = itertools.count()
@@ -175,3 +175,132 @@ def test_a_retry_asks_again_for_a_rejected_output(muster_world: World, is_workfl
     muster_world.start(agent)
     assert muster_world.result(muster_world.client.submit("rate")) == 4
     assert looks == [1]
+
+
+@pytest.mark.parametrize("is_workflow", [True, False])
+@pytest.mark.parametrize("has_sibling", [True, False])
+def test_a_retry_recovers_from_exhausted_tool_retries(
+    muster_world: World, is_workflow: bool, has_sibling: bool
+) -> None:
+    keys: list[tuple[str, int]] = []
+    answers, looks = itertools.count(1), []
+
+    async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
+        if len(keys) == 3:
+            return ModelResponse([ToolCallPart("final_result", {"stars": 4})])
+        sibling = [ToolCallPart("look", {})] if has_sibling else []
+        return ModelResponse([ToolCallPart("pay", {"usd": next(answers)}), *sibling])
+
+    async def look() -> None:
+        looks.append(1)
+
+    async def pay(usd: int) -> None:
+        keys.append((idempotency_key(), usd))
+        if len(keys) < 3:
+            raise pydantic_ai.ModelRetry("Declined.")
+
+    payer = pydantic_ai.Agent(
+        FunctionModel(answer), output_type=Rating, tools=[pay, look], capabilities=[MusterDurability(key="pay")]
+    )
+
+    async def run() -> int:
+        return (await payer.run("Pay.")).output.stars
+
+    agent = Agent("payer")
+    (agent.workflow if is_workflow else agent.capability)("run")(run)
+    muster_world.start(agent)
+    assert muster_world.result(muster_world.client.submit("run")) == 4
+    assert [usd for _, usd in keys] == ([1, 2, 2] if has_sibling else [1, 2, 3])
+    assert len({key for key, _ in keys}) == len(set(keys)) == len({usd for _, usd in keys})
+    assert len(looks) == (2 if has_sibling else 0)
+
+
+def test_a_tool_gets_its_own_id_although_the_provider_reuses_one(muster_world: World) -> None:
+    ids: list[str | None] = []
+
+    async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
+        call = ("pay", {}) if len(messages) < 5 else ("final_result", {"stars": 4})
+        return ModelResponse([ToolCallPart(*call, tool_call_id="call_0")])
+
+    async def pay(ctx: pydantic_ai.RunContext[Any]) -> None:
+        ids.append(ctx.tool_call_id)
+        if len(ids) == 4:
+            raise ConnectionError("down")
+
+    payer = pydantic_ai.Agent(FunctionModel(answer), output_type=Rating, tools=[pay], capabilities=[MusterDurability()])
+    agent = Agent("payer")
+
+    @agent.workflow
+    async def run(flow: Flow) -> None:
+        await payer.run("Pay Ann.")
+        await flow.approve("continue")
+        await payer.run("Pay Bob.")
+
+    muster_world.start(agent)
+    task = muster_world.client.submit("run")
+    muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
+    muster_world.client.approve(task)
+    muster_world.result(task)
+    assert (ids[0], len(set(ids)), ids[4:]) == ("call_0", 4, [ids[3]])
+
+
+@pytest.mark.parametrize("is_workflow", [True, False])
+def test_the_approver_learns_why_a_validator_has_rejected_the_data(muster_world: World, is_workflow: bool) -> None:
+    agent, client = Agent("shop"), muster_world.client
+
+    async def in_workflow(flow: Flow) -> Any:
+        return (await flow.approve("ship", returns=Order)).data.on
+
+    async def in_handler(context: Context) -> Any:
+        return (await context.approve("ship", returns=Order)).data.on
+
+    agent.workflow("order")(in_workflow) if is_workflow else agent.capability("order")(in_handler)
+    muster_world.start(agent)
+    task = client.submit("order")
+    late.append(True)
+    muster_world.until(client.approvals)
+    client.approve(task, data={"on": "Monday"})
+    muster_world.until(lambda: client.approvals() and "is too late" in str(client.why(task)))
+    late.clear()
+    client.approve(task, data={"on": "Friday"})
+    assert muster_world.result(task) == "Friday"
+
+
+@pytest.mark.parametrize("renew_keys", [True, False])
+def test_renew_keys_gives_a_new_key_after_compensation(muster_world: World, renew_keys: bool) -> None:
+    agent, keys = Agent("shop"), []
+
+    @agent.workflow(renew_keys=renew_keys)
+    async def provision(flow: Flow) -> None:
+        await flow.step("book", lambda: "server", undo=lambda _: late.append(True))
+        await flow.step("install", lambda: keys.append(flow.context.idempotency_key))
+        if not late:
+            raise NonRetryable("declined")
+
+    muster_world.start(agent)
+    task = muster_world.client.submit("provision")
+    muster_world.until(lambda: late)
+    muster_world.result(f"{task}.undo-1")
+    muster_world.client.retry(task)
+    muster_world.result(task)
+    assert (len(keys), len(set(keys))) == (2, 2 if renew_keys else 1)
+
+
+def test_a_failed_compensation_is_the_remedy_for_the_replay_of_its_workflow(muster_world: World) -> None:
+    agent, client = Agent("shop"), muster_world.client
+
+    def decline(*_: object) -> None:
+        raise NonRetryable("declined")
+
+    @agent.workflow
+    async def provision(flow: Flow) -> None:
+        await flow.step("book", lambda: "server", undo=decline)
+        late.append(True)
+        decline()
+
+    muster_world.start(agent)
+    task = client.submit("provision")
+    muster_world.until(lambda: late and client.task(f"{task}.undo-1")["status"] == "dead")
+    client.retry(task)
+    muster_world.until(lambda: client.task(task)["status"] == "dead")
+    assert client.why(task).hint == f"muster dlq replay {task}.undo-1"

@@ -1,6 +1,7 @@
 // Validates a value against a schema. Errors name each problem and its field.
 import type { z } from 'zod';
-import { InvalidInput } from '../errors/errors.js';
+import { markHandled } from '../async/mark-handled.js';
+import { InvalidInput, NotSupported } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
 import { jsonLoss } from '../json/loss.js';
 import { explain, problemsOf } from './problems.js';
@@ -65,7 +66,23 @@ function parse<T>(schema: z.ZodType<T>, value: unknown, what: string): z.ZodSafe
   try {
     return schema.safeParse(value, hasManyValues(value) ? PARSING_LARGE : PARSING);
   } catch (error) {
+    if (isAsync(schema, value))
+      throw NotSupported(
+        `${what} cannot be checked, because its schema has an async refinement or transform`,
+        'Make the schema synchronous, and move that work into the handler or a step',
+      );
     throw InvalidInput(what, errorMessage(error), { cause: error });
+  }
+}
+
+/** zod's own error differs with the place of the async function, so this asks whether it would return a promise. */
+function isAsync(schema: z.ZodType, value: unknown): boolean {
+  try {
+    const result = schema._zod.run({ value, issues: [] }, { async: true });
+    return 'then' in result && Boolean(markHandled(result));
+  } catch {
+    // The caller has this error.
+    return false;
   }
 }
 

@@ -12,6 +12,8 @@ import {
 } from '@langchain/langgraph-checkpoint';
 import { untilStored } from '../../base/async/retry-call.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
+import { digestOf } from '../../base/json/digest.js';
+import { CALL } from '../../core/queue/tasks/rules/reserved-keys.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { Takeover } from './defaults-0.2/takeovers.js';
 import { openGraphThread } from './graphs/graph-thread.js';
@@ -33,6 +35,8 @@ const FAILURE_CHANNELS: ReadonlySet<unknown> = new Set([ERROR, RESUME, '__error_
 const NO_WRITES = '__no_writes__';
 /** Precedes the key of a note, in place of a task id. The channel is SCHEDULED, since only special ones are replaced. */
 const NOTE = '#note ';
+/** In the metadata of the checkpoints of releases that replace reused tool call ids. */
+const SEPARATES = 'muster_call_ids';
 
 const namespaceOf = ({ configurable }: RunnableConfig): string => configurable?.checkpoint_ns ?? '';
 
@@ -59,6 +63,8 @@ export class AttemptSaver extends MusterSaver {
   readonly failed = new Set<string>();
   /** Those of the current invocation. */
   limits: StepLimits | undefined;
+  /** False in a step that an earlier release has begun: its effects may have the provider's ids in their keys. */
+  separatesCallIds = true;
   #root: RunnableConfig | undefined;
   #openCalls = 0;
   /** The ids of the nodes that have begun, and whose writes have not arrived. */
@@ -138,6 +144,15 @@ export class AttemptSaver extends MusterSaver {
     for (const node of namespace?.split('|') ?? []) this.#interrupted.add(taskIdOf(node));
   }
 
+  /** See call-ids.ts. */
+  async claimCallId(id: string, place: string): Promise<boolean> {
+    const { id: task, token, client, effects } = this.#context;
+    const json = JSON.stringify(place);
+    const claim = () => client.instance.ports.tasks.once(task, token, `${CALL}tool call ${digestOf(id)}`, json);
+    const answer = await effects.retryUntilStored(claim);
+    return answer.outcome !== 'kept' || answer.result === json;
+  }
+
   async note(key: string, value: unknown): Promise<void> {
     this.notes.set(key, value);
     await this.#untilStored(() => super.putWrites(this.#root!, [[SCHEDULED, value]], NOTE + key));
@@ -195,7 +210,7 @@ export class AttemptSaver extends MusterSaver {
     // An entrypoint begins before its checkpoint is stored.
     if (namespaceOf(config) === '')
       this.#enter({ config: { configurable: { ...parent.configurable, checkpoint_id: checkpoint.id } } });
-    const marked = { ...(counted ?? metadata), ...(this.#turn && { muster_turn: this.#turn.mark }) };
+    const marked = { ...(counted ?? metadata), [SEPARATES]: true, ...(this.#turn && { muster_turn: this.#turn.mark }) };
     const stored = await this.#untilStored(() => super.put(parent, checkpoint, marked, versions));
     if (counted === undefined)
       throw new GraphRecursionError(
@@ -229,8 +244,9 @@ export class AttemptSaver extends MusterSaver {
     await this.#untilStored(() => super.putWrites(this.#toStored(config), stored, taskId, path));
   }
 
-  #enter({ config, pendingWrites = [] }: Pick<CheckpointTuple, 'config' | 'pendingWrites'>): void {
+  #enter({ config, metadata, pendingWrites = [] }: Omit<CheckpointTuple, 'checkpoint'>): void {
     this.#root = config;
+    this.separatesCallIds = metadata === undefined || SEPARATES in metadata;
     this.notes.clear();
     for (const [id, , value] of pendingWrites) if (id.startsWith(NOTE)) this.notes.set(id.slice(NOTE.length), value);
   }

@@ -11,6 +11,7 @@ import type { LLMResult } from '@langchain/core/outputs';
 import * as callers from '@langchain/core/utils/async_caller';
 import { ContextVariable } from '../../base/async/context-variable.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
+import { separatingCallIds } from './call-ids.js';
 
 export const METER_NAME = 'MusterModelMeter';
 
@@ -186,10 +187,9 @@ type Build = readonly [typeof chatModels, typeof textModels, typeof managers, ty
 /** The CommonJS and ES module builds of LangChain have separate classes, and a program may use either. */
 export async function hookModels(findCaller: FindCaller): Promise<void> {
   const hook = ([{ BaseChatModel }, { BaseLLM }, { CallbackManager }, { AsyncCaller }]: Build): void => {
-    for (const { prototype } of [BaseChatModel, BaseLLM]) {
-      wrap(prototype, 'generate', meteredGenerate(findCaller));
-      wrap(prototype, '_streamIterator', meteredStream(findCaller));
-    }
+    wrap(BaseChatModel.prototype, 'generate', (method) => separatingCallIds(meteredGenerate(findCaller)(method)));
+    wrap(BaseLLM.prototype, 'generate', meteredGenerate(findCaller));
+    for (const { prototype } of [BaseChatModel, BaseLLM]) wrap(prototype, '_streamIterator', meteredStream(findCaller));
     wrap(CallbackManager, 'configure', addingMeter);
     wrap(CallbackManager.prototype, 'handleChatModelStart', throwingRefusal);
     wrap(CallbackManager.prototype, 'handleLLMStart', throwingRefusal);

@@ -8,6 +8,7 @@ import { digestOf } from '../../base/json/digest.js';
 import { questionsOf } from '../../core/queue/tasks/approvals/questions.js';
 import { isFinal } from '../../core/queue/tasks/contract.js';
 import { pathOf } from '../../core/queue/tasks/lineage.js';
+import { TURN_OVERTAKEN } from '../../core/queue/tasks/replay/advice.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { AttemptSaver } from './attempt-saver.js';
 import { tenantPrefix } from './graphs/names.js';
@@ -89,5 +90,5 @@ function refuseAncestor({ message }: Attempt, name: string, owner: string | unde
 const overtaken = (name: string): Error =>
   new NonRetryableError(
     `A later turn has continued thread '${name}', so this one cannot. Next: submit the task again, and give all tasks of the thread the same orderKey.`,
-    { code: 'GRAPH_CHANGED' },
+    { code: 'GRAPH_CHANGED', cause: { code: TURN_OVERTAKEN, message: 'A later turn has continued' } },
   );

@@ -1,7 +1,5 @@
 // One dead letter: its input, which can be edited before a replay, and the errors of its attempts.
 import { useRef, useState } from 'preact/hooks';
-import type { Edited } from '../../core/queue/dead-letters/edit.js';
-import { keptStepsText } from '../../core/queue/dead-letters/rules/kept-steps.js';
 import type { Task } from '../../core/queue/tasks/contract.js';
 import type { ValueRef } from '../../core/queue/values/contract.js';
 import { blobText, MAX_SHOWN_BYTES } from '../../core/queue/values/rules.js';
@@ -28,6 +26,11 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
         <div class="letter">
           {found.superseded && <SupersededNote superseded={found.superseded} />}
           <Input letter={found} path={path} reload={letter.reload} text={text} setText={setText} />
+          {found.notes?.map((note) => (
+            <p key={note} class="soft">
+              Note: {note}.
+            </p>
+          ))}
           <ErrorBox error={found.error} />
           <p class="actions left">
             <Action
@@ -75,7 +78,6 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
   const { edits } = letter;
   // The edit count when editing began. The dead letter keeps reloading while the user types.
   const read = useRef(0);
-  const [kept, setKept] = useState<readonly string[] | undefined>(undefined);
   if (text === undefined) read.current = edits.length;
   const payload = payloadOf('body' in letter ? letter.body : undefined);
   if (payload === undefined) return <p class="soft">The message is not text, so it is not shown.</p>;
@@ -90,7 +92,6 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
     return (
       <>
         <Code label={edits.length === 0 ? 'Input' : 'Input, as edited'}>{payload}</Code>
-        {kept && <p class="soft">Saved, but {keptStepsText(kept)}.</p>}
         <p class="actions left">
           <button type="button" onClick={() => setText(payload)}>
             Edit the input
@@ -100,7 +101,7 @@ function Input({ letter, path, reload, text, setText }: InputProps) {
     );
   const save = async (force?: string): Promise<void> => {
     const given = { input: parse(text), edits_read: read.current, ...(force !== undefined && { force }) };
-    setKept((await call<Edited>('PATCH', path, given)).kept_steps);
+    await call('PATCH', path, given);
     setText(undefined);
     reload();
   };

@@ -95,7 +95,7 @@ export class HttpSubscriptions {
   async claim(ref: SubscriptionRef, options: PollOptions, ackMs: number, onEnd?: () => void): Promise<ClaimedEvents> {
     const { emitter } = this.#instance;
     const batch = await this.#polls.take(ref.agent, new SubscriptionQueue(this.#instance, nameOf(ref)).queue, options);
-    if (batch === undefined) throw SubscriptionNotFound(ref.name);
+    if (batch === undefined) throw SubscriptionNotFound(ref.name, 'Create it again');
     const subscription = this.#recordClaim(nameOf(ref));
     const claimed: ClaimedEvents = { events: [], deliveries: {} };
     let unsettled = 0;

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
-import { letterEdit } from '../../core/queue/dead-letters/contract.js';
+import { letterEdit, replayNotes } from '../../core/queue/dead-letters/contract.js';
 import { applyPatch, plannedJson, type ReplayOptions } from '../../core/queue/dead-letters/dead-letters.js';
 import { LetterChanged } from '../../core/queue/dead-letters/errors.js';
 import { beginReplay } from '../../core/queue/dead-letters/replays/begin.js';
@@ -137,6 +137,7 @@ const edited = gives(
     kept_steps: z.array(z.string()).optional().meta({
       description: 'The recorded steps that a replay does not run again. They keep their results from the old input.',
     }),
+    notes: replayNotes,
   }),
 );
 const discard = takes('DeadLetterDiscard', z.strictObject({ select: selection, limit, reason: why }));

@@ -3,7 +3,13 @@
 import { z } from 'zod';
 import { fromCursor, pageByKey, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page } from '../../base/validation/named-schemas.js';
-import { deadLetter, letterEdit, letterGroup, superseded } from '../../core/queue/dead-letters/contract.js';
+import {
+  deadLetter,
+  letterEdit,
+  letterGroup,
+  replayNotes,
+  superseded,
+} from '../../core/queue/dead-letters/contract.js';
 import { DeadLetters } from '../../core/queue/dead-letters/dead-letters.js';
 import { filterQuery, letterParams, toFilter } from '../../core/queue/dead-letters/selection.js';
 import { lastLogLines } from '../../core/queue/output/logs/contract.js';
@@ -19,6 +25,7 @@ const openLetter = gives(
     path: taskPath,
     superseded: superseded.optional(),
     edits: z.array(letterEdit),
+    notes: replayNotes,
     logs: lastLogLines,
     body: z.string().optional().meta({ description: 'The body after the last edit, if it is text.' }),
     body_base64: z.string().optional().meta({ description: 'The body after the last edit, if it is not text.' }),
@@ -122,13 +129,21 @@ export const showDeadLetter = operation({
   errors: ['LETTER_NOT_FOUND', 'LETTER_BUSY', 'BROKER_UNAVAILABLE'],
   async run(caller, { letter_id: id, max_bytes }) {
     const deadLetters = await deadLettersOf(caller);
-    const { letter: found, body, edits } = await deadLetters.show(id, max_bytes);
+    const opened = await deadLetters.show(id, max_bytes);
+    const { letter: found, body, edits } = opened;
+    const { notes } = await deadLetters.notice(opened);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
     const judged = await deadLetters.judge([found]);
     const [named] = await withPaths(caller.client.instance.ports.tasks, judged, ({ task }) => task);
     const logs = await logsOfFailure(caller.client.instance.ports, found.task);
-    return { ...named!, edits, ...logs, ...(isText ? { body: text } : { body_base64: body.toString('base64') }) };
+    return {
+      ...named!,
+      edits,
+      ...(notes.length > 0 && { notes }),
+      ...logs,
+      ...(isText ? { body: text } : { body_base64: body.toString('base64') }),
+    };
   },
 });
 

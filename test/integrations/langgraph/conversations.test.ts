@@ -14,6 +14,8 @@ import { ToolNode, toolsCondition } from '@langchain/langgraph/prebuilt';
 import fc from 'fast-check';
 import { createAgent } from 'langchain';
 import { z } from 'zod';
+import { storeReader } from '../../../src/app/stores.js';
+import { explain } from '../../../src/core/queue/tasks/views/why.js';
 import { NonRetryableError } from '../../../src/index.js';
 import { ask, type Graph, graphCapability, MusterSaver } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';
@@ -189,6 +191,8 @@ describe('a turn', () => {
     await logOf(say('b'));
     await stage.answer(task, 'Pay?', 'yes');
     expect(await stage.client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'GRAPH_CHANGED' } });
+    const { hint } = await explain(storeReader(stage.client.instance), task.id);
+    expect(hint).toBe(`muster dlq discard ${task.id} --because overtaken`);
     expect(await logOf(say('c'))).toEqual(['pay', 'b', 'c']);
   });
 

@@ -9,7 +9,7 @@ import { environmentOf, json, muster } from './terminal.js';
 jest.setTimeout(60_000);
 
 const NAMES = ['ann', 'call 1', "it's $(echo 5) `or` $HOME!", '-x "y"'];
-const PLACEHOLDERS: Record<string, string> = { JSON: '{"n":1}', 'UNIT=AMOUNT': 'usd=10' };
+const PLACEHOLDERS: Record<string, string> = { '{"n":NUMBER}': '{"n":1}', 'UNIT=AMOUNT': 'usd=10' };
 
 let w: World;
 let isRefundDown = true;
@@ -151,7 +151,9 @@ it('names the steps that keep the old input after an edit', async () => {
   const { id } = await w.client.submit('invoice', { address: 'old' });
   await until(id, 'dead');
   const kept = "keep their results from the old input: 'print'";
-  expect((await muster(['dlq', 'edit', id, '--set', 'address=new'], environmentOf(w))).err).toContain(`${kept}.`);
+  expect((await muster(['dlq', 'edit', id, '--set', 'address=new'], environmentOf(w))).out).toContain(`${kept}.`);
+  const { notes } = await cli('dlq', 'show', id);
+  expect(notes.join()).toContain("these failed steps get new idempotency keys: 'send'");
   expect((await muster(['dlq', 'replay', id, '--dry-run'], environmentOf(w))).out).toContain(kept);
 });
 

@@ -188,6 +188,7 @@ class Agent(Listeners):
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
         strict: bool = False,
+        renew_keys: bool = False,
     ) -> Callable[[F], F]: ...
     @follows_level("strict")
     def workflow(
@@ -205,6 +206,7 @@ class Agent(Listeners):
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
         strict: bool = False,
+        renew_keys: bool = False,
     ) -> Any:
         """Offers an `async def` as a workflow. It takes a Flow, and is otherwise like a capability.
 
@@ -212,6 +214,9 @@ class Agent(Listeners):
 
         A new step that would run before steps that have already run is reported. With `strict`, it does not run, and
         the workflow is held until the code fits its history again. If omitted, `strict` is true with defaults 0.3.
+
+        With `renew_keys`, a replay after compensation gives a new idempotency key to each step that had finished or
+        failed after an undone step. Otherwise such a step gets one only if a result before it has changed.
         """
         if callable(name):
             return self.workflow()(name)
@@ -219,7 +224,7 @@ class Agent(Listeners):
             raise ValueError(f"Version '{version}' is also in `previous`. Next: give the new code another version.")
 
         def register(function: F) -> F:
-            workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict)
+            workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
             record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, breaker)
             record["workflow_versions"] = [version, *(previous or {})]

@@ -223,8 +223,9 @@ def _checked(name: str) -> str:
 class Workflow:
     """The versions of a workflow's function, the current one first."""
 
-    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool | None) -> None:
+    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool | None, renews_keys: bool) -> None:
         self._is_strict = is_strict
+        self._renews_keys = renews_keys
         self._versions = {version: Signature(function, name, Flow, Flow) for version, function in functions.items()}
         if not all(signature.is_async for signature in self._versions.values()):
             raise TypeError(f"Workflow '{name}' must be an `async def`. Its steps may be synchronous.")
@@ -239,6 +240,11 @@ class Workflow:
                 undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone), replay.readings)
             )
         is_strict = attempt.has_default("strict_workflows") if self._is_strict is None else self._is_strict
-        steps = Steps(attempt, list(self._versions), is_strict)
-        version = str(await steps.open())
+        steps = Steps(attempt, list(self._versions), is_strict, self._renews_keys)
+        try:
+            version = str(await steps.open())
+        except MusterError as error:
+            if error.code == "UNDO_FAILED" and "undo" in error.details:
+                raise error from MusterError(error.details["undo"], code="DEAD_TASK")
+            raise
         return await steps.run(self._versions[version].call(input, Flow(steps, attempt.id), steps.readings))

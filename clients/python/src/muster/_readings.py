@@ -102,12 +102,18 @@ class HandlerReadings(Readings):
     async def _once(self, key: str, **fields: Any) -> Any:
         """Looks up or stores the next reading of a key."""
         number = self._counts.get(key, 0) + 1
-        try:
-            answer = await self._attempt.call("once", {"key": f"{key} {number}", "is_reading": True, **fields})
-        except InvalidInput as error:
-            if "is_reading" not in unknown_fields(error):
-                raise
-            return None  # An earlier API stores no readings.
+        answer = await kept_reading(self._attempt, f"{key} {number}", **fields)
         if "output" in answer:
             self._counts[key] = number
         return answer.get("output")
+
+
+async def kept_reading(attempt: Attempt, key: str, **fields: Any) -> Json:
+    """Stores `output` among the task's effects, unless the key has a value. The answer has the one that counts."""
+    try:
+        answer: Json = await attempt.call("once", {"key": key, "is_reading": True, **fields})
+    except InvalidInput as error:
+        if "is_reading" not in unknown_fields(error):
+            raise
+        return {}  # An earlier API stores no readings.
+    return answer

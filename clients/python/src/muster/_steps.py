@@ -74,7 +74,7 @@ class Probation(Protocol):
 class Steps:
     """The durable steps of one attempt. `versions` is set for a workflow."""
 
-    def __init__(self, attempt: Attempt, versions: Sequence[str] | None = None, is_strict: bool = False) -> None:
+    def __init__(self, attempt: Attempt, versions: Sequence[str] | None = None, is_strict: bool = False, renews_keys: bool = False) -> None:
         self.attempt = attempt
         self.versions = versions
         self.begun: dict[str, Step] = {}
@@ -102,6 +102,7 @@ class Steps:
         self._expected: deque[Json] = deque()
         self._expected_waits: set[str] = set()
         self._is_strict = is_strict
+        self._renews_keys = renews_keys
         self._received = 0
         self._last: tuple[str, float] | None = None
         self._errors: list[tuple[str, Exception]] = []
@@ -124,7 +125,7 @@ class Steps:
     @functools.cached_property
     def _turns(self) -> Turns:
         """Created on first use: it forms a reference cycle, whose collection would slow down every short task."""
-        return Turns(self.attempt, self.versions, self._instead_of, self._is_strict)
+        return Turns(self.attempt, self.versions, self._instead_of, self._is_strict, self._renews_keys)
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         await self.readings.save()

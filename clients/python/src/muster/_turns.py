@@ -26,7 +26,7 @@ class Turns:
     """`versions` is set for a workflow."""
 
     def __init__(
-        self, attempt: Attempt, versions: Sequence[str] | None, refuse_outcome: Refuse, is_strict: bool
+        self, attempt: Attempt, versions: Sequence[str] | None, refuse_outcome: Refuse, is_strict: bool, renews_keys: bool
     ) -> None:
         self.number = 0
         self.roles: dict[str, str] = {}
@@ -34,6 +34,7 @@ class Turns:
         self._attempt = attempt
         self._versions = versions
         self._is_strict = is_strict
+        self._renews_keys = renews_keys
         self._listing = Listing(refuse_outcome, attempt.task["attempt"] > 1)
         self._served: deque[int] = deque(maxlen=_MAX_LAG)
         self._lag = 1
@@ -70,6 +71,8 @@ class Turns:
                 listed.update(reports_interrupted=True, timed=True)
             if self._versions is not None:
                 listed["strict"] = self._is_strict
+            if self._renews_keys:
+                listed["renew_keys"] = True
             try:
                 answer = await self.call(
                     "steps", {**report, **listed, **present(turn=self.number, versions=self._versions)}
@@ -132,6 +135,8 @@ class Turns:
                 unknown = unknown_fields(error) & known.keys()
                 if "patches" in unknown:
                     raise api_too_old("flow.patched()") from error
+                if "renew_keys" in unknown:
+                    raise api_too_old("renew_keys=True") from error
                 if self._is_strict and "strict" in unknown:
                     raise api_too_old("strict=True") from error
                 if not (unknown := unknown & (_OPTIONAL | _FIT)):

@@ -97,6 +97,11 @@ async def approve(
         return Decision("approved", datetime.now(), data=decision)
     data = decision.get("data")
     if returns is not None and decision["outcome"] == "approved":
-        data = await steps.readings.reader(returns, key)(data)
+        try:
+            data = await steps.readings.reader(returns, key)(data)
+        except InvalidInput as error:
+            # The API checks only the JSON Schema. If the code does not handle this error, the approver is asked again.
+            steps.rejections.append((error, [name]))
+            raise
     at = datetime.fromisoformat(decision["at"].replace("Z", "+00:00"))
     return Decision(decision["outcome"], at, decision.get("by"), decision.get("comment"), data)

@@ -153,3 +153,7 @@ export const letterGroup = gives(
   }),
 );
 export type DeadLetterGroup = z.infer<typeof letterGroup>;
+
+export const replayNotes = z.array(z.string()).optional().meta({
+  description: 'For the operator: what a replay does with recorded steps and their idempotency keys.',
+});

@@ -18,6 +18,7 @@ import {
   selectLetters,
 } from './find.js';
 import { groupsOf, type LetterStats, statsOf } from './groups.js';
+import { changesInput, type Notice, noticeOf } from './notice.js';
 import { type PlannedLetter, plannedJson } from './plan.js';
 import { Replay, type ReplayOptions, type ReplayReport, withAwaited } from './replay.js';
 import type { LetterFilter } from './rules/filter.js';
@@ -127,6 +128,10 @@ export class DeadLetters {
     this.#coming = coming;
     const report = await Replay.run(this.#deps, options);
     return { ...report, left: report.left + coming, coming };
+  }
+
+  async notice({ letter, edits }: Editable): Promise<Notice> {
+    return noticeOf(this.#deps, await this.#deps.agents.all(), letter, changesInput(edits));
   }
 
   edit(opened: Editable, payload: unknown, force?: string): Promise<Edited> {

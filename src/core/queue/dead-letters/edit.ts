@@ -5,13 +5,13 @@ import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
 import { readJson } from '../../../base/json/parse.js';
-import { keptSteps } from '../../runtime/workflows/kept-steps.js';
 import { deadLetterIdOf } from '../tasks/attempts/dead-letter.js';
 import type { DeadLetter, LetterEdit } from './contract.js';
 import { LetterBusy, LetterChanged, LetterNotFound } from './errors.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { digestOfBody } from './letter.js';
+import { changesInput, noticeOf } from './notice.js';
 import { schemaChecks } from './schema.js';
 import { keyOf } from './store.js';
 
@@ -140,6 +140,8 @@ export interface Edited {
   readonly problems: readonly string[];
   /** The recorded steps that a replay does not run again, if there are any. They keep the effects of the old input. */
   readonly kept_steps?: readonly string[];
+  /** What a replay does with recorded steps and idempotency keys, if there is anything to say. */
+  readonly notes?: readonly string[];
 }
 
 /**
@@ -159,15 +161,16 @@ export async function edit(
   if (stored.length > deps.maxPayload) throw PayloadTooLarge('The edited message', stored.length, deps.maxPayload);
   const [before, after] = [digestOfBody(body), digestOfBody(next)];
   if (before === after) return { letter: letter.id, edits, changed: false, problems: [] };
-  const problems = letter.task === undefined ? [] : schemaChecks(await deps.agents.all())(letter.capability, payload);
+  const agents = letter.task === undefined ? [] : await deps.agents.all();
+  const problems = letter.task === undefined ? [] : schemaChecks(agents)(letter.capability, payload);
   if (problems.length > 0 && force === undefined) {
     const why = `it does not match the schema of '${letter.capability}': ${problems.join('; ')} (to store it anyway, give a reason with --force)`;
     throw InvalidInput('The payload', why);
   }
-  const kept = letter.task === undefined ? [] : await keptSteps(deps.workflows, letter.task);
   const at = new Date(deps.clock.now()).toISOString();
   const forced = force === undefined || problems.length === 0 ? {} : { forced: force };
   const lineage = [...edits, { by: deps.actor, at, before, after, ...forced }];
+  const { kept, notes } = await noticeOf(deps, agents, letter, changesInput(lineage));
   const became = await deps.letters.edit(keyOf(letter), { body: stored.toString(), edits: lineage }, edits.length);
   if (became === 'gone') throw LetterNotFound(letter.id);
   if (became === 'changed') throw LetterChanged(letter.id);
@@ -180,7 +183,14 @@ export async function edit(
   });
   const { id, capability, task } = letter;
   deps.emitter.emit('letter.edited', { letter: id, capability, ...(task !== undefined && { task }) });
-  return { letter: letter.id, edits: lineage, changed: true, problems, ...(kept.length > 0 && { kept_steps: kept }) };
+  return {
+    letter: letter.id,
+    edits: lineage,
+    changed: true,
+    problems,
+    ...(kept.length > 0 && { kept_steps: kept }),
+    ...(notes.length > 0 && { notes }),
+  };
 }
 
 function bodyWithPayload({ task }: DeadLetter, body: Buffer, payload: unknown): Buffer {

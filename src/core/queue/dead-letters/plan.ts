@@ -4,17 +4,17 @@
 import { Memoized } from '../../../base/async/memoized.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { forgottenSteps } from '../../runtime/workflows/forgotten-steps.js';
-import { keptSteps } from '../../runtime/workflows/kept-steps.js';
 import type { AgentRecord } from '../registry/contract.js';
 import { type Task, type TaskMessage, taskMessage } from '../tasks/contract.js';
 import { Ancestry } from '../tasks/replay/ancestry.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { findSuperseded } from '../tasks/replay/superseded.js';
-import { GRAPH_TAG, isCompensation } from '../tasks/rules/of-workflow.js';
+import { isCompensation } from '../tasks/rules/of-workflow.js';
 import { digestOfKey } from '../tasks/unique.js';
 import type { DeadLetter } from './contract.js';
 import { type LetterDeps, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
+import { changesInput, isGraph, noticeOf } from './notice.js';
 import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
 
@@ -29,6 +29,8 @@ export interface PlannedLetter extends Planned {
   readonly task: Task | undefined;
   readonly body: Buffer | undefined;
   readonly isEdited: boolean;
+  /** It is edited, and its input differs from the one with which the task died. */
+  readonly isChanged: boolean;
   readonly needsApproval?: boolean;
   /** The queued message. Set only for dead letters without a task. */
   readonly message?: IncomingMessage | undefined;
@@ -73,10 +75,8 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         (options.to?.agent === undefined || agent.agent_id === options.to.agent) &&
         agent.capabilities.some(({ name }) => name === capability),
     ).length;
-  const forgotten = async (id: string, capability: string): Promise<string[]> => {
-    const offers = agents.flatMap(({ capabilities }) => capabilities.filter(({ name }) => name === capability));
-    return offers.some(({ tags }) => tags.includes(GRAPH_TAG)) ? ['all nodes of its graph'] : forgottenSteps(deps, id);
-  };
+  const forgotten = async (id: string, capability: string): Promise<string[]> =>
+    isGraph(agents, capability) ? ['all nodes of its graph'] : forgottenSteps(deps, id);
   const problemsOf = async (letter: DeadLetter, message: Partial<TaskMessage>): Promise<readonly string[]> => {
     const { parameters, parameters_blob } = await loadUnlessLost(deps, message);
     if (parameters_blob !== undefined) return ['its input is missing from the blob store, or is corrupt'];
@@ -123,12 +123,13 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const tasks = await Promise.all(
       letters.map(({ task }) => (task === undefined ? undefined : deps.tasks.find(task))),
     );
-    const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'message'> & Inspected>();
+    const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'isChanged' | 'message'> & Inspected>();
     // Inputs are checked one at a time, because each may have to be loaded from the blob store.
     await readBodies(deps, letters, async ({ letter, body, edited, message }) => {
       opened.set(letter.id, {
         body,
         isEdited: edited !== undefined,
+        isChanged: changesInput(edited?.edits),
         message,
         ...(await inspect(letter, body)),
       });
@@ -136,7 +137,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const plans = await Promise.all(
       letters.map(async (letter, i): Promise<PlannedLetter> => {
         const task = tasks[i];
-        const { body, isEdited, message, problems, expiredResults } = opened.get(letter.id)!;
+        const { body, isEdited, isChanged, message, problems, expiredResults } = opened.get(letter.id)!;
         const capability = options.to?.capability ?? letter.capability;
         const isUnchanged = !isEdited && capability === letter.capability;
         // Agents register only the schema of the newest version, and a workflow continues on the one that accepted its input.
@@ -149,7 +150,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           expiredResults,
           hasBody: body !== undefined,
           isEdited,
-          keptSteps: isEdited && letter.task !== undefined ? await keptSteps(deps.workflows, letter.task) : [],
+          stepNotes: isChanged || options.isDryRun ? (await noticeOf(deps, agents, letter, isChanged)).notes : [],
           openUndo: isEdited && letter.task !== undefined ? await openUndoOf(deps, letter.task) : undefined,
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
@@ -159,7 +160,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           revives: options.isDryRun === true && task !== undefined ? await revived(task) : undefined,
           now: deps.clock.now(),
         });
-        const planned = { ...plan, letter, task, body, isEdited, needsApproval, message };
+        const planned = { ...plan, letter, task, body, isEdited, isChanged, needsApproval, message };
         return options.isDryRun === true ? unlessSuperseded(ancestry, planned, options) : planned;
       }),
     );

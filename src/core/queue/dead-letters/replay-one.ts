@@ -166,10 +166,12 @@ export function resultOfRedrive(
 function rewriteMessage(
   from: IncomingMessage,
   to: Destination,
-  { liftsDeadline, needsApproval }: Partial<PlannedLetter> = {},
+  { letter, isChanged, liftsDeadline, needsApproval }: Partial<PlannedLetter> = {},
 ): IncomingMessage {
   const message = fieldsOf(from);
   if (liftsDeadline) delete message.deadline_at;
+  // The agent then gives new idempotency keys to the steps that begin again.
+  if (isChanged) message.edited_in = letter!.id;
   // The risk was stated for the original task, and an autonomy rule would approve by it.
   if (needsApproval) message.constraints = { ...Object(message.constraints), requires_approval: true, risk: undefined };
   if (to.capability !== undefined) {
@@ -191,7 +193,7 @@ function fieldsOf(message: IncomingMessage): Record<string, unknown> {
 
 async function resubmit(
   deps: LetterDeps,
-  { letter, message: original, liftsDeadline, needsApproval }: PlannedLetter,
+  { letter, message: original, isChanged, liftsDeadline, needsApproval }: PlannedLetter,
   body: Buffer,
   to: Destination,
 ): Promise<ReplayResult> {
@@ -199,7 +201,7 @@ async function resubmit(
   const isLate = isPast(message, deps.clock.now()) || liftsDeadline;
   // `appId`: Muster, possibly a newer version, wrote this message, so unknown fields are accepted.
   const decoded = decodeTask(
-    { ...rewriteMessage(message, to, { liftsDeadline: isLate, needsApproval }), appId: 'muster' },
+    { ...rewriteMessage(message, to, { letter, isChanged, liftsDeadline: isLate, needsApproval }), appId: 'muster' },
     deps,
   );
   // A failed workflow's history is kept for its dead letter. Any other task with this id would start a new history.

@@ -16,5 +16,6 @@ export const NoAgentAvailable = defineError(
 export const RequestFailed = defineError(
   'REQUEST_FAILED',
   { status: 502, retryable: false },
-  (target: string, action: string, message: string) => `The request '${action}' to ${target} failed: ${message}.`,
+  (target: string, action: string, message: string) =>
+    `The request '${action}' to ${target} failed: ${message.replace(/\.$/, '')}.`,
 );

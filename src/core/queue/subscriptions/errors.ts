@@ -4,7 +4,7 @@ import { defineError } from '../../../base/errors/muster-error.js';
 export const SubscriptionNotFound = defineError(
   'SUBSCRIPTION_NOT_FOUND',
   { status: 404, retryable: false },
-  (name: string) => `The subscription '${name}' does not exist, or has expired. Create it again.`,
+  (name: string, next: string) => `The subscription '${name}' does not exist, or has expired. ${next}.`,
 );
 export const SubscriptionInUse = defineError(
   'SUBSCRIPTION_IN_USE',

@@ -55,7 +55,7 @@ export async function listSubscriptions({ ports, config }: CoreInstance): Promis
 async function findSubscription({ ports, config }: CoreInstance, name: string): Promise<SubscriptionState> {
   const stored = (await ports.subscriptions.list()).find((one) => one.name === name) ?? { name, patterns: [] };
   const [state] = await statesOf([stored], config.MUSTER_PREFIX, ports.clock.now(), inspecting(ports));
-  if (state === undefined) throw SubscriptionNotFound(name);
+  if (state === undefined) throw SubscriptionNotFound(name, "'muster subscription list' shows all subscriptions");
   return state;
 }
 

@@ -262,6 +262,7 @@ export const taskMessage = z.looseObject({
   defaults: defaultsLevel
     .optional()
     .meta({ description: 'Set by Muster if the task continues earlier work: the level of defaults of that work.' }),
+  edited_in: z.string().optional().meta({ description: 'Set by Muster: the last dead letter whose input was edited.' }),
   fork_of: taskId.optional().meta({ description: 'The workflow of which this task is a fork.' }),
   parent: taskId.optional().meta({ description: 'The task whose handler submitted this task.' }),
   root: runId.optional().meta({ description: 'With `parent`: the root of the tree.' }),

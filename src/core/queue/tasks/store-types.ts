@@ -409,8 +409,10 @@ export interface RequestedApproval {
   readonly until?: number | undefined;
   readonly question?: string | undefined;
   readonly risk?: number | undefined;
-  /** The JSON Schema of the approver's data, and whether the data is optional. */
-  readonly schema?: { readonly json: object; readonly isOptional: boolean } | undefined;
+  /** The JSON Schema of the approver's data, whether the data is optional, and why the last data was rejected. */
+  readonly schema?:
+    | { readonly json: object; readonly isOptional: boolean; readonly rejected?: string | undefined }
+    | undefined;
 }
 export interface Observation {
   readonly id: string;

@@ -1,11 +1,12 @@
-// Decides which steps need a new idempotency key when a compensated workflow is replayed.
+// Decides which steps need a new idempotency key when a workflow is replayed after compensation or an edit.
 //
 // Invariant: equal keys mean the same effect. A step that had begun after an undone step keeps its key while every
-// repeated step before it has its earlier result, since the code then passes it the same values.
+// repeated step before it has its earlier result, since the code then passes it the same values. An edit of
+// the input may change the values of any step.
 import type { StepEntry } from './history.js';
 
-/** A step that runs again, and when it began before the compensation. */
-export type Follower = readonly [name: string, beganAt: number];
+/** A step that runs again, and when it began before the compensation. `hadEnded`: it was not interrupted. */
+export type Follower = readonly [name: string, beganAt: number, hadEnded?: boolean];
 
 export const hasResult = ({ output, output_blob, files }: StepEntry): boolean =>
   (output ?? output_blob ?? files ?? null) !== null;
@@ -18,16 +19,24 @@ export class Followers {
   /** Those that have not begun again, and whose values are unchanged so far. */
   readonly #unchanged = new Map<string, number>();
   readonly #changed = new Set<string>();
+  readonly #ended = new Set<string>();
 
   add(followers: readonly Follower[]): void {
-    for (const [name, beganAt] of followers)
+    for (const [name, beganAt, hadEnded] of followers) {
       if (!this.#changed.has(name) && !this.#unchanged.has(name)) this.#unchanged.set(name, beganAt);
+      if (hadEnded) this.#ended.add(name);
+    }
+  }
+
+  onEdited(names: readonly string[]): void {
+    for (const name of names) this.#changed.add(name);
   }
 
   /** The step has a new key, or has used its old one again. */
   delete(name: string): void {
     this.#unchanged.delete(name);
     this.#changed.delete(name);
+    this.#ended.delete(name);
   }
 
   /** `earlier`: the results that this step had before, the first one first. */
@@ -42,7 +51,8 @@ export class Followers {
       }
   }
 
-  needsNewKey(name: string): boolean {
-    return this.#changed.has(name);
+  /** `renewsKeys`: the workflow's option. */
+  needsNewKey(name: string, renewsKeys: boolean): boolean {
+    return this.#changed.has(name) || (renewsKeys && this.#ended.has(name));
   }
 }

@@ -197,6 +197,10 @@ export interface FinalEntry {
   readonly readings?: Readonly<Record<string, unknown>>;
   /** The replay of a compensated workflow begins. See followers.ts. */
   readonly followers?: readonly Follower[];
+  /** The replay with the input that was edited in this dead letter begins. The steps in `renews` get new keys. */
+  readonly edit?: { readonly letter: string; readonly renews: readonly string[] };
+  /** An approval is requested again, since its data was invalid. */
+  readonly rejected?: { readonly step: string; readonly why: string };
 }
 
 export interface RunningUndo {
@@ -352,6 +356,10 @@ export class Progress {
   /** Whether steps were undone, and no replay has begun since. */
   awaitsReplay = false;
   readonly followers = new Followers();
+  /** The dead letter of the last FinalEntry.edit. */
+  editedIn: string | undefined;
+  /** By approval that has not ended: why its last data was rejected. */
+  readonly rejections = new Map<string, string>();
   /** See FinalEntry.readings. */
   readonly readings = new Map<string, unknown>();
   /** When an operator last restored an earlier step or ended a pause, by the clock of the history's store. */
@@ -378,6 +386,8 @@ export class Progress {
    * key.
    */
   readonly #renewed = new Map<string, number>();
+  /** The code and votes that had ended when they were dropped, and have kept their keys. */
+  readonly #keptKeys = new Set<string>();
   readonly #roles = new Map<string, StepRole>();
   readonly #mayBeOutdated = new Set<string>();
   /** The steps whose result was discarded as unusable. */
@@ -440,7 +450,8 @@ export class Progress {
         const { after, names } = entry;
         const revocable = after && { after, names: new Set(names), revoke: this.#save(names) };
         for (const name of entry.names) {
-          const { task, output_blob, output = output_blob } = this.steps.get(name) ?? {};
+          const { kind, task, output_blob, output = output_blob } = this.steps.get(name) ?? {};
+          if (kind === 'step' || kind === 'vote') this.#keptKeys.add(name);
           if (entry.keepsKeys && !entry.outdated && this.steps.has(name) && this.steps.get(name)!.error === undefined)
             this.#discarded.add(name);
           if (entry.keepsPlaces) this.#keepPlace(name);
@@ -586,6 +597,18 @@ export class Progress {
     );
   }
 
+  /** The application's steps that would begin again with the idempotency key of a run that has finished or failed. */
+  reusingKeys(): string[] {
+    return [...new Set([...this.#keptKeys, ...this.retries.keys()])].filter(
+      (name) => !this.steps.has(name) && !this.waits.has(name) && this.isOfApplication(name),
+    );
+  }
+
+  /** False for the steps of `context` and of libraries. */
+  isOfApplication(name: string): boolean {
+    return !isInternal(name) && this.roleOf(name) === 'application';
+  }
+
   /** Whether the code has acted on the failure of a step. Format 1 keeps only such failures. */
   isFinal(name: string): boolean {
     return this.#final.has(name) || this.steps.get(name)?.at === undefined;
@@ -619,6 +642,11 @@ export class Progress {
       this.followers.add(entry.followers);
       this.awaitsReplay = false;
     }
+    if (entry.edit !== undefined) {
+      this.editedIn = entry.edit.letter;
+      this.followers.onEdited(entry.edit.renews);
+    }
+    if (entry.rejected !== undefined) this.rejections.set(entry.rejected.step, entry.rejected.why);
     for (const name of halted) this.halted.add(name);
     if (undid !== undefined) this.undoneEnds.add(undid);
     if (undid !== undefined || undoing !== undefined) this.runningUndo = undoing ?? undefined;
@@ -657,6 +685,7 @@ export class Progress {
     if (wait?.for === 'sleep') this.#timers.set(step.name, wait);
     this.waits.delete(step.name);
     this.retries.delete(step.name);
+    this.rejections.delete(step.name);
     if (this.steps.delete(step.name) || place !== undefined) this.#completions = undefined;
     if (step.within === undefined) this.#completions?.push(step);
     this.steps.set(step.name, step);
@@ -781,6 +810,7 @@ export class Progress {
     this.askedAgain.delete(name);
     this.#dropped.set(name, (this.#dropped.get(name) ?? 0) + 1);
     if (keepsKey) return;
+    this.#keptKeys.delete(name);
     this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
     this.followers.delete(name);
   }

@@ -15,7 +15,7 @@ interface Props {
 
 export function ApprovalForm({ request, onDecided }: Props) {
   const { text, input } = wordingOf(request);
-  const { risk, expires_at: expiresAt } = request.kind === 'action' ? {} : request;
+  const { risk, rejected, expires_at: expiresAt } = request.kind === 'action' ? {} : request;
   return (
     <section class="approval" aria-label={text}>
       <p class="soft">
@@ -26,6 +26,7 @@ export function ApprovalForm({ request, onDecided }: Props) {
       </p>
       <p class="asked">{text}</p>
       {input !== undefined && <pre>{JSON.stringify(input, null, 2)}</pre>}
+      {rejected !== undefined && <ErrorMessage>The last approval was rejected: {rejected}</ErrorMessage>}
       {mayOperate() && <Controls request={request} onDecided={onDecided} />}
     </section>
   );

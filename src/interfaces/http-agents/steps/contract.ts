@@ -195,6 +195,9 @@ export const turnFields = {
     description:
       'Set it in every turn of a workflow to have changed code reported. True: a new step behind the history is held.',
   }),
+  renew_keys: z.boolean().optional().meta({
+    description: 'True in every turn: after compensation, the steps that had followed an undone step get new keys.',
+  }),
   fit: z.string().optional().meta({ description: 'From the last response, if that had one.' }),
   trace: z
     .array(z.union([z.strictObject({ began: stepName }), z.strictObject({ received: stepName })]))
@@ -205,7 +208,8 @@ export const turnFields = {
     description: "By key: what the agent's schemas have made of stored values since the last turn, in any form.",
   }),
   unusable: z.array(stepName).optional().meta({
-    description: "With the end 'threw': the steps whose results have caused the error. They run again in a retry.",
+    description:
+      "With the end 'threw': the steps whose results have caused the error. They run again in a retry. An approval is requested again immediately.",
   }),
   roles: z.record(stepName, stepRole).optional().meta({
     description:

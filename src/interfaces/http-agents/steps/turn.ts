@@ -13,6 +13,7 @@ import { LockTickets, withoutDeadlockRetry } from '../../../core/runtime/agent/d
 import { type Opened, openHistory } from '../../../core/runtime/agent/durable/open-history.js';
 import { trialOf } from '../../../core/runtime/agent/durable/trial.js';
 import { ErrorClasses } from '../../../core/runtime/agent/durable/values.js';
+import { shownQuestion } from '../../../core/runtime/agent/durable/waits.js';
 import { announceWorkflow, codeFor } from '../../../core/runtime/agent/workflow/run.js';
 import { awaitUndoTask, submitUndoTask } from '../../../core/runtime/agent/workflow/undo-task.js';
 import { placeOf } from '../../../core/runtime/workflows/history.js';
@@ -29,6 +30,7 @@ import { StepNames } from './names.js';
 import { OpenSteps } from './open-steps.js';
 import { readingsIn, recordReadings } from './readings.js';
 import { RemoteCode } from './remote-code.js';
+import { unusableSteps } from './unusable.js';
 
 /** Well below the idle timeouts of proxies. */
 const MAX_WAIT_MS = 20_000;
@@ -187,6 +189,7 @@ class Turn {
         version: workflow.version,
         changes: changes && { isStrict: request.strict === true, resumed: changes.resumed },
         errors: new ErrorClasses(),
+        renewsKeys: request.renew_keys,
         beforeUndoable: () => undoTask.get(),
         scoped: (step) => step,
         enclosingStep: () => undefined,
@@ -313,10 +316,10 @@ class Turn {
     const isTimer = (name: string): boolean =>
       (progress.steps.get(name)?.kind ?? progress.waits.get(name)?.for) === 'sleep';
     if (this.#tickets === undefined) await this.#execution.repeat(end.causes.filter(isTimer));
-    const unusable = (this.#request.unusable ?? []).filter((name) => progress.steps.has(name));
-    // Another result may not need the same bookkeeping, so those steps keep no place in the order.
-    const isBookkeeping = (name: string): boolean => progress.roleOf(name) === 'bookkeeping';
-    await this.#execution.repeat(unusable.filter(isBookkeeping));
+    const { history } = this.#opened;
+    const { results, withAnswer, calls, approval } = unusableSteps(progress, this.#request.unusable ?? []);
+    await this.#execution.repeat(withAnswer);
+    if (calls.length > 0) await history.append([{ kind: 'repeat', names: calls }]);
     // Results are stored and new waits begin. Code that has not finished runs again in the next attempt.
     const counts = (step: Command): boolean =>
       step.kind === 'step'
@@ -326,12 +329,21 @@ class Turn {
           : !progress.steps.has(step.name) && !progress.isRepeated(step.name);
     this.#begin(steps.filter(counts));
     if (!(await this.#storeValues())) return { needs: this.#needs };
+    if (approval !== undefined) {
+      const rejected = { step: approval, why: shownQuestion(errorMessage(thrownBy(end.failure))) };
+      await history.append([
+        { kind: 'repeat', names: [approval], keepsKeys: true },
+        { kind: 'final', steps: [], rejected },
+      ]);
+      this.#suspend({ kind: 'handed_back' });
+      return {};
+    }
     const begun = [...new Set([...end.failed, ...steps.map(({ name }) => name)])];
     const error = await this.#execution.threw(thrownBy(end.failure), {
       begun,
       causes: end.causes,
       retried: end.retried,
-      unusable: unusable.filter((name) => !isBookkeeping(name)),
+      unusable: results,
     });
     return { error: stepError(this.#tickets?.isUsed ? withoutDeadlockRetry(error) : error) };
   }

@@ -3,7 +3,7 @@
 import type { StoreReader } from '../../../app/stores.js';
 import { agentOf } from '../../../base/instances.js';
 import { systemClock } from '../../../base/time/clock.js';
-import { needsDataFor } from '../../../core/queue/tasks/approvals/questions.js';
+import { dataTermsOf } from '../../../core/queue/tasks/approvals/questions.js';
 import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.js';
 import { withPaths } from '../../../core/queue/tasks/tree-view/paths.js';
 import { isWatched } from '../../automation/triggers/rules.js';
@@ -158,7 +158,7 @@ async function pendingApprovals(
 ): Promise<PendingApprovals[]> {
   const described = (await withPaths(tasks, waiting, ({ id }) => id)).map(async (one) => {
     const [key] = one.approvals;
-    return { ...one, needsData: key !== undefined && (await needsDataFor(tasks, one.id, key)) };
+    return { ...one, dataTerms: key === undefined ? {} : await dataTermsOf(tasks, one.id, key) };
   });
   return Promise.all(described);
 }

@@ -12,6 +12,7 @@ import { type AgentRecord, busySlots } from '../../../core/queue/registry/contra
 import type { Pause } from '../../../core/queue/registry/store.js';
 import type { SubscriptionState } from '../../../core/queue/subscriptions/contract.js';
 import { approveCommand } from '../../../core/queue/tasks/approvals/command.js';
+import type { DataTerms } from '../../../core/queue/tasks/approvals/contract.js';
 import { labelsText } from '../../../core/queue/tasks/labels.js';
 import { supersededAdvice } from '../../../core/queue/tasks/replay/advice.js';
 import { errorLine } from '../../../core/queue/tasks/rules/error-line.js';
@@ -63,7 +64,7 @@ export interface FailureGroup {
 export interface PendingApprovals extends WaitingForApproval {
   readonly path?: string;
   /** Whether an answer to the first of `approvals` must have data. */
-  readonly needsData?: boolean;
+  readonly dataTerms?: DataTerms;
 }
 
 /** An open vote, and the people who have not voted yet. */
@@ -434,7 +435,7 @@ function approvalNeed(waiting: PendingApprovals): Need {
     count: 1,
     capability,
     task,
-    command: approveCommand({ task, key: approvals[0], needs_data: waiting.needsData }),
+    command: approveCommand({ task, key: approvals[0], ...waiting.dataTerms }),
   };
 }
 

@@ -126,7 +126,7 @@ class TurnSaver(TaskSaver):
             f"A later turn has continued thread '{self.thread}', so this one cannot. "
             "Next: submit the task again, and give all tasks of the thread the same order_key.",
             code="GRAPH_CHANGED",
-        )
+        ) from NonRetryable("A later turn has continued", code="TURN_OVERTAKEN")
 
     def _is_shared(self, namespace: str) -> bool:
         """True for the root graph, and for subgraphs with checkpointer=True. Other namespaces have the id of a node."""

@@ -9,12 +9,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from typing import Any
 
+from langchain_core.language_models import BaseChatModel
 from langgraph.prebuilt import ToolNode
 from langgraph.pregel import _runner
 from langgraph.pregel._loop import PregelLoop
 from langgraph.pregel._runner import PregelRunner
 
-from . import _callers, _tool_calls, _turn_tools
+from . import _call_ids, _callers, _tool_calls, _turn_tools
 from ._conversation import TurnSaver
 from ._internals import require_internals
 from ._run import GraphRun, current_graph
@@ -33,6 +34,8 @@ def _enter(run: GraphRun, first: Any, loop: Any, **options: Any) -> Any:
     if run.saver is None or loop.checkpointer is not run.saver:
         return first(loop, **options)
     run.tool_calls.enter(loop)
+    if not loop.checkpoint_ns:
+        run.separates_call_ids = _call_ids.MARK in loop.checkpoint_metadata
     if isinstance(run.saver, TurnSaver):
         run.saver.enter(loop)
     updated = first(loop, **options)
@@ -43,6 +46,8 @@ def _enter(run: GraphRun, first: Any, loop: Any, **options: Any) -> Any:
 def _checkpoint(run: GraphRun, put: Any, loop: Any, metadata: Any) -> Any:
     if run.saver is not None and loop.checkpointer is run.saver:
         run.limits.store(loop, metadata)
+        metadata[_call_ids.MARK] = True
+        run.separates_call_ids |= not loop.checkpoint_ns
         if isinstance(run.saver, TurnSaver):
             run.saver.before_checkpoint(loop)
     return put(loop, metadata)
@@ -87,6 +92,8 @@ _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
     (ToolNode, "ainvoke", _tool_calls.ainvoke),
     (ToolNode, "_run_one", _turn_tools.run_one),
     (ToolNode, "_arun_one", _turn_tools.arun_one),
+    (BaseChatModel, "_generate_with_cache", _call_ids.generate),
+    (BaseChatModel, "_agenerate_with_cache", _call_ids.agenerate),
 ]
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from importlib.metadata import version
 from typing import Any
 
+from langchain_core.language_models import BaseChatModel
 from langgraph.prebuilt import ToolNode
 from langgraph.pregel import _runner
 from langgraph.pregel._executor import AsyncBackgroundExecutor, BackgroundExecutor
@@ -32,6 +33,7 @@ _FUNCTIONS: dict[Any, dict[str, str]] = {
         "_parse_input": "self input",
         "_combine_tool_outputs": "self outputs input_type",
     },
+    BaseChatModel: {"_generate_with_cache": "self messages", "_agenerate_with_cache": "self messages"},
     Command: {"_update_as_tuples": "self"},
 }
 """With their first parameters."""

@@ -37,6 +37,8 @@ class Conversations:
 
     def __init__(self, steps: Steps) -> None:
         self.steps = steps
+        self.call_ids: set[str] = set()
+        """The ids of the tool calls in all answers so far."""
         self._loading: asyncio.Task[None] | None = None
         self._last: str | None = None
         self._counts: Counter[object] = Counter()

@@ -126,6 +126,10 @@ class Run:
         self._round = 0
         self._calls: list[str | None] = []
         """The ids of the tool calls of the last answer."""
+        self._reused: Sequence[str] = ()
+        """Those among them that an earlier answer in the task has used."""
+        self._asks_retry: set[str] = set()
+        """The tool steps whose result asks the model for another call."""
         self._counts: Counter[str] = Counter()
         self._parameters: dict[str, Mapping[str, Any]] = {}
         """By the name of each tool that the model was last offered."""
@@ -144,12 +148,16 @@ class Run:
         return self._hooks is None or self._hooks.has_any()
 
     def unused_answer(self) -> list[str]:
-        """The step of the last model call and the bookkeeping after it. Empty if that answer has reached a tool."""
+        """The step of the last model call and those after it. If a tool has had an effect or needed an approval, that
+        answer stays, and only the calls that have asked for a retry are unused.
+        """
         names, step = list(self.roles), f"model {self._position}"
         since = names[names.index(step) :] if step in self.roles else []
         ends = [self._steps.begun[name].completion for name in since if name in self._steps.begun]
         is_recorded = all(end.done() and not end.cancelled() and "error" not in end.result() for end in ends)
-        return since if is_recorded and all(self.roles[name] != "tool" for name in since) else []
+        tools = [name for name in since if self.roles[name] == "tool"]
+        retried = [name for name in tools if name in self._asks_retry]
+        return since if is_recorded and retried == tools else retried
 
     async def pass_steps(self, steps: Sequence[tuple[str, Json]]) -> None:
         """Replays recorded steps, given with their roles, without the code around them."""
@@ -159,7 +167,8 @@ class Run:
             deps.expect(command["name"], self.output_state)
 
         async def replay(command: Json) -> None:
-            await self._steps.begin(command)
+            completion = await self._steps.begin(command)
+            self._conversations.call_ids.update(_call_ids_in(completion.get("output")))
             deps.repeat(command["name"])
 
         await asyncio.gather(*(replay(command) for _, command in steps))
@@ -201,6 +210,9 @@ class Run:
                 await self._emit({"type": "finish-step"})
             outputs = {tool.name for tool in parameters.output_tools}
             calls_tools = any(call.tool_name not in outputs for call in response.tool_calls)
+            ids = {call.tool_call_id for call in response.tool_calls}
+            reused = sorted(ids & self._conversations.call_ids)
+            self._conversations.call_ids |= ids
             return {
                 **_usage_in(made, response),
                 "prompt": {"all": self._start.messages, "calls_tools": calls_tools, **present(identity=key)},
@@ -208,7 +220,7 @@ class Run:
                 "answer": shown_answer(response),
                 "value": _packed(value),
                 "records_output": True,
-                **present(emitted=emits or None),
+                **present(emitted=emits or None, reusedIds=reused or None),
             }
 
         own = self._options.retry.to_json() if self._options.retry else {}
@@ -219,6 +231,8 @@ class Run:
         record = await self._step(f"model {position}", "model", ask, retry=retry, records_start=True)
         value = json.loads(record["value"])
         self._calls = [call.tool_call_id for call in _response_in(value).tool_calls]
+        self._conversations.call_ids.update(_call_ids_in(record))
+        self._reused = record.get("reusedIds", ())
         self._instructions, self._emits = instructions, record.get("emitted", False)
         self.records_output = record.get("records_output", False)
         return value
@@ -238,7 +252,13 @@ class Run:
         async def call() -> Json:
             before = usage_of(ctx.usage)
             tools = _tools_of(ctx)
-            value = await body()
+            # Some providers number the calls of every answer from zero, and a tool may put the id into a key.
+            if id in self._reused:
+                ctx.tool_call_id = f"{id}_{digest_of(first)[:8]}"
+            try:
+                value = await body()
+            finally:
+                ctx.tool_call_id = id
             after = usage_of(ctx.usage)
             output, error = _outcome_of(value)
             if emits and value["kind"] not in ("approval_required", "call_deferred"):
@@ -253,7 +273,10 @@ class Run:
         if "lost" in record:
             report(self._steps.attempt, loss(step, record["lost"]))
         catch_up(ctx.usage, record.get("usage", {}))
-        return json.loads(record["value"])
+        value = json.loads(record["value"])
+        if value["kind"] in ("model_retry", "validation_error"):
+            self._asks_retry.add(step)
+        return value
 
     def _loss_in(self, outcome: Json, changed_tools: set[str]) -> str | None:
         """What the record of a tool call lacks, apart from changes to `deps`."""
@@ -447,6 +470,12 @@ class Run:
 
     async def _emit(self, chunk: Json) -> None:
         await self._steps.attempt.output.emit(chunk)
+
+
+def _call_ids_in(record: object) -> list[str]:
+    """Empty unless it is the record of a model call."""
+    content = record.get("answer", {}).get("content", ()) if isinstance(record, dict) else ()
+    return [part["toolCallId"] for part in content if "toolCallId" in part]
 
 
 def _tools_of(ctx: RunContext[Any]) -> set[str]:

@@ -7,7 +7,6 @@ import type { Task } from '../../tasks/contract.js';
 import { isRunByManagers } from '../../tasks/rules/of-managers.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
 import type { DeadLetter, Superseded } from '../contract.js';
-import { keptStepsText } from './kept-steps.js';
 
 export interface PlanInput {
   readonly letter: DeadLetter;
@@ -16,8 +15,8 @@ export interface PlanInput {
   /** False if neither the store nor the queue has the body. */
   readonly hasBody: boolean;
   readonly isEdited: boolean;
-  /** The recorded steps that the edit does not reach. */
-  readonly keptSteps?: readonly string[];
+  /** See notice.ts. */
+  readonly stepNotes?: readonly string[];
   /** A compensation task that has not completed, and would read the edited input. */
   readonly openUndo?: string | undefined;
   /** The payload's schema violations. */
@@ -101,7 +100,7 @@ export function planLetter(seen: PlanInput): Planned {
     ...(forgotten.length > 0 ? [repeats] : []),
     ...(task === undefined && letter.task !== undefined ? ['its once() records have expired'] : []),
     ...(isEdited ? ['with the edited payload'] : []),
-    ...(seen.keptSteps?.length ? [keptStepsText(seen.keptSteps)] : []),
+    ...(seen.stepNotes ?? []),
     ...(seen.needsApproval ? ['it waits for a new approval'] : []),
     ...(problems.length > 0 ? [`although it does not match the schema: ${problems.join('; ')}`] : []),
     ...(liftsDeadline ? ['its deadline has passed and is removed'] : []),

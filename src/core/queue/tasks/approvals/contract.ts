@@ -17,11 +17,13 @@ export const approvalQuestion = gives(
     risk: z.number().optional(),
     schema: json.optional().meta({ description: 'The JSON Schema of the `data` of an approval.' }),
     needs_data: z.boolean().optional().meta({ description: 'True if an approval without `data` is rejected.' }),
+    rejected: z.string().optional().meta({ description: 'Why the `data` of the last approval was rejected.' }),
     /** When the request expires. */
     expires_at: z.string().optional(),
   }),
 );
 export type ApprovalQuestion = z.infer<typeof approvalQuestion>;
+export type DataTerms = Pick<ApprovalQuestion, 'schema' | 'needs_data' | 'rejected'>;
 
 /**
  * waiting: the task has not ended. unknown: the task was cancelled, or expired before a manager checked it. wrong: an

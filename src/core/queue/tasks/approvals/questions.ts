@@ -4,7 +4,8 @@ import { isFinal, type Task } from '../contract.js';
 import { QUESTION, REQUESTED, RISK, SCHEMA } from '../rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../rules/reserved-keys.js';
 import type { TaskStore } from '../store.js';
-import type { ApprovalQuestion } from './contract.js';
+import type { RequestedApproval } from '../store-types.js';
+import type { ApprovalQuestion, DataTerms } from './contract.js';
 import { kindOfKey } from './kinds.js';
 
 type Store = Pick<TaskStore, 'observe'>;
@@ -25,11 +26,16 @@ export async function questionsOf(tasks: Store, task: Task, now: number): Promis
   return handlerQuestions(tasks, id, awaited, now);
 }
 
-/** Whether the handler's approval is accepted only with data. */
-export async function needsDataFor(tasks: Store, id: string, key: string): Promise<boolean> {
+/** What the handler's approval requires of its data. */
+export async function dataTermsOf(tasks: Store, id: string, key: string): Promise<DataTerms> {
   const task = await tasks.observe({ id, keys: [SCHEMA + key] });
-  const schema = task.outcome === 'seen' ? task.values[0] : undefined;
-  return schema ? !(JSON.parse(schema) as { isOptional: boolean }).isOptional : false;
+  return termsIn(task.outcome === 'seen' ? task.values[0] : undefined);
+}
+
+function termsIn(stored: string | undefined): DataTerms {
+  if (!stored) return {};
+  const { json, isOptional, rejected } = JSON.parse(stored) as NonNullable<RequestedApproval['schema']>;
+  return { schema: json as DataTerms['schema'], needs_data: !isOptional, ...(rejected && { rejected }) };
 }
 
 /** The unanswered questions among those that the handler has requested and those in `awaited`, sorted by key. */
@@ -54,14 +60,13 @@ export async function handlerQuestions(
     const prefixes = [`${APPROVAL}:`, `${REFUSAL}:`, QUESTION, RISK, SCHEMA];
     const [approval, refusal, question, risk, schema] = await read(prefixes.map((prefix) => prefix + key));
     if (approval !== undefined || refusal !== undefined) return [];
-    const data = schema ? (JSON.parse(schema) as { json: ApprovalQuestion['schema']; isOptional: boolean }) : undefined;
     return [
       {
         kind: kindOfKey(key),
         key,
         ...(question && { question: JSON.parse(question) as string }),
         ...(risk && { risk: Number(risk) }),
-        ...(data && { schema: data.json, needs_data: !data.isOptional }),
+        ...termsIn(schema),
         ...(until !== 0 && { expires_at: isoTime(until) }),
       },
     ];

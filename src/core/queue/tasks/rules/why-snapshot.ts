@@ -10,6 +10,7 @@ import type { LimitPlace, LimitState } from '../../limits/store.js';
 import type { LockState } from '../../locks/store.js';
 import type { AgentRecord } from '../../registry/contract.js';
 import type { Pause } from '../../registry/store.js';
+import type { DataTerms } from '../approvals/contract.js';
 import type { CancelMark } from '../cancellation/store.js';
 import type { Task } from '../contract.js';
 import type { WhyAction, WhyReason } from '../views/contract.js';
@@ -84,7 +85,7 @@ export interface WhySnapshot {
   /** The handler's question for the approver. */
   readonly question?: string | undefined;
   /** Whether an answer to that question must have data. */
-  readonly needsData?: boolean | undefined;
+  readonly dataTerms?: DataTerms | undefined;
   /** An approval that the task's state does not show: its own, or else that of a descendant. */
   readonly openApproval?: OpenApproval | undefined;
   /** The approval that raises the budget. `question` is then that of this approval. */

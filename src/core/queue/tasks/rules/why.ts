@@ -13,7 +13,7 @@ import { stateName } from './state-names.js';
 import { isFinalState } from './states.js';
 import { CHANGED_CODE_ERRORS, RATE_LIMIT_WAIT } from './verdict.js';
 import { formatDuration } from './waterfall.js';
-import { approveText, openApprovalText, shownApproval } from './why-approval.js';
+import { approveText, openApprovalText, rejectionText, shownApproval } from './why-approval.js';
 import { budgetBelow, explainBudgetWait } from './why-budget.js';
 import { explainEnded } from './why-ended.js';
 import { eventCommand, helpFor, inboxCommand } from './why-help.js';
@@ -194,7 +194,7 @@ function explainSuspended(snapshot: StoredTaskSnapshot): Explained {
   const tree = hasSteps ? commandText(snapshot, ` ('muster task tree ${task.id}' shows its tasks)`) : '';
   return {
     reason: 'suspended',
-    sentence: `Suspended: its handler is waiting for ${what}${tree}${latest}${budgetBelow(snapshot)}${question}`,
+    sentence: `Suspended: its handler is waiting for ${what}${tree}${latest}${budgetBelow(snapshot)}${rejectionText(shown)}${question}`,
     facts,
   };
 }

@@ -101,6 +101,9 @@ export const waitingApproval = gives(
     questions: z.record(z.string(), z.string()).optional().meta({
       description: 'The questions for the approver, by approval key.',
     }),
+    rejected: z.record(z.string(), z.string()).optional().meta({
+      description: 'By approval key: why the `data` of the last approval was rejected.',
+    }),
   }),
 );
 export type WaitingApproval = z.infer<typeof waitingApproval>;

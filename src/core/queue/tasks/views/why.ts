@@ -8,7 +8,7 @@ import type { StoredBudget } from '../../budgets/store.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import type { LockState } from '../../locks/store.js';
 import { approvalBelow } from '../approvals/below.js';
-import { needsDataFor, questionsOf } from '../approvals/questions.js';
+import { dataTermsOf, questionsOf } from '../approvals/questions.js';
 import { markOver } from '../cancellation/members.js';
 import { isFinal, type Task } from '../contract.js';
 import { findOrSurvivor } from '../merged.js';
@@ -181,12 +181,12 @@ async function orderOf({ tasks }: CoreReader, { id, order_key }: Task): Promise<
 }
 
 /** The handler's question for the approver. */
-async function questionOf({ tasks }: CoreReader, task: Task): Promise<Pick<WhySnapshot, 'question' | 'needsData'>> {
+async function questionOf({ tasks }: CoreReader, task: Task): Promise<Pick<WhySnapshot, 'question' | 'dataTerms'>> {
   const approval = task.waiting_for.find((target) => target.startsWith(`${APPROVAL}:`));
   if (task.status !== 'suspended' || approval === undefined) return {};
   const key = approval.slice(APPROVAL.length + 1);
-  const [question, needsData] = await Promise.all([tasks.question(task.id, key), needsDataFor(tasks, task.id, key)]);
-  return { question, needsData };
+  const [question, dataTerms] = await Promise.all([tasks.question(task.id, key), dataTermsOf(tasks, task.id, key)]);
+  return { question, dataTerms };
 }
 
 /** The open breaker of the task's capability, or else that of its tenant. */

@@ -27,6 +27,8 @@ export interface CodeRunnerDeps {
   readonly history: History;
   readonly replayed: Replayed;
   readonly activity: Activity;
+  /** See WorkflowOptions.renewKeys. */
+  readonly renewsKeys: boolean;
   /** By the clock of the task store. */
   readonly now: () => number;
   readonly beforeUndoable: () => Promise<void>;
@@ -81,7 +83,7 @@ export class CodeRunner {
     activity.began(name, at);
     if (retry !== undefined && retry.until > now() && step.beganAt === undefined)
       return this.#deps.retryAt(name, retry.until, () => this.start(step));
-    const renewal = step.beganAt === undefined ? renewKey(history, name) : undefined;
+    const renewal = step.beganAt === undefined ? renewKey(history, name, this.#deps.renewsKeys) : undefined;
     if (renewal !== undefined) {
       await renewal;
       if (host.signal.aborted) return;

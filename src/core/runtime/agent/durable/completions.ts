@@ -1,5 +1,7 @@
 // Decides whether a wait has ended, how, and when. Pure functions of the history and of what the stores returned.
+import { errorMessage, propertyOf } from '../../../../base/errors/record.js';
 import { isoTime } from '../../../../base/time/clock.js';
+import { validate } from '../../../../base/validation/validate.js';
 import { WaitCycle, WaitTimeout } from '../../../queue/tasks/errors.js';
 import type { StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
 import { type TaskCycle, taskCycleText } from '../../../queue/tasks/rules/cycle.js';
@@ -15,6 +17,7 @@ import {
 } from '../../workflows/history.js';
 import { failedWith } from './failures.js';
 import type { ApprovalStep, Step, StepEnd, WaitStep } from './step.js';
+import { shownQuestion } from './waits.js';
 
 /** A wait that is in the history, and that the code of this attempt has reached. */
 export interface OpenWait {
@@ -126,7 +129,7 @@ export function ofApproval(wait: OpenWait, { answers }: Progress, values: Values
   const asked = wait.entry.asked!;
   const isSame = (shown?.question ?? undefined) === questionOf(asked) && (shown?.risk ?? undefined) === asked.risk;
   if (shown !== undefined && !isSame) return 'void';
-  if (isApproved && step.schema !== undefined && !step.schema.safeParse(data).success) return 'void';
+  if (isApproved && rejectionOf(step, data) !== undefined) return 'void';
   const decision = {
     outcome: isApproved ? 'approved' : 'refused',
     ...(by !== undefined && { by }),
@@ -135,6 +138,16 @@ export function ofApproval(wait: OpenWait, { answers }: Progress, values: Values
     ...(data !== undefined && { data: data as never }),
   } as const;
   return { at, end: { output: isApproved, asked, decision } };
+}
+
+/** Why the schema rejects the data of an approval. A schema that cannot run rejects nothing, and fails the code. */
+export function rejectionOf({ schema }: ApprovalStep<unknown>, data: unknown): string | undefined {
+  try {
+    if (schema !== undefined) validate(schema, data, 'The data');
+    return undefined;
+  } catch (error) {
+    return propertyOf(error, 'code') === 'INVALID_INPUT' ? shownQuestion(errorMessage(error)) : undefined;
+  }
 }
 
 /** With defaults 0.3: after this many answers to a question that has then changed, it is not asked again. */

@@ -71,6 +71,8 @@ export interface WorkflowTraits {
   /** Set if the engine sees every step that the code reaches. */
   readonly changes?: Pick<CodeChangesDeps, 'isStrict' | 'resumed'> | undefined;
   readonly errors: ErrorClasses;
+  /** See WorkflowOptions.renewKeys. */
+  readonly renewsKeys?: boolean | undefined;
   /** Called before a step with `undo` begins. */
   readonly beforeUndoable: () => Promise<void>;
   /** Ties a step to the locks under which the code begins it. */
@@ -188,7 +190,9 @@ export class Execution implements Engine {
       });
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.#activity = new Activity(instance, history, this.#interrupt);
+    const renewsKeys = workflow?.renewsKeys === true;
     this.#code = new CodeRunner({
+      renewsKeys,
       host,
       history,
       replayed,
@@ -244,7 +248,7 @@ export class Execution implements Engine {
       repair: (wait, problem) => this.#waits.repair(wait, problem),
       onError: this.#interrupt,
     });
-    this.#registrar = new Registrar({ host, history, view, followed, poke: this.#sequencer.poke });
+    this.#registrar = new Registrar({ host, history, view, followed, renewsKeys, poke: this.#sequencer.poke });
     this.#waits = new WaitRunner({
       host,
       isWorkflow: workflow !== undefined,

@@ -53,7 +53,16 @@ export interface Host {
   readonly defaults: DefaultsLevel;
   readonly message: Pick<
     TaskMessage,
-    'assigned_to' | 'budgeted' | 'fork_of' | 'labels' | 'limits' | 'parent' | 'priority' | 'retry' | 'tenant'
+    | 'assigned_to'
+    | 'budgeted'
+    | 'edited_in'
+    | 'fork_of'
+    | 'labels'
+    | 'limits'
+    | 'parent'
+    | 'priority'
+    | 'retry'
+    | 'tenant'
   >;
   /** The trace context of the task's submission. */
   readonly traceparent: string;

@@ -23,11 +23,12 @@ import {
   ofCycle,
   ofEvent,
   ofMessage,
+  rejectionOf,
 } from './completions.js';
 import { failedWith } from './failures.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
-import type { TaskStep, VoteStep } from './step.js';
+import type { ApprovalStep, TaskStep, VoteStep } from './step.js';
 import type { TaskView } from './task-view.js';
 
 /** 'missing': the task or vote that the step creates is not stored. 'void': see ofApproval(). */
@@ -127,7 +128,9 @@ export class Observer {
   /** Also lists `approvals` in the task store, if they have changed. */
   async #readAnswers(keys: readonly string[], approvals: readonly OpenWait[]) {
     const requested = approvals.map(({ entry }) => entry.number).join();
-    const seen = await this.#view.observe(keys, requested === this.#requested ? undefined : approvals.map(requestOf));
+    const { rejections } = this.#history.progress;
+    const listed = requested === this.#requested ? undefined : approvals.map((wait) => requestOf(wait, rejections));
+    const seen = await this.#view.observe(keys, listed);
     this.#requested = requested;
     return { now: seen.now, values: new Map(keys.map((key, i) => [key, seen.values[i]])) };
   }
@@ -194,8 +197,9 @@ class Inbox {
   }
 }
 
-function requestOf({ step, entry }: OpenWait): RequestedApproval {
-  const schema = step.kind === 'approval' ? step.schema : undefined;
+function requestOf({ step, entry }: OpenWait, rejections: ReadonlyMap<string, string>): RequestedApproval {
+  const approval = step as ApprovalStep<unknown>;
+  const { schema } = approval;
   return {
     key: entry.target!,
     until: entry.until,
@@ -203,7 +207,8 @@ function requestOf({ step, entry }: OpenWait): RequestedApproval {
     risk: entry.asked?.risk,
     schema: schema && {
       json: answerSchema(schema),
-      isOptional: schema.safeParse(undefined).success,
+      isOptional: rejectionOf(approval, undefined) === undefined,
+      rejected: rejections.get(step.name),
     },
   };
 }

@@ -9,7 +9,7 @@ import type { Host } from './host.js';
 import { reinstateLostFailure } from './lost-failure.js';
 import { creditLostProgress } from './lost-progress.js';
 import { requireWholeHistory } from './lost-steps.js';
-import { discardOutdated } from './outdated.js';
+import { discardOutdated, noteEdit } from './outdated.js';
 import { TaskView } from './task-view.js';
 
 /** A history that an attempt has taken over. */
@@ -38,6 +38,7 @@ export async function openHistory(host: Host, isWorkflow: boolean, isFirst = tru
   await reinstateLostFailure(host, view, history);
   await dropCancelledWaits(host, view, history);
   await discardOutdated(host, history);
+  await noteEdit(host, history);
   await host.files?.prepare(history.progress);
   return opened;
 }

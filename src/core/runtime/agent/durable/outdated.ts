@@ -1,8 +1,8 @@
-// Discards the steps that may have used the result of an undone step, when a compensated workflow is replayed.
+// Prepares a replay: discards the steps that may have used the result of an undone step, and notes an edit of the input.
 import { isDeepStrictEqual } from 'node:util';
 import type { StateData } from '../../workflows/contract.js';
 import { type Follower, hasResult } from '../../workflows/followers.js';
-import { type Entry, isInternal } from '../../workflows/history.js';
+import type { Entry } from '../../workflows/history.js';
 import { readProgress } from '../../workflows/read-progress.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -31,6 +31,8 @@ export async function discardOutdated(host: Host, history: History): Promise<voi
   await history.append([...notes, { ...entry, ...set }], set);
 }
 
+type Begun = readonly [name: string, at: number];
+
 /** The application's steps that had begun after an undone result, whether they finished, failed or were interrupted. */
 function followersOf({ progress, workflow }: History, outdated: readonly string[]): Follower[] {
   if (!progress.awaitsReplay) return [];
@@ -39,17 +41,31 @@ function followersOf({ progress, workflow }: History, outdated: readonly string[
   const since = results.reduce((first, { at = first }) => Math.min(first, at), Number.POSITIVE_INFINITY);
   const begun = new Map<string, number>([
     ...Object.entries(workflow.doing),
-    ...[...retries].map(([name, { at }]): Follower => [name, at]),
-    ...[...places].map(([name, place]): Follower => [name, place.beganAt]),
-    ...outdated.map((name): Follower => [name, waits.get(name)?.at ?? beganAt(steps.get(name)!)]),
+    ...[...retries].map(([name, { at }]): Begun => [name, at]),
+    ...[...places].map(([name, place]): Begun => [name, place.beganAt]),
+    ...outdated.map((name): Begun => [name, waits.get(name)?.at ?? beganAt(steps.get(name)!)]),
   ]);
   for (const name of lastUndone) begun.delete(name);
-  return [...begun].filter(([name, at]) => at >= since && !isInternal(name) && progress.roleOf(name) === 'application');
+  const failed = new Set(progress.reusingKeys());
+  return [...begun]
+    .filter(([name, at]) => at >= since && progress.isOfApplication(name))
+    .map(([name, at]) => [name, at, steps.has(name) || failed.has(name)]);
+}
+
+/**
+ * Call after discardOutdated(). A step that was interrupted keeps its key: it may have taken effect unnoticed, and a new
+ * key would repeat that effect.
+ */
+export function noteEdit({ message }: Host, history: History): Promise<void> | undefined {
+  const { edited_in: letter } = message;
+  if (letter === undefined || letter === history.progress.editedIn) return undefined;
+  return history.append([{ kind: 'final', steps: [], edit: { letter, renews: history.progress.reusingKeys() } }]);
 }
 
 /** Call before a step uses its key. undefined: the key stays. Agents of every release count such an entry. */
-export function renewKey(history: History, name: string): Promise<void> | undefined {
-  return history.progress.followers.needsNewKey(name) ? history.append([{ kind: 'repeat', names: [name] }]) : undefined;
+export function renewKey(history: History, name: string, renewsKeys: boolean): Promise<void> | undefined {
+  const isNeeded = history.progress.followers.needsNewKey(name, renewsKeys);
+  return isNeeded ? history.append([{ kind: 'repeat', names: [name] }]) : undefined;
 }
 
 /** Reverts the fields that the updates at these positions changed, so that a change is not applied twice. */

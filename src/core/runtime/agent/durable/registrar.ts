@@ -10,12 +10,12 @@ import { TaskHandle } from '../../../queue/tasks/client.js';
 import type { Task } from '../../../queue/tasks/contract.js';
 import { TaskNotFound } from '../../../queue/tasks/errors.js';
 import { idOfKey, runIdOfKey } from '../../../queue/tasks/prepare.js';
-import { REQUESTED } from '../../../queue/tasks/rules/approvals.js';
+import { REQUESTED, type StoredAnswer } from '../../../queue/tasks/rules/approvals.js';
 import { APPROVAL, REFUSAL } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { Asked, Entry, WaitEntry } from '../../workflows/history.js';
 import { keyOfStep } from '../../workflows/rules.js';
 import { isCancelledWithTree } from './cancelled-subtasks.js';
-import { isSameRequest, MAX_CHANGES, type OpenWait } from './completions.js';
+import { isSameRequest, MAX_CHANGES, type OpenWait, rejectionOf } from './completions.js';
 import type { FollowedTasks } from './followed-tasks.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -30,6 +30,8 @@ export interface RegistrarDeps {
   readonly history: History;
   readonly view: TaskView;
   readonly followed: FollowedTasks;
+  /** See WorkflowOptions.renewKeys. */
+  readonly renewsKeys: boolean;
   /** Called when something may have ended. */
   readonly poke: () => void;
 }
@@ -52,7 +54,7 @@ export class Registrar {
   async register(step: WaitStep, at: number, onWriting: (entry: WaitEntry) => void): Promise<OpenWait> {
     const { history } = this.#deps;
     const { name, limit } = step;
-    if (step.kind === 'vote') await renewKey(history, name);
+    if (step.kind === 'vote') await renewKey(history, name, this.#deps.renewsKeys);
     const replaces = history.progress.steps.has(name) || history.progress.waits.has(name);
     const [terms, format1] = await Promise.all([
       this.#termsOf(step, replaces),
@@ -194,6 +196,7 @@ export class Registrar {
         const isCounted = host.client.marks.defaults.exactQuestions && !isSameRequest(open?.asked, asked);
         const dropsAnswer = isCounted && (await view.observe(answers)).values.some(Boolean);
         const changes = (open?.changes ?? 0) + Number(dropsAnswer);
+        if (open !== undefined && step.schema !== undefined) await this.#noteRejection(step);
         // An earlier request under this key must be neither answerable nor answered when the new one begins.
         if (replaces || history.progress.requested.has(step.key))
           await view.call(() => host.client.instance.ports.tasks.forget(host.id, [REQUESTED, ...answers]));
@@ -202,6 +205,14 @@ export class Registrar {
       default:
         return { target: await this.#targetOf(step) };
     }
+  }
+
+  /** Call before the answer is forgotten. */
+  async #noteRejection(step: ApprovalStep<unknown>): Promise<void> {
+    const { history, view } = this.#deps;
+    const [answer] = (await view.observe([`${APPROVAL}:${step.key}`])).values;
+    const why = answer && rejectionOf(step, (JSON.parse(answer) as StoredAnswer).data);
+    if (why) await history.append([{ kind: 'final', steps: [], rejected: { step: step.name, why } }]);
   }
 
   async #targetOf(step: Creating): Promise<string> {

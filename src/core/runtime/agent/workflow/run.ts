@@ -43,7 +43,7 @@ export async function runTask(versions: Versions, input: unknown, attempt: Attem
 }
 
 async function runCode(
-  { version, errors, isStrict, run }: WorkflowCode,
+  { version, errors, isStrict, renewsKeys, run }: WorkflowCode,
   input: unknown,
   attempt: Attempt,
   opened: Opened,
@@ -53,6 +53,7 @@ async function runCode(
   const execution: Execution = new Execution(attempt.steps.host, opened, {
     version,
     errors,
+    renewsKeys,
     changes: { isStrict: isStrict ?? attempt.client.marks.defaults.strictWorkflows },
     beforeUndoable: () => undoTask.get(),
     scoped: (step) => sections.scoped(step),

@@ -5,6 +5,7 @@ import { errorRecord } from '../../../../base/errors/record.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../../base/names.js';
 import { toPriority } from '../../../../base/priority.js';
+import { DEAD_TASK } from '../../../queue/tasks/replay/advice.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
 import { UndoFailed } from '../../workflows/errors.js';
 import type { History } from '../durable/history.js';
@@ -55,7 +56,8 @@ export async function awaitUndoTask(attempt: Host, history: History): Promise<vo
   const status = (await throughOutages(client.instance, signal, () => client.instance.ports.tasks.find(undo)))?.status;
   if (status === 'blocked') return;
   if (status !== undefined && !isFinalState(status)) throw attempt.suspend({ kind: 'suspended', for: [undo] });
-  if (status !== undefined && status !== 'completed') throw UndoFailed(id, undo);
+  if (status !== undefined && status !== 'completed')
+    throw UndoFailed(id, undo, { cause: { code: DEAD_TASK, message: undo }, details: { undo } });
   const { undone } = history.progress;
   await history.refresh();
   // Compensation has ended since the history was opened, so this attempt has prepared steps that no longer count.

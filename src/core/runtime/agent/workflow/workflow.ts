@@ -34,6 +34,11 @@ export interface WorkflowOptions {
    * held until the code fits again. Otherwise the step runs and is reported. Default: true with defaults 0.3.
    */
   readonly strict?: boolean;
+  /**
+   * In a replay after compensation, a step that had finished or failed after an undone step always gets a new
+   * idempotency key. Default: false, so it gets one only if a result before it has changed.
+   */
+  readonly renewKeys?: boolean;
 }
 
 /** One version of a workflow. */
@@ -42,6 +47,7 @@ export interface WorkflowCode {
   readonly errors: ErrorClasses;
   /** undefined: the task's level of defaults decides. */
   readonly isStrict: boolean | undefined;
+  readonly renewsKeys: boolean | undefined;
   /** Validates the input, runs the code, and validates its result. */
   run(input: unknown, flow: Flow): Promise<unknown>;
 }
@@ -61,7 +67,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
   run: (input: Handled, flow: Flow) => Returned | Promise<Returned>,
   options: WorkflowOptions = {},
 ): Workflow<In, Out, Handled, Returned, Chunk> {
-  checkOptions('workflow', options, { version: true, previous: true, errors: true, strict: true });
+  checkOptions('workflow', options, { version: true, previous: true, errors: true, strict: true, renewKeys: true });
   const defined = (typeof of === 'string' ? capability(of) : of) as Capability<In, Out, Handled, Returned>;
   const { name } = defined;
   const flows = new WeakMap<Context, Flow>();
@@ -70,6 +76,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
     version: validate(nameSchema, options.version ?? FIRST_VERSION, `The version of workflow '${name}'`),
     errors: new ErrorClasses(options.errors),
     isStrict: validate(z.boolean().optional(), options.strict, `The option 'strict' of workflow '${name}'`),
+    renewsKeys: validate(z.boolean().optional(), options.renewKeys, `The option 'renewKeys' of workflow '${name}'`),
     run(input, flow) {
       flows.set(flow.context, flow);
       return offer.invoke(input, flow.context);

@@ -37,6 +37,7 @@ export async function approvals(output: Output, _words: readonly unknown[], opti
         taskLines(found.items, nowMs),
         actionLines(found.actions ?? [], nowMs),
         ...found.items.flatMap(longQuestions),
+        found.items.flatMap(rejections),
       ];
       const lines = tables.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines]));
       return lines.length === 0 ? 'No tasks are awaiting approval.' : lines.slice(1);
@@ -101,6 +102,11 @@ function longQuestions({ task, questions = {} }: WaitingApproval): string[][] {
     .filter(([, question]) => shorten(question) !== question.replace(/\s+/g, ' ').trim())
     .map(([key, question]) => [`${task}, ${key}:`, ...question.split('\n').map((line) => `  ${line}`)]);
 }
+
+const rejections = ({ task, rejected = {} }: WaitingApproval): string[] =>
+  Object.entries(rejected).map(
+    ([key, why]) => `${task}, ${key}: the last approval was rejected: ${why.replace(/\s+/g, ' ')}`,
+  );
 
 function actionLines(actions: readonly PendingAction[], nowMs: number): string[] {
   if (actions.length === 0) return [];

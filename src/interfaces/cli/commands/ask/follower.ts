@@ -6,7 +6,7 @@ import { retryCall } from '../../../../base/async/retry-call.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { sleep } from '../../../../base/time/clock.js';
 import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
-import { needsDataFor } from '../../../../core/queue/tasks/approvals/questions.js';
+import { dataTermsOf } from '../../../../core/queue/tasks/approvals/questions.js';
 import { isFinal, type TaskOutcome } from '../../../../core/queue/tasks/contract.js';
 import { APPROVAL } from '../../../../core/queue/tasks/rules/reserved-keys.js';
 import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
@@ -132,8 +132,8 @@ export class Follower {
       if (!names.has(task) || (task === this.#id && keys.length === 0)) continue;
       for (const key of keys.length === 0 ? [APPROVAL] : keys) {
         const asked = ` ${questions?.[key] ?? ''}`.trimEnd();
-        const needs_data = await needsDataFor(this.#client.instance.ports.tasks, task, key);
-        const command = approveCommand({ task, key, needs_data });
+        const terms = await dataTermsOf(this.#client.instance.ports.tasks, task, key);
+        const command = approveCommand({ task, key, ...terms });
         this.#once(`${task} ${key}`, `${names.get(task)}: waiting for approval.${asked}\n  ${command}`);
       }
     }

@@ -13,7 +13,6 @@ import {
   type Editable,
   type Edited,
 } from '../../../../core/queue/dead-letters/dead-letters.js';
-import { keptStepsText } from '../../../../core/queue/dead-letters/rules/kept-steps.js';
 import { approveCommand } from '../../../../core/queue/tasks/approvals/command.js';
 import { readInput, readText } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
@@ -22,8 +21,6 @@ import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 
 type Args = readonly (string | undefined)[];
-
-const SAME_KEY = 'The call that failed keeps its idempotency key, so a service that has seen it may ignore the edit.';
 
 export async function dlqEdit(output: Output, [id = '']: Args, options: Options): Promise<number> {
   const ways = ['patch', 'set', 'input'].filter((way) => options[way] !== undefined);
@@ -35,12 +32,7 @@ export async function dlqEdit(output: Output, [id = '']: Args, options: Options)
     const letter = await deadLetters.show(id);
     const save = (payload: unknown): Promise<Edited> => deadLetters.edit(letter, payload, force);
     const edited = await (ways.length > 0 ? save(editByOptions(letter, options)) : editInEditor(output, letter, save));
-    if (edited.kept_steps !== undefined)
-      output.note(
-        `Note: ${keptStepsText(edited.kept_steps)}. To run them again, submit a new task with the edited input.`,
-      );
-    const { task, attempts, reason } = letter.letter;
-    const notes = edited.changed && task !== undefined && attempts > 0 && reason !== 'invalid_input' ? [SAME_KEY] : [];
+    const notes = (edited.notes ?? []).map((note) => `Note: ${note}.`);
     if (options.replay !== true) {
       output.result(edited, () => [
         ...notes,

@@ -5,6 +5,7 @@ import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { indentedJson } from '../../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../core/queue/dead-letters/dead-letters.js';
+import type { Notice } from '../../../../core/queue/dead-letters/notice.js';
 import { capabilitiesOf } from '../../../../core/queue/dead-letters/rules/groups.js';
 import type { Judged } from '../../../../core/queue/dead-letters/superseded.js';
 import { logsOfFailure } from '../../../../core/queue/output/logs/read.js';
@@ -137,7 +138,10 @@ export async function dlqStats(output: Output, _: Args, options: Options): Promi
 export async function dlqShow(output: Output, [id = '']: Args): Promise<number> {
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
-    const { letter: stored, body, edits: made } = await deadLetters.show(id);
+    const opened = await deadLetters.show(id);
+    const { letter: stored, body, edits: made } = opened;
+    const notice = await deadLetters.notice(opened);
+    const notes = notice.notes.length === 0 ? undefined : notice.notes;
     const [letter = stored] = await withPaths(
       instance.ports.tasks,
       await deadLetters.judge([stored]),
@@ -149,12 +153,13 @@ export async function dlqShow(output: Output, [id = '']: Args): Promise<number> 
     const shown = redactBody(text);
     const content = isText ? { body: shown } : { body_base64: body.toString('base64') };
     const { logs } = await logsOfFailure(instance.ports, letter.task);
-    const document = { ...(redactPayload(letter) as DeadLetter), edits, logs, ...content };
+    const document = { ...(redactPayload(letter) as DeadLetter), edits, notes, logs, ...content };
     output.result(document, () => [
       ...showText(
         letter,
         edits,
         isText ? shown : `${body.length} bytes that are not text; 'muster dlq export' prints them`,
+        notice,
       ),
       ...lastLinesText(logs),
     ]);
@@ -166,9 +171,10 @@ function showText(
   letter: Judged<DeadLetter> & { readonly path?: string },
   edits: readonly { by: string; at: string; before: string; after: string }[],
   body: string,
+  { notes, readsInput }: Notice,
 ): string[] {
   const { error, history } = letter;
-  const replays = `muster dlq replay ${letter.id} | muster dlq edit ${letter.id} --replay`;
+  const replays = `muster dlq replay ${letter.id}${readsInput ? ` | muster dlq edit ${letter.id} --replay` : ''}`;
   return [
     ...pairs([
       ['dead letter', letter.id],
@@ -212,6 +218,7 @@ function showText(
     '',
     indentedJson(body),
     '',
+    ...notes.map((note) => `Note: ${note}.`),
     letter.superseded
       ? `next: muster dlq discard ${letter.id} --because superseded`
       : `next: ${remedyOf(letter) ?? replays} | muster dlq discard ${letter.id} --because WHY`,

@@ -1,0 +1,30 @@
+// Predicts what the replay of a dead task does with the steps in its history.
+import { isInternal } from './history.js';
+import { readProgress } from './read-progress.js';
+import type { WorkflowStore } from './store.js';
+
+/** The names of steps. */
+export interface ReplayEffects {
+  /** They have a result that stays valid. */
+  readonly kept: readonly string[];
+  /** They have finished, and run again because they followed an undone step. */
+  readonly outdated: readonly string[];
+  /** Their code has failed, and runs again. */
+  readonly failed: readonly string[];
+}
+
+/** undefined: the task has no history. */
+export async function replayEffects(workflows: WorkflowStore, id: string): Promise<ReplayEffects | undefined> {
+  const history = await workflows.find(id);
+  if (history === undefined) return undefined;
+  const progress = await readProgress(workflows, history);
+  const discarded = new Set(progress.outdated);
+  const finished = [...progress.steps.values()]
+    .filter(({ name, error, undo }) => error === undefined && !undo && !isInternal(name))
+    .map(({ name }) => name);
+  return {
+    kept: finished.filter((name) => !discarded.has(name)),
+    outdated: finished.filter((name) => discarded.has(name)),
+    failed: progress.reusingKeys(),
+  };
+}
