@@ -35,7 +35,8 @@ const toAgentTool = ([name, { description, parameters, execute }]) =>
 const support = workflow('support', async ({ prompt }, flow) => {
   const ai = durable(flow);
   const tools = Object.entries(ai.tools({ lookUp, refund }, { approve: ['refund'] })).map(toAgentTool);
-  const assistant = new Agent({ name: 'Support', model: aisdk(ai.model(model, { key: 'answer' })), tools });
+  const durableModel = aisdk(ai.model(model, { key: 'answer', uniqueCallIds: true }));
+  const assistant = new Agent({ name: 'Support', model: durableModel, tools });
   return (await run(assistant, prompt)).finalOutput;
 });
 

@@ -261,6 +261,7 @@ def test_the_approver_learns_why_a_validator_has_rejected_the_data(muster_world:
     muster_world.until(client.approvals)
     client.approve(task, data={"on": "Monday"})
     muster_world.until(lambda: client.approvals() and "is too late" in str(client.why(task)))
+    assert "is too late" in str(client.approvals()[0].rejected)
     late.clear()
     client.approve(task, data={"on": "Friday"})
     assert muster_world.result(task) == "Friday"

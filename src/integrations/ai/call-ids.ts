@@ -2,7 +2,7 @@
 // step would take a later call for the first, so it receives an id that is unique in its task.
 import { propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import { type Answer, toolCallsIn } from './protocol.js';
+import { type Answer, type ModelRequest, toolCallsIn } from './protocol.js';
 import type { Steps } from './steps.js';
 
 export class CallIds {
@@ -34,3 +34,20 @@ export class CallIds {
 }
 
 export const uniqueCallId = (id: string, position: string): string => `${id}_${digestOf(position).slice(0, 8)}`;
+
+/** Returns the answer itself if no id has been used before. A provider's own result refers to the provider's id. */
+export function withUniqueIds(
+  answer: Answer,
+  reused: readonly string[],
+  request: ModelRequest,
+  position: string,
+): Answer {
+  const earlier = request.prompt.flatMap(({ content }) => (Array.isArray(content) ? toolCallsIn(content) : []));
+  const used = new Set([...reused, ...earlier.map(({ toolCallId }) => toolCallId)]);
+  const calls = new Set<unknown>(toolCallsIn(answer.content).filter(({ toolCallId }) => used.has(toolCallId)));
+  if (calls.size === 0) return answer;
+  const content = answer.content.map((part) =>
+    calls.has(part) ? { ...part, toolCallId: uniqueCallId(String(part.toolCallId), position) } : part,
+  );
+  return { ...answer, content };
+}

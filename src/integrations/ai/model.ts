@@ -14,6 +14,7 @@ import { Account } from './account.js';
 import { collect, generate, partsOf } from './answer.js';
 import { questioner, warnIfUncached } from './cache.js';
 import { CALL_OPTIONS, type CallOptions, type CallResult, callModel, type Models, modelsOf } from './call.js';
+import { withUniqueIds } from './call-ids.js';
 import { AnswerChunks } from './chunks.js';
 import { isControlError, isMusterError } from './control.js';
 import { requestDifference } from './difference.js';
@@ -58,6 +59,11 @@ export interface ModelOptions extends CallOptions {
   readonly changedPrompt?: 'fail' | 'reuse';
   /** Whether the task may complete directly after a streamed call has failed. Default: false. */
   readonly optional?: boolean;
+  /**
+   * Replaces a tool call id that the task or the prompt has used before in the answer itself, for frameworks that need
+   * unique ids. It does not apply inside ai.stream(). Default: false, so only `execute` receives another id.
+   */
+  readonly uniqueCallIds?: boolean;
 }
 
 /** The result of a model step, as the timeline shows it. */
@@ -144,9 +150,14 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
         const output = emits ? new AnswerChunks(steps, position) : feed;
         const result = kept ?? (await guard(() => run(request, isStreamed, output, receipts)));
         const deltas = feed?.deltaLengths();
-        const reusedIds = session.callIds.claim(result.answer);
+        const claimed = session.callIds.claim(result.answer);
+        const replacesIds = options.uniqueCallIds === true && feed === undefined;
+        const answer = replacesIds ? withUniqueIds(result.answer, claimed, request, position) : result.answer;
+        if (answer !== result.answer && output instanceof AnswerChunks) await output.replaceWith(partsOf(answer));
+        const reusedIds = replacesIds ? [] : claimed;
         return toExact({
           ...result,
+          answer,
           prompt: turn.prompt,
           messages: newMessages(request.prompt, digests.instructions !== session.instructions),
           ...(rejected && { rejected }),
@@ -276,6 +287,7 @@ function checkModelOptions(options: ModelOptions): void {
     emit: true,
     joinDeltas: true,
     changedPrompt: true,
+    uniqueCallIds: true,
     optional: true,
   } as const;
   checkOptions('ai.model', options, { ...CALL_OPTIONS, ...own });

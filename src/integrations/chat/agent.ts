@@ -63,7 +63,7 @@ export type Answering<Message extends UIMessage = UIMessage, Data = unknown> = (
 ) => ReturnType<Parameters<Durable['stream']>[0]>;
 
 export interface ChatOptions
-  extends WorkflowOptions,
+  extends Omit<WorkflowOptions, 'renewKeys'>,
     Pick<CapabilityOptions<z.ZodType, z.ZodType>, 'description' | 'timeoutMs' | 'retry' | 'breaker' | 'limits'> {
   /** How many earlier turns `messages` contains at most, from 0 to 1000. Default: 20. */
   readonly window?: number;

@@ -42,7 +42,7 @@ export type McpServer =
 export type FinishedTurn = CodingResult;
 
 export interface CodingAgentOptions
-  extends WorkflowOptions,
+  extends Omit<WorkflowOptions, 'renewKeys'>,
     Omit<CapabilityOptions<z.ZodType, z.ZodType>, 'input' | 'output' | 'chunk'> {
   /** A program that speaks the Agent Client Protocol on stdin and stdout, and its arguments. */
   readonly command: readonly string[];

@@ -73,7 +73,7 @@ function withIds(message: AIMessage, given: readonly string[], own: readonly str
   };
   const withLists = (fields: object): object =>
     Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, replaced(value)]));
-  const copied = (fields: Partial<AIMessage>): object => ({
+  const copied = (fields: { additional_kwargs?: object; response_metadata?: object }): object => ({
     ...withLists(fields),
     ...(fields.additional_kwargs && { additional_kwargs: withLists(fields.additional_kwargs) }),
     ...(fields.response_metadata && { response_metadata: withLists(fields.response_metadata) }),

@@ -223,7 +223,9 @@ def _checked(name: str) -> str:
 class Workflow:
     """The versions of a workflow's function, the current one first."""
 
-    def __init__(self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool | None, renews_keys: bool) -> None:
+    def __init__(
+        self, name: str, functions: Mapping[str, Callable[..., Any]], is_strict: bool | None, renews_keys: bool
+    ) -> None:
         self._is_strict = is_strict
         self._renews_keys = renews_keys
         self._versions = {version: Signature(function, name, Flow, Flow) for version, function in functions.items()}

@@ -43,6 +43,8 @@ class Approval:
     expires_at: datetime | None
     tenant: str | None
     labels: dict[str, str]
+    rejected: str | None = None
+    """Why the data of the last approval was rejected."""
 
 
 @dataclass(frozen=True)
@@ -69,6 +71,7 @@ def _approval_of(item: Mapping[str, Any], question: Mapping[str, Any]) -> Approv
         expires_at=parse_instant(question["expires_at"]) if "expires_at" in question else None,
         tenant=item.get("tenant"),
         labels=item["labels"],
+        rejected=question.get("rejected"),
     )
 
 

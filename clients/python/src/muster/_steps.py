@@ -74,7 +74,13 @@ class Probation(Protocol):
 class Steps:
     """The durable steps of one attempt. `versions` is set for a workflow."""
 
-    def __init__(self, attempt: Attempt, versions: Sequence[str] | None = None, is_strict: bool = False, renews_keys: bool = False) -> None:
+    def __init__(
+        self,
+        attempt: Attempt,
+        versions: Sequence[str] | None = None,
+        is_strict: bool = False,
+        renews_keys: bool = False,
+    ) -> None:
         self.attempt = attempt
         self.versions = versions
         self.begun: dict[str, Step] = {}

@@ -26,7 +26,12 @@ class Turns:
     """`versions` is set for a workflow."""
 
     def __init__(
-        self, attempt: Attempt, versions: Sequence[str] | None, refuse_outcome: Refuse, is_strict: bool, renews_keys: bool
+        self,
+        attempt: Attempt,
+        versions: Sequence[str] | None,
+        refuse_outcome: Refuse,
+        is_strict: bool,
+        renews_keys: bool,
     ) -> None:
         self.number = 0
         self.roles: dict[str, str] = {}

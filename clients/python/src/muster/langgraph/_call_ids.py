@@ -36,7 +36,9 @@ def generate(run: GraphRun, ask: Any, model: Any, messages: Any, *args: Any, **o
     reused = _known(messages)
     # A call that blocks the loop cannot wait for the API.
     if not is_on_loop(attempt):
-        reused = result_of(asyncio.run_coroutine_threadsafe(_claim(attempt, given, reused, place), attempt.loop), attempt)
+        reused = result_of(
+            asyncio.run_coroutine_threadsafe(_claim(attempt, given, reused, place), attempt.loop), attempt
+        )
     return _separated(result, reused, place)
 
 
