@@ -5,7 +5,7 @@ import { workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';
-import { offer, result, start, useManualWorld } from '../../core/runtime/agent/manual-workflows.js';
+import { offer, result, start, useManualWorld, world } from '../../core/runtime/agent/manual-workflows.js';
 
 useManualWorld();
 
@@ -50,4 +50,23 @@ it('each call has its own id, which is the same in a replay, and that of the pro
     expect(seen).toEqual(expect.arrayContaining(conversations.flat(2)));
   });
   await fc.assert(property, { numRuns: 6 });
+});
+
+it('with uniqueCallIds, the caller of the model sees the id that the tool receives', async () => {
+  const ids: string[] = [];
+  const call = { toolCalls: [{ name: 'refund', id: 'call_0', input: {} }] };
+  const model = scriptedModel([call, call, call, 'Done.']);
+  const code = workflow('support', async (_, flow) => {
+    const ai = durable(flow);
+    const refund = tool({ inputSchema: z.object({}), execute: (_, { toolCallId }) => ids.push(toolCallId) });
+    const settings = { tools: ai.tools({ refund }), prompt: 'Refund.', stopWhen: stepCountIs(5) };
+    const { steps } = await generateText({ ...settings, model: ai.model(model, { uniqueCallIds: true }) });
+    await flow.sleep('settle', 86_400_000);
+    return steps.flatMap(({ toolCalls }) => toolCalls.map(({ toolCallId }) => toolCallId));
+  });
+  await offer(code);
+  const id = await start('support');
+  await world.advance(86_400_000);
+  expect(await result(id)).toEqual(ids);
+  expect(new Set(ids).size).toBe(3);
 });

@@ -15,6 +15,7 @@ import fc from 'fast-check';
 import { createAgent } from 'langchain';
 import { z } from 'zod';
 import { storeReader } from '../../../src/app/stores.js';
+import { DeadLetters } from '../../../src/core/queue/dead-letters/dead-letters.js';
 import { explain } from '../../../src/core/queue/tasks/views/why.js';
 import { NonRetryableError } from '../../../src/index.js';
 import { ask, type Graph, graphCapability, MusterSaver } from '../../../src/integrations/langgraph/index.js';
@@ -193,6 +194,8 @@ describe('a turn', () => {
     expect(await stage.client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'GRAPH_CHANGED' } });
     const { hint } = await explain(storeReader(stage.client.instance), task.id);
     expect(hint).toBe(`muster dlq discard ${task.id} --because overtaken`);
+    const letters = await DeadLetters.of(stage.client.instance);
+    expect(await letters.notice(await letters.show(task.id))).toMatchObject({ readsInput: false });
     expect(await logOf(say('c'))).toEqual(['pay', 'b', 'c']);
   });
 

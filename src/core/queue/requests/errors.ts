@@ -16,6 +16,8 @@ export const NoAgentAvailable = defineError(
 export const RequestFailed = defineError(
   'REQUEST_FAILED',
   { status: 502, retryable: false },
-  (target: string, action: string, message: string) =>
-    `The request '${action}' to ${target} failed: ${message.replace(/\.$/, '')}.`,
+  (target: string, action: string, why: string) => {
+    const message = why.replace(/\.$/, '');
+    return `The request '${action}' to ${target} failed: ${message}.`;
+  },
 );
