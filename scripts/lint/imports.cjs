@@ -57,10 +57,8 @@ const EXCEPTIONS = {
     'only the workflow history shows whether a dead task is still wanted',
   'core/queue/dead-letters/plan.ts -> core/runtime/workflows/forgotten-steps.ts':
     'only the workflow history shows which steps a late replay repeats',
-  'core/queue/dead-letters/plan.ts -> core/runtime/workflows/kept-steps.ts':
-    'only the workflow history shows which steps an edit does not reach',
-  'core/queue/dead-letters/edit.ts -> core/runtime/workflows/kept-steps.ts':
-    'only the workflow history shows which steps an edit does not reach',
+  'core/queue/dead-letters/notice.ts -> core/runtime/workflows/replay-effects.ts':
+    'only the workflow history shows which steps a replay keeps or repeats',
   'core/runtime/workflows/events.ts -> core/queue/tasks/approvals/command.ts':
     'a log line suggests an approval, and one function builds all of those',
   'core/queue/locks/client.ts -> core/queue/tasks/untrusted/work.ts':
