@@ -376,7 +376,9 @@ it("why reports agents at capacity, tasks ahead, and a running task's progress",
   expect(running.sentence).toMatch(/^Running: attempt 1 of 3 has run on ben-\w+ for .*, 50 % done \(half way\)\.$/);
   const { reason, sentence } = (await json(['task', 'why', last.id], env)).document;
   expect(reason).toBe('agents_full');
-  expect(sentence).toMatch(/: 1 agent offers 'slow', 1 is at capacity \(1 of 1\); 1 task is ahead \(1 P0\)\.$/);
+  expect(sentence).toMatch(
+    /: 1 agent offers 'slow', 1 is at capacity \(1 of 1\); 1 task is ahead \(1 P0\); position about 2, /,
+  );
   const ended = Promise.all([first, urgent, last].map((task) => w.client.result(task)));
   for (let done = 0; done < 3; done++) {
     await eventually(

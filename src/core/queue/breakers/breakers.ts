@@ -11,6 +11,7 @@ import { briefError, Circuit, type CircuitDeps } from './circuit.js';
 import { concernsCaller } from './counted.js';
 import { HeldFailures } from './held-failures.js';
 import { KnownBreakers } from './known.js';
+import { LatestFailures } from './latest-failures.js';
 import { type ProbeOptions, Prober } from './prober.js';
 import { BreakerReporter, type Fleet } from './reporter.js';
 import { opened, triedIn } from './rules.js';
@@ -59,6 +60,7 @@ interface Answer<T> {
 export class Breakers {
   readonly known: KnownBreakers;
   readonly held: HeldFailures;
+  readonly latest: LatestFailures;
   readonly #deps: BreakersDeps;
   readonly #circuits = new Map<string, { readonly circuit: Circuit; readonly fleet: Fleet | undefined }>();
   readonly #prober: Prober;
@@ -71,6 +73,7 @@ export class Breakers {
     this.#deps = deps;
     this.known = new KnownBreakers(deps.clock);
     this.held = new HeldFailures(deps.clock);
+    this.latest = new LatestFailures(deps.clock);
     const accept = (answer: BreakerAnswer): void => this.accept(answer);
     this.#prober = new Prober({ ...deps, known: this.known, accept });
     this.#reporter = new BreakerReporter({

@@ -255,6 +255,7 @@ export interface ClaimRequest {
 
 /** The pick lists of an agent: its own, and those of these capabilities. */
 export interface PickScope {
+  /** '' leaves out the agent's own list. */
   readonly agent: string;
   readonly capabilities: readonly string[];
 }

@@ -149,6 +149,35 @@ describe('an agent with the SDK', () => {
     expect(starts.findIndex(({ attempt }) => attempt === 2)).toBeLessThan(50);
   });
 
+  it.each([{}, { assignedTo: 'ann' }])('opens the breaker in an outage before a task with %j dies', async (options) => {
+    await open();
+    const recoversAt = world.clock.now() + 150_000;
+    const offer = capability('a').handle(async () => {
+      await sleep(world.clock, 5000);
+      if (world.clock.now() < recoversAt) throw new Error('The provider is down.');
+    });
+    const { client } = world;
+    await world.until(agent('ann', offer, { concurrency: 2 }).start(client));
+    const tasks = await world.until(Promise.all(Array.from({ length: 40 }, () => client.submit('a', {}, options))));
+    const outcomes = await world.until(Promise.all(tasks.map((task) => client.outcome(task))));
+    expect(outcomes.filter(({ status }) => status !== 'completed')).toEqual([]);
+  });
+
+  it('runs a due retry before the backlog once another task has succeeded', async () => {
+    await open();
+    const starts: string[] = [];
+    const offer = capability('a').handle(async (_, { id }) => {
+      await sleep(world.clock, 500);
+      if (starts.push(id) === 1) throw new Error('Once.');
+    });
+    const { client } = world;
+    await world.until(agent('ann', offer, { concurrency: 1 }).start(client));
+    const retry = { base_ms: 100 };
+    const tasks = await world.until(Promise.all(Array.from({ length: 30 }, () => client.submit('a', {}, { retry }))));
+    await world.until(client.result(tasks[0]!));
+    expect(starts).toEqual([tasks[0]!.id, tasks[1]!.id, tasks[0]!.id]);
+  });
+
   it.each([5, 500])('continues an approved workflow before later workflows that take %d ms', async (ms) => {
     await open();
     const paid: number[] = [];

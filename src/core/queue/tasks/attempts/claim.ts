@@ -18,6 +18,7 @@ import { type Clock, type Names, type Random, sleep } from '../../../../base/tim
 import type { Emitter } from '../../../emitter.js';
 import { publishedTaskSpan } from '../../../spans.js';
 import type { Partitioning } from '../../../stores.js';
+import type { Breakers } from '../../breakers/breakers.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskCommands } from '../commands.js';
 import type { Task, TaskMessage } from '../contract.js';
@@ -336,11 +337,14 @@ export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next'
 
 /** Claims the first task of a class in the agent's pick lists, if there is one. */
 export async function pickTask(
-  { ports, taskCommands }: Pick<ClaimDeps, 'ports' | 'taskCommands'>,
+  { ports, taskCommands, breakers }: Pick<ClaimDeps, 'ports' | 'taskCommands'> & { readonly breakers: Breakers },
   request: PickRequest,
 ): Promise<ClaimedTask | undefined> {
-  const capabilities = request.kind === 'started' ? request.capabilities : [];
-  const picked = await ports.tasks.pick({ ...request, capabilities });
+  const isStarted = request.kind === 'started';
+  const failing = isStarted ? breakers.latest.of(request.agent) : [];
+  const capabilities = isStarted ? request.capabilities.filter((name) => !failing.includes(name)) : [];
+  // The agent's own list has the tasks of all its capabilities.
+  const picked = await ports.tasks.pick({ ...request, capabilities, agent: failing.length > 0 ? '' : request.agent });
   if (picked === undefined) return undefined;
   taskCommands.release(picked.ready);
   return nextGrantedTask(picked);

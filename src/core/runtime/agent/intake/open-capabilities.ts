@@ -221,6 +221,9 @@ export class OpenCapabilities {
       isCompensated || isTimeoutTooShort
         ? ['released']
         : breakerResult(end, ignore, policyOf({ message, offered: gate.offer.record.retry }));
+    const { breakers } = this.#deps.instance;
+    const scope = this.#scopeOf(gate, message.tenant);
+    if (breaker !== false) breakers.latest.record(scope, result);
     const probes = this.#probes.get(id);
     if (probes !== undefined) {
       this.#probes.delete(id);
@@ -228,9 +231,8 @@ export class OpenCapabilities {
       return;
     }
     if (result === 'released' || breaker === false) return;
-    const { breakers } = this.#deps.instance;
     if (error !== undefined && gate.failures.has(id, breakerRulesWith(breakers.rules, breaker).windowMs)) return;
-    count(breakers, this.#scopeOf(gate, message.tenant), breaker, error, id);
+    count(breakers, scope, breaker, error, id);
   }
 
   stop(): void {

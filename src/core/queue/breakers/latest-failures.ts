@@ -1,0 +1,36 @@
+// The capabilities whose latest attempt on an agent has failed, as far as this process knows.
+//
+// Their retries are not picked ahead of new work. A breaker counts each task once, so in an outage the first tasks
+// would otherwise use up their attempts before enough others have failed to open it.
+import type { Clock } from '../../../base/time/clock.js';
+import type { AgentCapability } from './capability.js';
+import type { ProbeResult } from './store.js';
+
+/** The next success may be reported to another process, or never come. */
+const REMEMBERED_MS = 30_000;
+const MAX_AGENTS = 10_000;
+
+export class LatestFailures {
+  readonly #clock: Clock;
+  /** By agent and capability: when the attempt failed, on the monotonic clock. */
+  readonly #failedAt = new Map<string, Map<string, number>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  record({ agent, capability }: AgentCapability, result: ProbeResult): void {
+    const own = this.#failedAt.get(agent);
+    if (result !== 'failed') {
+      if (own?.delete(capability) && own.size === 0) this.#failedAt.delete(agent);
+      return;
+    }
+    this.#failedAt.set(agent, (own ?? new Map<string, number>()).set(capability, this.#clock.monotonic()));
+    if (this.#failedAt.size > MAX_AGENTS) this.#failedAt.delete(this.#failedAt.keys().next().value!);
+  }
+
+  of(agent: string): string[] {
+    const since = this.#clock.monotonic() - REMEMBERED_MS;
+    return [...(this.#failedAt.get(agent) ?? [])].flatMap(([capability, at]) => (at > since ? capability : []));
+  }
+}
