@@ -97,7 +97,8 @@ end
 
 -- Whether a new ticket can be granted immediately. If so, the caller must grant it.
 local function is_free_for(t)
-  local _, is_next = admit_waiting(t.lock)
+  local _, is_next, is_reserved = admit_waiting(t.lock)
+  if is_reserved and t.within == '' then return false end
   local is_free = not is_recovering() and is_available(t) and (is_next or not has_prior_waiter(t.lock))
   if is_free then revoke_invitation(t.lock) end
   return is_free

@@ -61,6 +61,8 @@ export const TICKET = defineHash('TICKET', {
   invited_at: time('iv', 'tickets of a task: ms when it became ready; until it starts, others may take the lock'),
   refusals: number('rf', 'tickets of a task: how often an agent claimed it after its invitation had lapsed'),
   overtaken: number('ov', 'grants to more urgent waiters while it was the first of its class'),
+  reserved_at: time('va', 'tickets of a task with several locks: ms when it last reserved those that were free'),
+  reservations: number('vn', 'tickets of a task with several locks: how often it has reserved them'),
   forced: flag('f', '1: the lock was force-released and will be granted again shortly'),
   kept: flag('kp', '1: the ticket outlasts the attempts of its task, and depends on no lease'),
   wait_ends_at: time('we', 'task-owned tickets: ms when the wait times out'),

@@ -8,6 +8,10 @@
 -- waiter for other agents once the invitation has lapsed. The ticket then returns to its position. It is passed over,
 -- with all tasks on its route, until an agent claims the task.
 --
+-- A task with several locks holds none while it waits, and others pass it. So that it does not starve, it reserves its locks
+-- when all that it lacks have changed hands: for a limited time, later waiters do not get them. A reservation expires
+-- because the holder may run for long, or wait for a reserved lock. A nested request passes it for the same reason.
+--
 -- A task can also own tickets that it requests while running. These are `kept` but not `together`. They depend on no
 -- lease, and last until the task releases them or ends. Their instance is only the address for notices.
 local LOCKS, LOCK_ENDS, LOCK_INSTANCES = PREFIX .. ':locks', PREFIX .. ':lock-ends', PREFIX .. ':lock-instances'
@@ -24,6 +28,8 @@ local MAX_PASSED = 1000
 -- How long an invitation lasts. Four times as long after each late claim, so that a task eventually finds a free agent
 -- and its locks at the same time.
 local INVITATION_MS, MAX_REFUSALS = 1000, 6
+-- How long the first reservation of a task lasts. Each further one lasts four times as long, so that one outlasts the holders.
+local RESERVATION_MS, MAX_RESERVATION_GROWTH = 1000, 8
 -- A position is a time in µs, moved by this much for each class above or below P2. Requests of handlers count as P2.
 local CLASS_US = 1e15
 -- The first waiter of class n moves to the front after n times this many grants to more urgent classes.
@@ -53,7 +59,7 @@ local function read_ticket(ticket)
   return HMGET(ticket_key(ticket), TICKET.lock, TICKET.mode, TICKET.instance, TICKET.task, TICKET.priority,
     TICKET.began, TICKET.within, TICKET.ttl, TICKET.token, TICKET.held_at, TICKET.ends_at,
     TICKET.forced, TICKET.together, TICKET.recovery, TICKET.kept, TICKET.wait_ends_at, TICKET.ended,
-    TICKET.route, TICKET.position, TICKET.invited_at, TICKET.refusals)
+    TICKET.route, TICKET.position, TICKET.invited_at, TICKET.refusals, TICKET.asked_at, TICKET.reserved_at, TICKET.reservations)
 end
 
 local function whole(number) return string.format('%.0f', number) end
@@ -279,13 +285,63 @@ local function count_overtaking(lock, position)
   end
 end
 
--- Grants a task all its locks, or none if any is unavailable. `together`: its tickets.
-local function grant_together(task, together)
+local function is_reserving(t)
+  return t.reserved_at and not t.invited_at
+    and now < t.reserved_at + RESERVATION_MS * 4 ^ math.min(t.reservations - 1, MAX_RESERVATION_GROWTH)
+end
+
+-- For a waiting task with several locks. `awaited`: the set of locks that earlier tasks in the same queue lack; this
+-- function adds to it. Only the first task that lacks a lock reserves, so that a backlog keeps no lock idle for longer.
+-- -> whether the task reserves its locks; and if not, whether it lacks any
+local function reserve(t, awaited)
+  local may_begin, lacks_any = true, false
+  for ticket in string.gmatch(t.together, '%S+') do
+    local own = read_ticket(ticket)
+    if not is_available(own) then
+      local held_at = redis.call('HGET', ticket_key(redis.call('ZRANGE', holders_key(own.lock), 0, 0)[1]), TICKET.held_at)
+      may_begin = may_begin and not awaited[own.lock] and (tonumber(held_at) or 0) > tonumber(t.reserved_at or t.asked_at or now)
+      awaited[own.lock], lacks_any = true, true
+    end
+  end
+  if is_reserving(t) then return true end
+  if not (may_begin and lacks_any) then return false, lacks_any end
+  for ticket in string.gmatch(t.together, '%S+') do
+    redis.call('HSET', ticket_key(ticket), TICKET.reserved_at, whole(now), TICKET.reservations, (t.reservations or 0) + 1)
+  end
+  return true
+end
+
+local function is_one_of_several(t) return t.together and string.find(t.together, ' ', 1, true) end
+
+-- Whether a waiter ahead of a task's ticket has precedence, as admit_waiting would find. Of two tasks that could have all
+-- their locks, the older one has it, since each may be ahead in one queue.
+local function must_yield(ticket, t)
+  local rank, holder = redis.call('ZRANK', wait_queue_key(t.lock), ticket) or 0, invited_holder(t.lock)
+  local absent, awaited = holder and has_lapsed(holder) and { [holder.route] = true } or {}, {}
+  for _, name in ipairs(rank > 0 and redis.call('ZRANGE', wait_queue_key(t.lock), 0, math.min(rank, MAX_PASSED) - 1) or {}) do
+    local other = read_ticket(name)
+    if other.route and (other.invited_at or absent[other.route]) then
+      absent[other.route] = true
+    elseif not is_one_of_several(other) then
+      return true
+    else
+      local is_reserved, lacks_any = reserve(other, awaited)
+      if is_reserved or not lacks_any and tonumber(other.asked_at) < tonumber(t.asked_at) then return true end
+    end
+  end
+  return false
+end
+
+-- Grants a task all its locks, or none if any is unavailable. `together`: its tickets. `lock`: where it has its turn.
+local function grant_together(task, together, lock)
   local tickets = {}
   for ticket in string.gmatch(together, '%S+') do
     local t = read_ticket(ticket)
     if not is_available(t) then return false end
     tickets[ticket] = t
+  end
+  for ticket in string.gmatch(together, '%S+') do
+    if tickets[ticket].lock ~= lock and must_yield(ticket, tickets[ticket]) then return false end
   end
   for ticket in string.gmatch(together, '%S+') do
     revoke_invitation(tickets[ticket].lock)
@@ -298,18 +354,20 @@ local function grant_together(task, together)
 end
 
 -- Grants a lock to the next waiters, unless a recovery is in progress. Drops waiters whose lease has expired. A task
--- that is also waiting for another lock or for its agents does not block the queue.
+-- that is also waiting for another lock or for its agents does not block the queue, unless it has reserved the lock.
 -- `route`: the caller has only added a ticket on this route, so the search ends if that route is passed over.
 -- -> whether more waiters may be admitted by another call
 --    true if no waiter has precedence over a new request
+--    then true if the lock is reserved, which gives precedence over a request that is not nested
 local function admit_waiting(lock, route)
   local passed, granted, left, absent = 0, 0, MAX_GRANTS, {}
   -- The route of the holder, if its invitation has lapsed. nil: not read yet.
   local lapsed
+  local is_reserved, awaited = false, {}
   while left > 0 and passed < MAX_PASSED do
     left = left - 1
     local ticket, position = unpack(redis.call('ZRANGE', wait_queue_key(lock), passed, passed, 'WITHSCORES'))
-    if not ticket then return false, true end
+    if not ticket then return false, true, is_reserved end
     if is_recovering() then return false end
     local t = read_ticket(ticket)
     if lapsed == nil then
@@ -319,13 +377,16 @@ local function admit_waiting(lock, route)
     if t.route and (t.invited_at or absent[t.route] or t.route == lapsed) then
       if t.route == route or not (lapsed or is_compatible(lock, 'shared')) then return false end
       absent[t.route], passed, left = true, passed + 1, left + 1
+    elseif is_reserved and (t.within or '') == '' then
+      passed, left = passed + 1, left + 1
     elseif t.together then
-      if grant_together(t.task, t.together) then
+      if grant_together(t.task, t.together, lock) then
         count_overtaking(lock, tonumber(position))
         granted, lapsed = granted + 1, false
-      elseif string.find(t.together, ' ', 1, true) then
+      elseif is_one_of_several(t) then
         -- The lock is held exclusively, so no later waiter can be granted it either.
         if not (lapsed or is_compatible(lock, 'shared')) then return granted > 0 end
+        is_reserved = reserve(t, awaited)
         passed, left = passed + 1, left + 1
       else
         return false

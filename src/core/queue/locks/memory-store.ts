@@ -41,11 +41,13 @@ interface Ticket extends Omit<LockRequest, 'began' | 'instance' | 'priority'> {
   readonly askedAt: number;
   /** Position in the wait queue. */
   place: number;
-  /** The next four fields are described in keys.ts. */
+  /** The next six fields are described in keys.ts. */
   route?: string;
   invitedAt?: number;
   refusals?: number;
   overtaken?: number;
+  reservedAt?: number;
+  reservations?: number;
   held?: { readonly token: number; readonly since: number };
   endsAt?: number;
   forced?: boolean;
@@ -90,6 +92,8 @@ const BEHIND_US = 60_000_000;
 /** The rules of invitations and classes. As in locks.lua. */
 const INVITATION_MS = 1000;
 const MAX_REFUSALS = 6;
+const RESERVATION_MS = 1000;
+const MAX_RESERVATION_GROWTH = 8;
 const CLASS_US = 1e15;
 const MAX_OVERTAKEN = 16;
 
@@ -326,7 +330,10 @@ export class MemoryLockWorld implements TaskLocks {
 
   /** Whether a new ticket can be granted immediately. If so, the caller must grant it. */
   isFreeFor(request: LockRequest): boolean {
-    const isFree = this.admit(request.lock) && this.recoversAt === undefined && this.#isAvailable(request);
+    const isFree =
+      this.admit(request.lock, undefined, request.within.length > 0) &&
+      this.recoversAt === undefined &&
+      this.#isAvailable(request);
     if (isFree) this.#revokeInvitation(request.lock);
     return isFree;
   }
@@ -375,10 +382,13 @@ export class MemoryLockWorld implements TaskLocks {
 
   /**
    * Grants a lock to the next waiters, unless a recovery is in progress. Drops waiters whose lease has expired. A task
-   * that is also waiting for another lock or for its agents does not block the queue. The search ends if `ownRoute` is
-   * passed over. Returns true if no waiter has precedence over a new request.
+   * that is also waiting for another lock or for its agents does not block the queue, unless it has reserved the lock.
+   * The search ends if `ownRoute` is passed over. Returns true if no waiter has precedence over a new request, which
+   * `isNested` describes.
    */
-  admit(lock: string, ownRoute?: string): boolean {
+  admit(lock: string, ownRoute?: string, isNested = false): boolean {
+    const awaited = new Set<string>();
+    let isReserved = false;
     const absent = new Set<string>();
     for (const name of [...(this.locks.get(lock)?.line ?? [])]) {
       // Only if there is a waiter, as in locks.lua, because this check may start a recovery.
@@ -391,9 +401,11 @@ export class MemoryLockWorld implements TaskLocks {
       if (route !== undefined && (ticket.invitedAt !== undefined || absent.has(route) || route === lapsed)) {
         if (route === ownRoute || isTaken()) return false;
         absent.add(route);
-      } else if (together !== undefined) {
-        if (this.#grantTogether(ticket.task!, together)) this.#countOvertaking(ticket);
+      } else if (isReserved && ticket.within.length === 0) continue;
+      else if (together !== undefined) {
+        if (this.#grantTogether(ticket.task!, together, lock)) this.#countOvertaking(ticket);
         else if (together.length === 1 || isTaken()) return false;
+        else isReserved = this.#reserve(ticket, awaited);
       } else if (this.hasWaitedTooLong(ticket)) this.end(ticket, { cause: 'timeout' });
       else if (isLeased(ticket) && (!this.registry.alive(ticket.instance) || this.isUnconfirmed(ticket)))
         this.forget(ticket);
@@ -403,12 +415,52 @@ export class MemoryLockWorld implements TaskLocks {
         this.#countOvertaking(ticket);
       } else return false;
     }
+    return isNested || !isReserved;
+  }
+
+  #isReserving({ reservedAt, reservations = 0, invitedAt }: Ticket): boolean {
+    if (reservedAt === undefined || invitedAt !== undefined) return false;
+    return this.now < reservedAt + RESERVATION_MS * 4 ** Math.min(reservations - 1, MAX_RESERVATION_GROWTH);
+  }
+
+  /** The model of `reserve` in locks.lua. */
+  #reserve(ticket: Ticket, awaited: Set<string>): boolean {
+    const tickets = ticket.together!.map((name) => this.tickets.get(name)!);
+    const lacking = tickets.filter((own) => !this.#isAvailable(own)).map(({ lock }) => lock);
+    const hasChangedHands = (lock: string): boolean => {
+      const [holder] = this.entry(lock).holders;
+      return this.tickets.get(holder!)!.held!.since > (ticket.reservedAt ?? ticket.askedAt);
+    };
+    const mayBegin = lacking.length > 0 && lacking.every((lock) => !awaited.has(lock) && hasChangedHands(lock));
+    for (const lock of lacking) awaited.add(lock);
+    if (this.#isReserving(ticket)) return true;
+    if (!mayBegin) return false;
+    for (const own of tickets) Object.assign(own, { reservedAt: this.now, reservations: (own.reservations ?? 0) + 1 });
     return true;
   }
 
-  #grantTogether(task: string, together: readonly string[]): boolean {
+  /** The model of must_yield in locks.lua. */
+  #mustYield({ ticket, lock, askedAt }: Ticket): boolean {
+    const holder = this.#invitedHolder(lock);
+    const absent = new Set(holder && this.#hasLapsed(holder) ? [holder.route] : []);
+    const awaited = new Set<string>();
+    for (const name of this.entry(lock).line) {
+      if (name === ticket) break;
+      const other = this.tickets.get(name)!;
+      const { route, together = [] } = other;
+      if (route !== undefined && (other.invitedAt !== undefined || absent.has(route))) absent.add(route);
+      else if (together.length < 2 || this.#reserve(other, awaited)) return true;
+      else if (other.askedAt < askedAt && together.every((own) => this.#isAvailable(this.tickets.get(own)!)))
+        return true;
+    }
+    return false;
+  }
+
+  /** `lock`: where the task has its turn. */
+  #grantTogether(task: string, together: readonly string[], lock: string): boolean {
     const tickets = together.map((name) => this.tickets.get(name)!);
     if (!tickets.every((ticket) => this.#isAvailable(ticket))) return false;
+    if (tickets.some((ticket) => ticket.lock !== lock && this.#mustYield(ticket))) return false;
     for (const ticket of tickets) {
       this.#revokeInvitation(ticket.lock);
       this.grant(ticket);
