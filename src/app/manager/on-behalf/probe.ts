@@ -3,14 +3,15 @@
 
 import { agentOf } from '../../../base/instances.js';
 import { isProbeStuck } from '../../../core/queue/admission/stuck-probe.js';
-import { reserveProbes } from '../../../core/queue/breakers/capability.js';
+import { isOwnBlocking, reserveProbes } from '../../../core/queue/breakers/capability.js';
 import type { ClaimedTask } from '../../../core/queue/tasks/attempts/claim.js';
 import { failureOf, unstarted } from '../../../core/queue/tasks/attempts/settle.js';
 import { proberOf, settleFor, settleForDeps } from '../../../core/queue/tasks/attempts/settle-on-behalf.js';
 import { isCompensation } from '../../../core/queue/tasks/rules/of-workflow.js';
+import { decline } from '../../../core/runtime/agent/intake/decline.js';
 import type { Instance } from '../../instance.js';
 
-/** false: a breaker is open and the task is not its probe. The task is then deferred without using an attempt. */
+/** false: a breaker is open and the task is not its probe. The task is then deferred or routed again, without using an attempt. */
 export async function passesBreakers(instance: Instance, holder: string, task: ClaimedTask): Promise<boolean> {
   const { breakers, ports } = instance;
   const { id, token } = task.grant;
@@ -26,6 +27,12 @@ export async function passesBreakers(instance: Instance, holder: string, task: C
   const isStuck = () => isProbeStuck(instance, { id, root: task.root, agent: of.agent });
   const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning, isStuck });
   if (!(probes instanceof Error)) return true;
+  const isRouted = task.message.route === 'least-connections' && task.message.assigned_to === undefined;
+  // Routing does not see the breaker of a replica, and could choose the replica again.
+  if (isRouted && isOwnBlocking(breakers, of) && (await ports.agents.find(of.agent))?.instance === holder) {
+    await decline(instance, task.grant, undefined, holder);
+    return false;
+  }
   const held = await ports.tasks.runningAttempt(id);
   if (held?.token === token)
     await settleFor(await settleForDeps(instance), held, unstarted(failureOf(probes, ports.clock.now())));

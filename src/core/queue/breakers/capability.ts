@@ -41,6 +41,11 @@ export function ownProbeIn({ known }: Breakers, { capability, agent }: AgentCapa
   return known.isOpen(own) ? (known.triedIn(own) ?? Number.POSITIVE_INFINITY) : undefined;
 }
 
+/** Whether the agent's own breaker allows no probe for now, so that the store routes no task to the agent. */
+export function isOwnBlocking(breakers: Breakers, of: AgentCapability): boolean {
+  return (ownProbeIn(breakers, of) ?? 0) > CLOCK_ERROR_MS;
+}
+
 /**
  * The check before a handler starts. Under open breakers the attempt is their probe, so this reserves the probes of all
  * of them, or of none. Resolves to the probes, or to the CIRCUIT_OPEN error that defers the task.

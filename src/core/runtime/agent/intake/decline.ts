@@ -9,10 +9,11 @@ export async function decline(
   instance: CoreInstance,
   { id, token }: Pick<Grant, 'id' | 'token'>,
   delivery?: Delivery,
+  holder = instance.id,
 ): Promise<void> {
   let isDispatched = false;
   try {
-    const settlement = { id, token, holder: instance.id, verdict: { do: 'decline' } } as const;
+    const settlement = { id, token, holder, verdict: { do: 'decline' } } as const;
     const { outcome, ready } = await instance.ports.tasks.settle(settlement);
     instance.dispatcher.dispatch(ready);
     isDispatched = outcome === 'settled';

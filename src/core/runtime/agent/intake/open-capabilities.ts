@@ -6,7 +6,14 @@ import { inBackground, repeat, reportFailure, type Service } from '../../../../b
 import type { Cancel } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import { isProbeStuck } from '../../../queue/admission/stuck-probe.js';
-import { breakerRulesWith, count, openOf, ownProbeIn, reserveProbes } from '../../../queue/breakers/capability.js';
+import {
+  breakerRulesWith,
+  count,
+  isOwnBlocking,
+  openOf,
+  ownProbeIn,
+  reserveProbes,
+} from '../../../queue/breakers/capability.js';
 import type { CountedResult } from '../../../queue/breakers/counted.js';
 import { Repeats } from '../../../queue/breakers/repeats.js';
 import { agentBreaker } from '../../../queue/breakers/rules.js';
@@ -162,14 +169,13 @@ export class OpenCapabilities {
     this.#refresh(gate);
   }
 
-  /** Whether the agent's own breaker has opened since it got a task that any other agent could run now. */
+  /** Whether the agent's own breaker refuses a task that any other agent could run now. Call it after offer(). */
   leavesToOthers({ task }: Work): boolean {
     const { instance, agentId: agent } = this.#deps;
-    if (instance.breakers.known.isQuiet) return false;
-    const { capability, parameters, assigned_to, route } = task!.message;
-    const mayReturn = assigned_to !== undefined || route === 'least-connections';
-    if (mayReturn || isCompensation(task!.grant.id, parameters)) return false;
-    return (ownProbeIn(instance.breakers, { capability, agent }) ?? 0) > 0;
+    if (instance.breakers.known.isQuiet || this.#probes.has(task!.grant.id)) return false;
+    const { capability, parameters, assigned_to } = task!.message;
+    if (assigned_to !== undefined || isCompensation(task!.grant.id, parameters)) return false;
+    return isOwnBlocking(instance.breakers, { capability, agent });
   }
 
   /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */

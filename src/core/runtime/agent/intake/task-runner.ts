@@ -22,7 +22,7 @@ import { dispatchReleased } from '../../../queue/tasks/attempts/settle.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { type ProcessPlace, processSpan } from '../../../spans.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
-import { OfferedTask } from '../attempt/offered-task.js';
+import { type GatedOffer, OfferedTask } from '../attempt/offered-task.js';
 import type { ClaimVerifier } from './claim-verifier.js';
 import { decline } from './decline.js';
 import { type LocalTasks, Work } from './local-tasks.js';
@@ -91,9 +91,10 @@ export class TaskRunner {
         if (forgotten !== undefined) await this.#end(forgotten);
         // A cancellation or the loss of the lease can overtake the response that grants the task.
         if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
+        const offer = await gates.offer(work);
         if (gates.leavesToOthers(work))
           return inBackground(instance.emitter, 'decline', decline(instance, work.task!.grant, work.delivery));
-        const { answer, slotFree } = await this.#perform(work, slot);
+        const { answer, slotFree } = await this.#perform(work, slot, offer);
         if (answer !== 'abandoned') {
           if (answer.next !== undefined) {
             const task = nextGrantedTask(answer.next);
@@ -250,10 +251,9 @@ export class TaskRunner {
     });
   }
 
-  async #perform(work: Work, slot: Slot): Promise<Executed> {
+  async #perform(work: Work, slot: Slot, offer: GatedOffer | undefined): Promise<Executed> {
     const { tasks, scheduler, gates, agentName, attempt: attemptDeps } = this.#deps;
     const task = work.task!;
-    const offer = await gates.offer(work);
     gates.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
