@@ -33,6 +33,47 @@ it.each(['fails', 'is cancelled'])('holds the key while a workflow that %s is un
   expect(effects).toEqual(['book 1', 'undo 1', 'book 2']);
 });
 
+it.each([
+  ['misses its deadline while it sleeps', 0, () => ({ deadlineAt: new Date(world.clock.now() + 10_000) })],
+  ['misses its deadline in a step', 20_000, () => ({ deadlineAt: new Date(world.clock.now() + 10_000) })],
+  ['times out', 20_000, () => ({ timeoutMs: 10_000, retry: { max_attempts: 1 } })],
+])('holds the key while a workflow that %s is undone', async (_, stepMs, options) => {
+  await offer(
+    workflow('booking', async (n: number, flow) => {
+      await flow.step('book', () => void effects.push(`book ${n}`), { undo: () => slowUndo(n) });
+      await flow.step('pay', () => delay(stepMs));
+      await flow.sleep('think', 60_000);
+    }),
+  );
+  await world.client.submit('booking', 1, { ...ORDER, ...options() });
+  await result(await submit(2));
+  expect(effects).toEqual(['book 1', 'undo 1', 'book 2']);
+});
+
+it('holds the key for the compensation of a workflow with more dependents than one call releases', async () => {
+  await offer(booking(slowUndo, (n) => n === 1));
+  const dependents = Array.from({ length: 300 }, (_, n) => ({ key: `mail-${n}`, capability: 'mail', after: ['book'] }));
+  await world.until(
+    world.client.run({
+      tasks: [{ key: 'book', capability: 'booking', parameters: 1, order_key: ORDER.orderKey }, ...dependents],
+    }),
+  );
+  await result(await submit(2));
+  expect(effects).toEqual(['book 1', 'undo 1', 'book 2']);
+});
+
+it('holds the key until a compensation that keeps failing is dead', async () => {
+  const failingUndo = async (n: number): Promise<void> => {
+    await slowUndo(n);
+    throw new Error('The hotel does not respond');
+  };
+  await offer(booking(failingUndo, (n) => n === 1));
+  const [first, second] = [await submit(1), await submit(2)];
+  await result(second);
+  expect((await outcome(`${first}.undo-1`)).status).toBe('dead');
+  expect(effects.join()).toMatch(/^book 1(,undo 1){2,},book 2$/);
+});
+
 it('continues a workflow that is replayed during its compensation before the next task', async () => {
   await offer(booking(slowUndo, () => !effects.includes('undo 1')));
   const [first, second] = [await submit(1), await submit(2)];

@@ -6,6 +6,7 @@ import { releaseGates } from '../../admission/memory/gates.js';
 import { finishDueGraces } from '../../admission/memory/grace.js';
 import { admitDue, admitLater, admitUnlocked } from '../../admission/memory/limits.js';
 import type { FailureRule, FinalState, TaskReason } from '../contract.js';
+import { hasUndoKey } from '../rules/of-workflow.js';
 import { confirmedPart } from '../rules/outbox.js';
 import type { ReleaseAnswer } from '../store-types.js';
 import { assign } from './assign.js';
@@ -47,9 +48,24 @@ export function releaseDependents(
     model.dependents.delete(id);
     model.releasing.delete(id);
   }
+  for (const id of spreading.slice(i)) releaseCompensation(model, id, changes);
   const rest = spreading.slice(i).filter((id) => model.dependents.has(id));
   for (const id of rest) model.releasing.set(id, model.now);
   return { more: rest.length > 0, budget: left };
+}
+
+/** A compensation task must inherit the order key of its workflow before the next task gets it, whatever the budget. */
+function releaseCompensation(model: TaskModel, id: string, changes: Changes): void {
+  const workflow = model.tasks.get(id);
+  if (workflow?.task.orderKey === undefined || workflow.state === 'completed') return;
+  const list = model.dependents.get(id) ?? [];
+  for (const dependent of list.filter(({ key }) => hasUndoKey(joinTaskId(workflow.run, key)))) {
+    list.splice(list.indexOf(dependent), 1);
+    releaseDependent(model, id, dependent, changes);
+  }
+  if (list.length > 0) return;
+  model.dependents.delete(id);
+  model.releasing.delete(id);
 }
 
 function releaseDependent(model: TaskModel, parentId: string, { key, rule }: Dependent, changes: Changes): void {

@@ -123,6 +123,25 @@ end
 
 local is_releasing
 
+-- Moves the compensation task of a workflow that has no result to the front of its dependents. It must inherit the
+-- workflow's order key before the next task gets it. -> whether there is such a task
+local function put_compensation_first(id)
+  local workflow = HMGET(key_of('task', id), TASK.state, TASK.order_key)
+  if not workflow.order_key or workflow.state == 'completed' then return false end
+  local list = key_of('dependents', id)
+  local entries = redis.call('LRANGE', list, 0, -1)
+  for n, entry in ipairs(entries) do
+    if string.find(entry, '[:-]undo%-%d+$') then
+      -- Redis users may not call LREM or LPUSH.
+      table.insert(entries, 1, table.remove(entries, n))
+      redis.call('DEL', list)
+      for from = 1, #entries, 1000 do redis.call('RPUSH', list, unpack(entries, from, math.min(from + 999, #entries))) end
+      return true
+    end
+  end
+  return false
+end
+
 -- Releases up to `budget` dependents of finished tasks, or ends them according to their failure rules. The rest are
 -- recorded in `releasing` for a later call.
 -- `parents`: ids of finished tasks. Dependents that also end are appended to it, and to `ended` as {id, capability,
@@ -193,6 +212,7 @@ local function release_dependents(parents, budget, ready, ended)
   end
   local more = 0
   while parents[i] do
+    if put_compensation_first(parents[i]) then release_dependents({ parents[i] }, 1, ready, ended) end
     if redis.call('EXISTS', key_of('dependents', parents[i])) == 1 then
       redis.call('ZADD', releasing, now, parents[i])
       more, is_releasing = 1, true
