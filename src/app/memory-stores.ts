@@ -176,6 +176,9 @@ export class MemoryWorld {
       offers: (capability) => this.agents.offers(capability),
       isDraining: (instance) => this.agents.draining.has(this.agents.owners.get(instance) ?? ''),
       isEligible: (instance) => this.agents.isEligible(instance),
+      takesTasks: (instance) => this.agents.takesTasks(instance),
+      processOf: (instance) => this.agents.processOf(instance),
+      isBlocking: (breaker) => this.agents.isBlocking(breaker),
       unplaced: (capability) => this.agents.unplacedOf(capability),
     });
     this.letters = new MemoryLetterWorld(this.tasks, this.clock);

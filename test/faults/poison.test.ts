@@ -20,9 +20,7 @@ it('is dead-lettered after losing the maximum number of agents, and other tasks 
   let agents = 0;
   while ((await fleet.client.task(deadly.id))?.status !== 'dead') {
     expect(++agents).toBeLessThanOrEqual(MAX_AGENTS);
-    // A concurrent task is lost and redelivered together with the poison task. Every second agent runs the poison task
-    // alone, so that no other task reaches the limit.
-    await fleet.spawnAgent(`agent-${agents}`, { options: { concurrency: 1 + (agents % 2) } });
+    await fleet.spawnAgent(`agent-${agents}`, { options: { concurrency: 4 } });
     // Either the agent takes the task, dies and is detected as lost, or the task is dead-lettered.
     await eventually(
       () => fleet.client.task(deadly.id),
@@ -34,6 +32,7 @@ it('is dead-lettered after losing the maximum number of agents, and other tasks 
   expect(await fleet.client.instance.ports.letters.find(letter)).toMatchObject({
     task: deadly.id,
     reason: 'agents_lost',
+    error: { message: expect.stringContaining('it was the only suspect') },
     history: Array.from({ length: MAX_AGENTS }, () => ({ error: { code: 'AGENT_LOST' } })),
   });
   await fleet.spawnAgent('last');

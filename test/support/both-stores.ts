@@ -10,6 +10,7 @@ import { MemoryLockStore, MemoryLockWorld } from '../../src/core/queue/locks/mem
 import { type WorkKind, workIndexes } from '../../src/core/queue/pending-work/indexes.js';
 import { MemoryRegistryWorld } from '../../src/core/queue/registry/memory-world.js';
 import type { StoredSchedule } from '../../src/core/queue/schedules/store.js';
+import { type AgentView, NO_AGENTS, useAgents } from '../../src/core/queue/tasks/memory/assign.js';
 import { handoffsOf } from '../../src/core/queue/tasks/memory/handoffs.js';
 import { locksOf, useLocks } from '../../src/core/queue/tasks/memory/locks.js';
 import { apply, type Command } from '../../src/core/queue/tasks/memory/machine.js';
@@ -31,6 +32,8 @@ const INSTANCES = [...new Set([...HOLDERS, ...OWNERS, ...WATCHERS])];
 
 let loading: Promise<unknown> | undefined;
 
+/** The agents of the capability 'build'. */
+type Offers = ReturnType<AgentView['offers']>;
 type Source = (model: TaskModel) => Step | undefined;
 
 /** Generates and records each next step while the sequence runs. */
@@ -50,7 +53,7 @@ export function repeated(steps: readonly Step[]): Source {
 }
 
 /** Runs a sequence on both stores. Resolves to their difference and the step that caused it. */
-export async function play(source: Source): Promise<{ about: string; at: number } | undefined> {
+export async function play(source: Source, offers: Offers = []): Promise<{ about: string; at: number } | undefined> {
   const live = await liveTasks({ retentionMs: 3_600_000 });
   try {
     const model = emptyModel(3_600_000);
@@ -60,6 +63,9 @@ export async function play(source: Source): Promise<{ about: string; at: number 
     await loading;
     const told = await listen(live);
     for (const instance of INSTANCES) await live.register(instance);
+    useAgents(model, { ...NO_AGENTS, offers: (capability) => (capability === 'build' ? offers : []) });
+    for (const { name, instance, capacity } of offers)
+      await live.redis.hset(live.keys.offers('build'), name, `${capacity}.0 ${instance}`);
     let at = 0;
     model.now = live.clock.now();
     for (let step = source(model); step !== undefined; step = source(model)) {
@@ -366,6 +372,7 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     scheduleTurns: await scores(keys.schedules),
     uniques: sorted(Object.entries(await redis.hgetall(keys.uniques))),
     merges: sorted(Object.entries(await redis.hgetall(keys.merges))),
+    seats: sorted(Object.entries(await redis.hgetall(keys.seats))),
     probes: sorted(Object.entries(await redis.hgetall(keys.probes))),
     mergeChecks: await scores(keys.mergeChecks),
     refills: await scores(keys.refills),
@@ -418,6 +425,7 @@ function indexesOfModel(model: TaskModel): unknown {
     windows: scores(model.windows),
     scheduleTurns: scores(model.scheduleTurns),
     uniques: sorted([...model.uniques]),
+    seats: sorted([...model.seats].map(([process, ids]) => [process, ids.join(' ')])),
     probes: sorted([...model.probes].map(([gate, { at, ends, id, party }]) => [gate, `${at} ${ends} ${id} ${party}`])),
     merges: sorted([...model.merges].map(([id, m]) => [id, `${m.survivor} ${m.submittedAt} ${m.digest}`])),
     mergeChecks: scores(model.mergeChecks),
@@ -450,7 +458,9 @@ function indexesOfModel(model: TaskModel): unknown {
 async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): Promise<unknown> {
   const start = keys.waiters('');
   const found = stored
-    .filter((name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes].includes(name))
+    .filter(
+      (name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes, keys.seats].includes(name),
+    )
     .map(async (name) => {
       const flat = await redis.zrange(name, 0, '-1', 'WITHSCORES');
       const since = flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : []));
@@ -596,6 +606,7 @@ export async function report(
   seed: number,
   steps: readonly Step[],
   found: { about: string; at: number },
+  offers?: Offers,
 ): Promise<string> {
   let shortest = steps.slice(0, found.at);
   let about = found.about;
@@ -603,7 +614,7 @@ export async function report(
     let shorter = false;
     for (let from = 0; from < shortest.length && tries < 400; from += size, tries++) {
       const without = [...shortest.slice(0, from), ...shortest.slice(from + size)];
-      const still = await play(repeated(without)).catch(() => undefined);
+      const still = await play(repeated(without), offers).catch(() => undefined);
       if (still === undefined) continue;
       shortest = without.slice(0, still.at);
       about = still.about;

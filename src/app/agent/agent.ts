@@ -227,7 +227,7 @@ export class RunningAgent {
   async #join(): Promise<void> {
     const { ports, config, emitter } = this.#instance;
     const capabilities = [...this.#offers.values()].map((offer) => offer.record);
-    const card = cardOf(this.id, this.#options, capabilities, this.#capacity);
+    const card = { ...cardOf(this.id, this.#options, capabilities, this.#capacity), process_id: ports.names.process };
     const { updated_at } = await ports.agents.join(card, this.#instance.id, 'full', config.MUSTER_LEASE_MS);
     this.#joinedAt = Date.parse(updated_at);
     this.#intake.joined();

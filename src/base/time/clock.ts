@@ -32,6 +32,8 @@ export interface Names {
   name(length: number): string;
   /** A new run id; ids sort by the time they were made. */
   runId(): string;
+  /** The random id of this process, if it may run several agents. */
+  readonly process?: string;
 }
 
 /** 24.8 days: the longest timer that Node supports. */
@@ -121,4 +123,4 @@ function base32(value: number, width: number): string {
   return out;
 }
 
-export const systemNames: Names = { name: randomName, runId: newRunId };
+export const systemNames: Names = { name: randomName, runId: newRunId, process: randomName(16) };

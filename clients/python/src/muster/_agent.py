@@ -10,6 +10,7 @@ import math
 import os
 import signal
 import threading
+import uuid
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
@@ -66,6 +67,12 @@ def _record(
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
         breaker=breaker and breaker.to_json(),
     )
+
+
+@functools.cache
+def _process_id(pid: int) -> str:
+    """Shared by the agents of a process. Cached by `pid`, so that a forked process gets its own."""
+    return uuid.uuid4().hex
 
 
 class Agent(Listeners):
@@ -289,7 +296,7 @@ class Agent(Listeners):
         if _processes.is_child:
             raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
-        card = {**self._card, **present(defaults=chosen_level(self._defaults))}
+        card = {**self._card, **present(defaults=chosen_level(self._defaults)), "process_id": _process_id(os.getpid())}
         transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
         session = Session(transport, {**card, "capacity": self._concurrency, "capabilities": capabilities})
         try:

@@ -1,5 +1,6 @@
 -- Gates: a paused capability ('paused:deploy'), the fleet-wide breaker of a capability ('capability:deploy'), and that
--- of a tenant ('tenant:deploy:acme'). A lazy module; memory/gates.ts is its model.
+-- of a tenant ('tenant:deploy:acme'). Suspects wait at a gate of their own (suspects.lua). A lazy module;
+-- memory/gates.ts is its model.
 --
 -- A task behind a closed gate is withheld. It stays ready, but has no message and holds no lock or limit capacity.
 -- It is listed under the gate, and goes through make_ready again when the gate opens.
@@ -10,7 +11,7 @@ local GATES, TICKETS = PREFIX .. ':waiters:#gates', PREFIX .. ':waiters:#probes'
 local NEVER = math.huge
 -- Resuming a capability or changing a breaker makes the gate due, unless an earlier version does it.
 local GATE_CHECK_MS = 5000
--- While a probe is due: the interval of checks for a ticket whose task has ended or is waiting again.
+-- While a probe is due: the interval of checks for a ticket whose task has ended or is waiting again. Likewise for seats.
 local TICKET_CHECK_MS = 1000
 -- The agent that a probe is addressed to may be absent, so another task is published after this time.
 local ADDRESSED_MS = 5000
@@ -46,6 +47,11 @@ local function closed(gate)
   return known[gate]
 end
 
+local function is_blocking(breaker) return closed(breaker) and now < closed(breaker).probe_at end
+
+local function check_later(gate) redis.call('ZADD', GATES, 'NX', digits(now + GATE_CHECK_MS), gate) end
+local function check_now(gate) redis.call('ZADD', GATES, 'XX', NOW, gate) end
+
 local function is_compensation(id)
   return string.find(id, '[.-]undo%-%d+$') ~= nil
     and string.find(redis.call('GET', key_of('body', id)) or '', '"parameters":{"$undo":"', 1, true) ~= nil
@@ -76,7 +82,7 @@ end
 
 local function give_ticket(gate, id, task, ms)
   redis.call('HSET', TICKETS, gate, NOW .. ' ' .. digits(now + ms) .. ' ' .. id .. ' ' .. party_of(task))
-  redis.call('ZADD', GATES, 'NX', digits(now + GATE_CHECK_MS), gate)
+  check_later(gate)
 end
 
 -- A P0 task may find a reserved slot while a less urgent probe is still queued.
@@ -136,9 +142,19 @@ local function is_below_probe(task, gate)
   return false
 end
 
+-- A task that was lost as a suspect precedes all other suspects, and the latest to start is the likeliest cause. It then
+-- reaches the limit of losses before a long task or a parent beside which it started.
+-- -> the class of a task's list at a gate, and its position there
+local function place_at(gate, task)
+  if gate ~= SUSPECTS then return task.priority, task.ready_at * 1000 - (is_below_probe(task, gate) and AHEAD or 0) end
+  if (tonumber(task.lost_attempts) or 0) > SUSPECT_LOSSES then return 0, -1000 * task.started_at end
+  return task.priority, task.ready_at * 1000
+end
+
 -- Idempotent. `task.ready_at` must be set.
 local function withhold(id, task, gate)
-  local list, first = list_key(gate, task.priority), task.ready_at * 1000 - (is_below_probe(task, gate) and AHEAD or 0)
+  local class, first = place_at(gate, task)
+  local list = list_key(gate, class)
   local earlier = redis.call('ZCOUNT', list, digits(first), digits(first + 998))
   give_up_holdings(id, task, earlier)
   task.state, task.withheld_by = 'ready', gate
@@ -147,6 +163,8 @@ local function withhold(id, task, gate)
   -- The last three digits keep the order of tasks that became ready in the same millisecond.
   redis.call('ZADD', list, 'NX', digits(first + earlier), id .. ' ' .. party_of(task))
   local at = math.max(now, math.min(closed(gate) and closed(gate).probe_at or now, now + GATE_CHECK_MS))
+  -- Without a delay, a suspect could bounce between the gate and an agent that may not start it.
+  if gate == SUSPECTS then at = now + TICKET_CHECK_MS end
   redis.call('ZADD', GATES, 'LT', digits(at), gate)
 end
 
@@ -215,12 +233,39 @@ local function release_probe(gate, budget, ready)
   return budget
 end
 
+-- Releases the suspects for which a process has room. -> the remaining budget
+local function release_suspects(budget, ready)
+  -- Suspects with the same needs find the same processes.
+  local has_no_room = {}
+  for class = 0, 3 do
+    for _, entry in ipairs(redis.call('ZRANGE', list_key(SUSPECTS, class), 0, MAX_CANDIDATES - 1)) do
+      if budget <= 0 then return budget end
+      local id = string.match(entry, '^%S+')
+      local task = HMGET(key_of('task', id), TASK.state, TASK.withheld_by, TASK.capability, TASK.assigned_to, TASK.parent,
+        TASK.ancestors, TASK.lost_attempts, TASK.lost_alone, TASK.seat)
+      local needs = table.concat({ task.capability or '', task.assigned_to or '', task.parent or '', task.lost_attempts or '' }, ' ')
+      if task.state ~= 'ready' or task.withheld_by ~= SUSPECTS or not has_no_room[needs] and suspects().may_publish(id, task) then
+        release(SUSPECTS, class, entry, ready)
+        budget = budget - 1
+      else
+        has_no_room[needs] = true
+      end
+    end
+  end
+  return budget
+end
+
 -- Releases up to `budget` tasks of the gates that are due. -> the remaining budget
 local function release_due(budget, ready)
   for _, gate in ipairs(redis.call('ZRANGEBYSCORE', GATES, '-inf', now, 'LIMIT', 0, GATE_BATCH_SIZE)) do
     if budget <= 0 then break end
     local state, next_at = closed(gate), nil
-    if not state then
+    if gate == SUSPECTS then
+      suspects().review()
+      budget = release_suspects(budget, ready)
+      next_at = budget <= 0 and now or has_withheld(gate) and now + TICKET_CHECK_MS
+        or suspects().has_seats() and now + GATE_CHECK_MS
+    elseif not state then
       budget = release_all(gate, budget, ready)
       next_at = has_withheld(gate) and now
     elseif now < state.probe_at then
@@ -246,5 +291,8 @@ return {
   started = started,
   withhold = withhold,
   forget = forget,
+  is_blocking = is_blocking,
+  check_later = check_later,
+  check_now = check_now,
   release_due = release_due,
 }

@@ -17,11 +17,12 @@ local has_started = {}
 
 -- What keeps a task from starting now.
 -- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks' | nil
-local function obstacle_of(id, task)
+local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   if has_outdated_limits(task) then return 'outdated' end
   local may_refuse = not has_started[task]
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
+  if task.lost_alone and instance and may_refuse and not suspects().may_start(id, task, instance) then return 'gate' end
   if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
 end
@@ -67,14 +68,14 @@ end
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
 local function try_start(id, task, instance, level, batch, unsaved)
   if instance and is_draining(instance) then return nil, 'agents' end
-  local obstacle = obstacle_of(id, task)
+  local obstacle = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle end
   if not instance then
-    -- Only a grant from a claim or a settlement tells the agent about declared limits.
-    if task.declared then return nil, 'agents' end
-    -- A task with a limit is never buffered in an agent, where it would hold a slot without running.
-    instance, level =
-      free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, not task.limit)
+    -- Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
+    if task.declared or is_suspect(task) then return nil, 'agents' end
+    -- In the buffer of an agent, a task would hold a slot of its limit without running, or could be lost a second time.
+    local may_buffer = not task.limit and not task.lost_attempts
+    instance, level = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, may_buffer)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, PREFIX .. ':held:' .. instance, id)
@@ -89,5 +90,6 @@ local function try_start(id, task, instance, level, batch, unsaved)
   if task.limit then limits().charge(id, task) end
   if task.withheld_by then gates().forget(id, task) end
   if has_gates() then gates().started(id, task) end
+  if is_suspect(task) then suspects().started(id, task, instance) end
   return begin_attempt(id, task, instance, level, unsaved), instance
 end

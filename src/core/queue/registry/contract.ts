@@ -80,6 +80,14 @@ export const agentCard = z.looseObject({
     description:
       'If true, the request events of an HTTP or bus-only agent have all fields, a UUID as `event_id` and an integer `timeout_seconds`.',
   }),
+  process_id: z
+    .string()
+    .regex(/^[\w-]{1,64}$/)
+    .optional()
+    .meta({
+      description:
+        'A random id that all agents of one process share. Tasks that may be crashing their agent run in different processes.',
+    }),
   /** The capabilities that it offers. */
   capabilities: z
     .array(capabilityRecord)

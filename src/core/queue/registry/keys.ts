@@ -62,7 +62,7 @@ export const registryKeys = {
   // Named like `waiters`, so that existing Redis users may access it.
   gates: key(
     'waiters:#gates',
-    'zset; paused:<capability>, or the name of a fleet-wide breaker -> ms when to check whether its withheld tasks may be released',
+    'zset; paused:<capability>, suspects, or the name of a fleet-wide breaker -> ms when to check whether its withheld tasks may be released',
   ),
   pauses: key('pauses', 'hash; capability -> JSON of the reason, actor and start of its pause; until it is resumed'),
   instanceChannel: key(

@@ -164,12 +164,19 @@ export class MemoryRegistryWorld {
   }
 
   /** The number of agents that offer a capability. */
-  offers(capability: string): { readonly instance: string; readonly capacity: number; readonly asks?: boolean }[] {
+  offers(
+    capability: string,
+  ): { readonly name: string; readonly instance: string; readonly capacity: number; readonly asks?: boolean }[] {
     return [...this.entries.values()]
       .filter(
         ({ instance, card }) => this.owners.has(instance) && card.capabilities.some(({ name }) => name === capability),
       )
-      .map(({ instance, card }) => ({ instance, capacity: card.capacity, asks: card.asks_to_start }));
+      .map(({ instance, card }) => ({
+        name: card.agent_id,
+        instance,
+        capacity: card.capacity,
+        asks: card.asks_to_start,
+      }));
   }
 
   /** Call it after the offers of these capabilities have changed. As in declarations.lua. */
@@ -231,6 +238,15 @@ export class MemoryRegistryWorld {
   isEligible(instance: string): boolean {
     const agent = this.owners.get(instance);
     return agent !== undefined && !this.draining.has(agent) && this.health.get(agent) !== 'unhealthy';
+  }
+
+  takesTasks(instance: string): boolean {
+    const agent = this.owners.get(instance);
+    return agent !== undefined && this.alive(instance) && !this.draining.has(agent);
+  }
+
+  processOf(instance: string): string {
+    return this.entries.get(this.owners.get(instance) ?? '')?.card.process_id ?? instance;
   }
 
   /** Ordered by priority, then age. Excludes tasks that now have a slot or are no longer waiting. */

@@ -42,7 +42,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These seven are named like `waiters`, so that existing Redis users may access them.
+  // These eight are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -62,11 +62,15 @@ export const taskKeys = {
   ),
   withheld: key(
     (priority: PriorityClass, gate: string) => `waiters:#gate:p${priority}:${gate}`,
-    'zset per priority and gate; "<task id> <agent>/<tenant>" -> µs when it became ready; tasks withheld for a pause or a breaker, until the gate opens',
+    'zset per priority and gate; "<task id> <agent>/<tenant>" -> µs when it became ready; tasks withheld for a pause, a breaker or another suspect, until the gate opens',
   ),
   probes: key(
     'waiters:#probes',
     'hash; breaker -> "<ms> <ms when it expires> <task id> <agent>/<tenant>" of the latest task let through as its probe; until the breaker closes',
+  ),
+  seats: key(
+    'waiters:#seats',
+    'hash; process -> ids of the suspects that run there or are on their way; until a manager finds that they have left',
   ),
   kept: key(
     (run: string) => `kept:${run}`,
@@ -212,7 +216,7 @@ export const TASK = defineHash('TASK', {
   lends_in: number('lli', 'token of the attempt whose handler waits for other tasks, and has lent those slots'),
   waits_at: text('llw', "as the head of its lane: the limit at which it waits, or '#locks'"),
   moves: number('llm', 'as the head of its lane: how often it has moved to another limit or to its locks'),
-  withheld_by: text('wh', 'for a ready task without a message: the pause or breaker that it waits for'),
+  withheld_by: text('wh', 'for a ready task without a message: the pause or breaker that it waits for, or "suspects"'),
   locks: text('lo', 'names of the locks it needs, one per line'),
   owns_tickets: flag('lt', '1: it has requested locks that it owns across attempts'),
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),
@@ -234,6 +238,9 @@ export const TASK = defineHash('TASK', {
   began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
+  lost_alone: number('la', 'for a suspect: lost attempts in which it was the only suspect of its process'),
+  alone_in: number('lai', 'attempt in which it has been the only suspect of its process'),
+  seat: text('las', 'for a suspect: the process and instance where it runs or is expected, and ms since when'),
   rate_limited: number('rl', 'attempts that met a rate limit of a provider, and did not count as failed'),
   suspensions: number('sn', 'attempts that ended in a suspension'),
   suspended_at: time('st', 'ms when it was last suspended'),

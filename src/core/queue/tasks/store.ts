@@ -178,7 +178,13 @@ export interface TaskStore extends CancellationStore, TaskRepair {
     limit: number,
     spareAlive?: boolean,
     heartbeat?: Heartbeat,
-  ): Promise<{ readonly rescued: readonly ReadyTask[]; readonly ended: SettleAnswer['ended']; readonly more: boolean }>;
+  ): Promise<{
+    readonly rescued: readonly ReadyTask[];
+    readonly ended: SettleAnswer['ended'];
+    readonly more: boolean;
+    /** Reclaimed tasks that wait for a process without another suspect. */
+    readonly suspects?: readonly Pick<ReadyTask, 'id' | 'capability'>[];
+  }>;
   /**
    * Makes a dead task ready again under the same id. Resets its failed attempts and removes an expired deadline.
    * Dependents that ended because of it are blocked on it again. Each death can be redriven only once across all

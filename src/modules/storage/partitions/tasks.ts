@@ -165,7 +165,9 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     overdue: (graceMs, limit) => router.upTo(limit, (store, some) => store.overdue(graceMs, some)),
     async rescue(...args) {
       const answers = await router.available((store) => store.rescue(...args));
+      const suspects = answers.flatMap((answer) => answer.suspects ?? []);
       return {
+        ...(suspects.length > 0 && { suspects }),
         rescued: answers.flatMap(({ rescued }) => rescued),
         ended: answers.flatMap(({ ended }) => ended),
         more: answers.some(({ more }) => more),

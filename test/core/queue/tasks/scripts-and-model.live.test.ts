@@ -6,24 +6,27 @@ import type { NewRun, NewTask, Verdict } from '../../../../src/core/queue/tasks/
 import { drawn, play, repeated, report } from '../../../support/both-stores.js';
 import { limitStep } from '../../../support/limit-commands.js';
 import { seedOr } from '../../../support/seeds.js';
+import { lockStep, OFFERS, suspectStep } from '../../../support/suspect-commands.js';
 import { randomStep, type Step } from '../../../support/task-commands.js';
 
 const OPERATIONS = Number(process.env.MUSTER_MODEL_OPS ?? 8000);
 const SEED = process.env.MUSTER_MODEL_SEED;
 
 it.each([
-  ['any sequence of commands', randomStep],
-  ['crowded limits', limitStep],
+  ['any sequence of commands', randomStep, 1, []],
+  ['crowded limits', limitStep, 1, []],
+  ['suspects', suspectStep, 0.2, OFFERS],
+  ['tasks with several locks', lockStep, 0.05, OFFERS],
 ])(
   'agree on %s',
-  async (_, draw) => {
+  async (_, draw, share, offers) => {
     const first = Number(SEED ?? seedOr(1));
     let operations = 0;
-    for (let seed = first; operations < OPERATIONS; seed++) {
+    for (let seed = first; operations < share * OPERATIONS; seed++) {
       const steps: Step[] = [];
-      const disagreement = await play(drawn(seed, steps, draw));
+      const disagreement = await play(drawn(seed, steps, draw), offers);
       operations += steps.reduce((sum, step) => sum + ('commands' in step ? step.commands.length : 0), 0);
-      if (disagreement !== undefined) throw new Error(await report(seed, steps, disagreement));
+      if (disagreement !== undefined) throw new Error(await report(seed, steps, disagreement, offers));
       if (SEED !== undefined) return;
     }
   },
@@ -108,6 +111,23 @@ describe('agree when one call cannot notify all dependents', () => {
     const disagreement = await play(repeated([{ commands: [{ do: 'submitRun', run, context }] }, ...steps]));
     expect(disagreement?.about).toBeUndefined();
   });
+});
+
+it('agree that a compensation task inherits the order key from behind many dependents', async () => {
+  const context = { owner: 'client-1', traceparent: '', root: 'r0', hops: 0 };
+  const undo: NewTask = {
+    ...plain('a0-undo-1'),
+    body: '{"parameters":{"$undo":"r0.a0"}}',
+    dependencies: [{ key: 'a0', rule: 'continue' }],
+  };
+  const dependents = Array.from({ length: 300 }, (_, n) => plain(`b${n}`, ['a0']));
+  const tasks = [{ ...plain('a0'), orderKey: 'k' }, ...dependents, undo, { ...plain('c0'), orderKey: 'k' }];
+  const steps: Step[] = [
+    { commands: [{ do: 'submitRun', run: { run: 'r0', tasks, labels: {}, digest: 'd', append: false }, context }] },
+    { commands: [{ do: 'release', limit: 500 }] },
+    { commands: [{ do: 'cancel', id: 'r0.a0', how: { state: 'cancelled', reason: 'cancelled_by_request' } }] },
+  ];
+  expect((await play(repeated(steps)))?.about).toBeUndefined();
 });
 
 function plain(key: string, after: readonly string[] = []): NewTask {

@@ -27,7 +27,7 @@ const REDIS = {
     'lockChecks lockEnds lockTasks unlocked',
   ),
   onlyIdsDigestsAndCounts: words(
-    'orderCounter stopping probes chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
+    'orderCounter stopping probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',

@@ -11,8 +11,10 @@ import { earliest, type Index, type TaskModel, type TaskRecord } from '../../tas
 import { type Changes, makeReady, moveTo } from '../../tasks/memory/moves.js';
 import { hasUndoKey } from '../../tasks/rules/of-workflow.js';
 import { RECHECK_MS } from '../../tasks/rules/outbox.js';
+import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
 import type { ClosedGates } from '../../tasks/store-types.js';
 import { giveUp } from './slots.js';
+import { findsSeat, reviewSeats } from './suspects.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const GATE_CHECK_MS = 5000;
@@ -77,7 +79,15 @@ function ticketHolder(model: TaskModel, gate: string): TaskRecord | undefined {
 
 function giveTicket(model: TaskModel, gate: string, record: TaskRecord, ms: number): void {
   model.probes.set(gate, { at: model.now, ends: model.now + ms, id: record.task.id, party: partyOf(record) });
+  checkLater(model, gate);
+}
+
+export function checkLater(model: TaskModel, gate: string): void {
   if (!model.gateChecks.has(gate)) model.gateChecks.set(gate, model.now + GATE_CHECK_MS);
+}
+
+export function checkNow(model: TaskModel, gate: string): void {
+  if (model.gateChecks.has(gate)) model.gateChecks.set(gate, model.now);
 }
 
 const yieldsTo = (holder: TaskRecord | undefined, priority: PriorityClass): boolean =>
@@ -135,12 +145,19 @@ function isBelowProbe(model: TaskModel, { task: { lineage = {}, capability } }: 
   return ancestors.some((above) => above?.state === 'running' && above.task.capability === capability);
 }
 
+/** The class of a task's list at a gate, and its position there. */
+function placeAt(model: TaskModel, record: TaskRecord, gate: string): [PriorityClass, number] {
+  if (gate === SUSPECTS && record.lost > SUSPECT_LOSSES) return [0, -1000 * Math.floor(record.startedAt!)];
+  const isAhead = gate !== SUSPECTS && isBelowProbe(model, record, gate);
+  return [record.task.priority, Math.floor(record.readyAt!) * 1000 - (isAhead ? AHEAD : 0)];
+}
+
 /** Idempotent. `readyAt` must be set. */
 export function withhold(model: TaskModel, record: TaskRecord, gate: string, from: From = record.state): void {
   const { id, priority, locks } = record.task;
-  const list: Index = model.withheld.get(listName(gate, priority)) ?? new Map();
-  model.withheld.set(listName(gate, priority), list);
-  const first = Math.floor(record.readyAt!) * 1000 - (isBelowProbe(model, record, gate) ? AHEAD : 0);
+  const [listed, first] = placeAt(model, record, gate);
+  const list: Index = model.withheld.get(listName(gate, listed)) ?? new Map();
+  model.withheld.set(listName(gate, listed), list);
   let position = first;
   for (const other of list.values()) if (other >= first && other <= first + 998) position += 1;
   giveUp(model, record, from, position - first);
@@ -151,7 +168,8 @@ export function withhold(model: TaskModel, record: TaskRecord, gate: string, fro
   model.ready[priority].set(id, model.now + RECHECK_MS);
   const entry = `${id} ${partyOf(record)}`;
   if (!list.has(entry)) list.set(entry, position);
-  const at = Math.max(model.now, Math.min(model.closedGates.get(gate)?.probeAt ?? 0, model.now + GATE_CHECK_MS));
+  const opensAt = gate === SUSPECTS ? model.now + TICKET_CHECK_MS : (model.closedGates.get(gate)?.probeAt ?? 0);
+  const at = Math.max(model.now, Math.min(opensAt, model.now + GATE_CHECK_MS));
   model.gateChecks.set(gate, Math.min(at, model.gateChecks.get(gate) ?? NEVER));
 }
 
@@ -197,6 +215,21 @@ function releaseProbe(model: TaskModel, gate: string, changes: Changes, budget: 
   return left;
 }
 
+/** Releases the suspects for which a process has room. */
+function releaseSuspects(model: TaskModel, changes: Changes, budget: number): number {
+  let left = budget;
+  for (const priority of CLASSES) {
+    for (const entry of entriesOf(model, SUSPECTS, priority, MAX_CANDIDATES)) {
+      if (left <= 0) return left;
+      const record = model.tasks.get(entry.slice(0, entry.indexOf(' ')));
+      if (record?.state === 'ready' && record.withheldBy === SUSPECTS && !findsSeat(model, record)) continue;
+      release(model, SUSPECTS, priority, entry, changes);
+      left -= 1;
+    }
+  }
+  return left;
+}
+
 /** Releases up to `budget` tasks of the gates that are due, and returns the remaining budget. */
 export function releaseGates(model: TaskModel, changes: Changes, budget: number): number {
   const { now, gateChecks } = model;
@@ -204,7 +237,14 @@ export function releaseGates(model: TaskModel, changes: Changes, budget: number)
   for (const gate of earliest(gateChecks, now, GATE_BATCH_SIZE)) {
     if (left <= 0) break;
     const closed = model.closedGates.get(gate);
-    if (closed === undefined) {
+    if (gate === SUSPECTS) {
+      reviewSeats(model);
+      left = releaseSuspects(model, changes, left);
+      if (left <= 0) gateChecks.set(gate, now);
+      else if (hasWithheld(model, gate)) gateChecks.set(gate, now + TICKET_CHECK_MS);
+      else if (model.seats.size > 0) gateChecks.set(gate, now + GATE_CHECK_MS);
+      else gateChecks.delete(gate);
+    } else if (closed === undefined) {
       left = releaseAll(model, gate, changes, left);
       if (hasWithheld(model, gate)) gateChecks.set(gate, now);
       else for (const map of [gateChecks, model.probes]) map.delete(gate);

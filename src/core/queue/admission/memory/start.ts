@@ -12,6 +12,7 @@ import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js
 import { hasOutdatedLimits } from './declared.js';
 import { blockingStart, gatesStarted } from './gates.js';
 import { charge, hasRoom } from './slots.js';
+import { isApart, isSuspect, suspectStarted } from './suspects.js';
 
 export type Starter = Pick<ClaimRequest, 'holder' | 'defaults' | 'nonce'>;
 
@@ -36,14 +37,16 @@ export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter):
   if (hasOutdatedLimits(model, record)) return 'outdated';
   const mayRefuse = !hasStarted(agent);
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
+  if (mayRefuse && agent !== undefined && !isApart(model, record, agent.holder)) return 'gate';
   if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
-  // Only a grant from a claim or a settlement tells the agent about declared limits.
-  if (agent === undefined && record.declared !== undefined) return 'agents';
-  const free = agent === undefined ? findFree(model, record.task) : undefined;
+  // Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
+  if (agent === undefined && (record.declared !== undefined || isSuspect(record))) return 'agents';
+  const free = agent === undefined ? findFree(model, record) : undefined;
   const holder = agent?.holder ?? free?.instance;
   if (holder === undefined) return 'agents';
   charge(model, record);
+  if (isSuspect(record)) suspectStarted(model, record, holder);
   const { defaults } = levelField((agent ?? free)?.defaults);
   if (defaults && record.attempt === 0 && record.task.defaults === undefined)
     record.task = { ...record.task, defaults };

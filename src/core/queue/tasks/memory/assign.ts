@@ -2,28 +2,40 @@
 
 import { tryStart } from '../../admission/memory/start.js';
 import { isAssignable } from '../rules/assignable.js';
-import type { Assignment, NewTask, Openings, ReadyTask } from '../store-types.js';
+import type { Assignment, Openings, ReadyTask } from '../store-types.js';
 import type { Opening, TaskModel, TaskRecord } from './model.js';
 
 /** The part of the registry that assignment needs. */
 export interface AgentView {
   isAgent(instance: string): boolean;
   /** The agents that offer a capability. */
-  offers(
-    capability: string,
-  ): readonly { readonly instance: string; readonly capacity: number; readonly asks?: boolean }[];
+  offers(capability: string): readonly {
+    readonly name: string;
+    readonly instance: string;
+    readonly capacity: number;
+    readonly asks?: boolean;
+  }[];
   /** Whether the agent is eligible for least-connections tasks. */
   isEligible(instance: string): boolean;
   isDraining(instance: string): boolean;
+  /** Whether the agent has its lease, and is not draining. */
+  takesTasks(instance: string): boolean;
+  /** The agent's `process_id`, or else its instance. */
+  processOf(instance: string): string;
+  /** Whether a breaker is open, and no probe is due. */
+  isBlocking(breaker: string): boolean;
   /** The tasks that found no agent with capacity, in service order. */
   unplaced(capability: string): readonly string[];
 }
 
-const NONE: AgentView = {
+export const NO_AGENTS: AgentView = {
   isAgent: () => true,
   offers: () => [],
   isEligible: () => true,
   isDraining: () => false,
+  takesTasks: () => true,
+  processOf: (instance) => instance,
+  isBlocking: () => false,
   unplaced: () => [],
 };
 const views = new WeakMap<TaskModel, AgentView>();
@@ -37,7 +49,7 @@ export function useAgents(model: TaskModel, view: AgentView): void {
  */
 const CROWDED_MS = 100;
 
-export const agentsOf = (model: TaskModel): AgentView => views.get(model) ?? NONE;
+export const agentsOf = (model: TaskModel): AgentView => views.get(model) ?? NO_AGENTS;
 
 export function setOpenings(model: TaskModel, { agent, instance, capabilities, defaults }: Openings): boolean {
   if (!agentsOf(model).isAgent(instance)) return false;
@@ -78,7 +90,8 @@ function loadOf(running: number, slots: number, prefetch: number): number | unde
 }
 
 /** The least loaded agent that accepts another task. */
-export function findFree(model: TaskModel, { capability, priority, limit }: NewTask): Opening | undefined {
+export function findFree(model: TaskModel, { task, lost }: TaskRecord): Opening | undefined {
+  const { capability, priority, limit } = task;
   const openings = [...(model.openings.get(capability)?.values() ?? [])];
   const view = agentsOf(model);
   // Agents that only consume queues would otherwise get no tasks.
@@ -95,7 +108,7 @@ export function findFree(model: TaskModel, { capability, priority, limit }: NewT
     const agent = openings[(turn + i) % openings.length]!;
     const slots = priority === 0 ? agent.urgent : agent.slots;
     const running = model.held.get(agent.instance)?.size ?? 0;
-    const load = loadOf(running, slots, isAnyClosed || limit !== undefined ? 0 : agent.prefetch);
+    const load = loadOf(running, slots, isAnyClosed || limit !== undefined || lost > 0 ? 0 : agent.prefetch);
     if (load === undefined || (best !== undefined && load >= smallest)) continue;
     best = agent;
     smallest = load;

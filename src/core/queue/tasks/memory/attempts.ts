@@ -3,11 +3,13 @@
 import { LADDER_TOP_MS, ladderMs } from '../../../../base/bus/delay-ladder.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
 import { applyDeclared } from '../../admission/memory/declared.js';
-import { blockingStart, withhold } from '../../admission/memory/gates.js';
+import { blockingStart, checkNow, withhold } from '../../admission/memory/gates.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
 import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
+import { putBack, recordLoss } from '../../admission/memory/suspects.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
+import { lostTooOften, SUSPECTS } from '../rules/suspects.js';
 import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
@@ -117,7 +119,7 @@ function start(model: TaskModel, record: TaskRecord, agent: Starter): Grant | un
     applyDeclared(model, record);
     started = tryStart(model, record, agent);
   }
-  if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy!);
+  if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy ?? SUSPECTS);
   if (started === 'limit' || started === 'locks') {
     if ((started === 'locks' && takeLocksOrWait(model, record)) || stepBack(model, record)) {
       started = tryStart(model, record, agent);
@@ -171,6 +173,7 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     if (maxAttempts !== undefined) record.task = { ...record.task, maxAttempts };
     const verdict = checkDeadline(model, record, settlement.verdict);
     if (verdict.do === 'decline') declined.add(settlement.id);
+    if (record.seat !== undefined && verdict.do !== 'decline') checkNow(model, SUSPECTS);
     if (settlement.isUnstarted) giveBack(model, record);
     const delayed = carryOut(model, record, verdict, changes);
     const rest = releaseDependents(model, changes, budget);
@@ -248,6 +251,7 @@ function carryOut(
         record.attempt -= 1;
         giveBack(model, record);
         useQueues(model, record.task.capability);
+        if (putBack(model, record)) break;
       }
       makeReady(model, record, changes);
       break;
@@ -342,12 +346,14 @@ export function rescue(
   const changes = newChanges();
   const held = [...(model.held.get(holder) ?? [])].sort();
   const lost = heartbeat === undefined ? held : held.filter((id) => !renew(model, model.tasks.get(id)!, heartbeat));
+  const suspects: { id: string; capability: string }[] = [];
   for (const id of lost.slice(0, limit)) {
     const record = model.tasks.get(id)!;
     record.lost += 1;
+    recordLoss(model, record);
     addToHistory(model, record, { code: 'AGENT_LOST', message: 'Its agent vanished while running it.' });
     if (record.lost > maxLost) {
-      const message = `${record.lost} agents vanished while running it, the last was ${holder}.`;
+      const message = lostTooOften(record.lost, holder, record.lostAlone);
       const end = { state: 'dead', reason: 'agents_lost' } as const;
       endTask(model, record, { ...end, error: { code: 'AGENTS_LOST', message } }, changes);
       changes.ended.push({ id, capability: record.task.capability, ...end });
@@ -355,13 +361,19 @@ export function rescue(
       endAttempt(model, record);
       leaveAttemptLocks(model, record);
       if (record.task.limit !== undefined) record.rescuedAt = model.now;
-      makeReady(model, record, changes);
+      if (putBack(model, record)) suspects.push({ id, capability: record.task.capability });
+      else makeReady(model, record, changes);
     }
   }
   const { more, budget } = releaseDependents(model, changes, DEPENDENT_BATCH_SIZE);
   admitFreed(model, changes, budget);
   resumeWaiters(model, changes);
-  return { rescued: changes.ready, ended: changes.ended, more: more || lost.length > limit };
+  return {
+    rescued: changes.ready,
+    ended: changes.ended,
+    more: more || lost.length > limit,
+    ...(suspects.length > 0 && { suspects }),
+  };
 }
 
 /** Returns whether the attempt is still alive. */

@@ -68,6 +68,12 @@ export interface TaskRecord {
   failed: number;
   /** The number of attempts that were lost with their agent. */
   lost: number;
+  /** For a suspect: how many of those it ran as the only suspect of its process. */
+  lostAlone?: number | undefined;
+  /** The attempt in which it has been the only suspect of its process. */
+  aloneIn?: number | undefined;
+  /** For a suspect: where it runs, or is expected. */
+  seat?: { readonly processId: string; readonly instance: string; readonly since: number };
   rateLimited?: number | undefined;
   /** The number of attempts that ended in a suspension, and the time of the last one. */
   suspensions?: number;
@@ -354,6 +360,8 @@ export interface TaskModel {
   readonly withheld: Map<string, Index>;
   /** By gate. */
   readonly probes: Map<string, ProbeTicket>;
+  /** By process: the suspects that may have a seat there. */
+  readonly seats: Map<string, readonly string[]>;
   /** By instance: the tasks that it runs. */
   readonly held: Map<string, Set<string>>;
   /** By capability and agent: how many directly assigned tasks the agent accepts. */
@@ -419,6 +427,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     gateChecks: new Map(),
     withheld: new Map(),
     probes: new Map(),
+    seats: new Map(),
     held: new Map(),
     openings: new Map(),
     queued: new Map(),

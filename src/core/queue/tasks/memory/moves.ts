@@ -4,6 +4,7 @@
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { mayPublish, withholds } from '../../admission/memory/gates.js';
 import { freeSlots, inviteOrWait, leaveLimit } from '../../admission/memory/slots.js';
+import { inviteSuspect } from '../../admission/memory/suspects.js';
 import type { FinalState, TaskOutcome, TaskReason } from '../contract.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -57,10 +58,11 @@ export function makeReady(model: TaskModel, task: TaskRecord, changes: Changes):
 
 export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes): void {
   if (task.state !== 'ready') task.readyAt = model.now;
-  if (!mayPublish(model, task)) return;
+  const address = mayPublish(model, task) && inviteSuspect(model, task);
+  if (!address) return;
   if (task.state !== 'ready') moveTo(task, 'ready');
   enterOutbox(model, task);
-  const ready = describe(task);
+  const ready = Object.assign(describe(task), address);
   const assigned = changes.assign?.(task);
   changes.ready.push(assigned === undefined ? ready : { ...ready, assigned });
 }

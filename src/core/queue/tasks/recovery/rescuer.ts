@@ -110,8 +110,9 @@ export async function rescueAll(
   let rescued = 0;
   for (let more = true; more; ) {
     const answer = await tasks.rescue(instance, MAX_LOST, BATCH, !own, heartbeat);
-    rescued += answer.rescued.length;
-    for (const task of answer.rescued)
+    const reclaimed = [...answer.rescued, ...(answer.suspects ?? [])];
+    rescued += reclaimed.length;
+    for (const task of reclaimed)
       emitter.emit('task.rescued', { task: task.id, capability: task.capability, agent: agentOf(instance), cause });
     taskCommands.release(answer.rescued, { elsewhere: cause === 'lease_expired' });
     await taskCommands.dispatchReleased({ outcome: 'settled', ready: [], ended: answer.ended, more: false });

@@ -380,7 +380,8 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       const renewal = heartbeat === undefined ? [] : [heartbeat.leaseMs, ...heartbeat.holding];
       const reply = await call('rescue', [holder, maxLost, limit, spare === true ? 1 : 0, ...renewal]);
       const { ready, ended, more } = releasedTasks(reply as Released);
-      return { rescued: ready, ended, more };
+      const suspects = ((reply as Reply[])[3] as [string, string][]).map(([id, capability]) => ({ id, capability }));
+      return { rescued: ready, ended, more, ...(suspects.length > 0 && { suspects }) };
     },
 
     async redrive(redrive: Redrive): Promise<RedriveAnswer> {

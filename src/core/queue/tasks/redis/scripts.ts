@@ -25,6 +25,7 @@ const FREE_AGENTS: LuaModule = { loads: 'load_free_agents', files: [`${FOLDER}/f
 const ORDER: LuaModule = { loads: 'load_order', files: [`${FOLDER}/order`] };
 const UPSTREAM: LuaModule = { loads: 'load_upstream', files: [`${FOLDER}/upstream`] };
 const GATES: LuaModule = { loads: 'load_gates', files: ['core/queue/admission/gates'] };
+const SUSPECTS: LuaModule = { loads: 'load_suspects', files: ['core/queue/admission/suspects'] };
 const GRACE: LuaModule = { loads: 'load_grace', files: ['core/queue/admission/grace'] };
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
 const ARCHIVE_MARKS = 'core/ports/archive/marks';
@@ -37,7 +38,7 @@ export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/
 const WATERMARK = 'base/redis/watermark';
 
 /** Loaded after common.lua by scripts that make tasks ready or end them. */
-export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES, UPSTREAM, GRACE] as const;
+export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES, SUSPECTS, UPSTREAM, GRACE] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
 /** Loaded by scripts that start tasks. */

@@ -36,6 +36,7 @@ import {
   type Why,
   type WhySnapshot,
 } from './why-snapshot.js';
+import { explainSuspect } from './why-suspect.js';
 
 /** If a timer is this late, no manager has handled it. */
 const LATE_MS = 3000;
@@ -109,7 +110,7 @@ function explain(snapshot: StoredTaskSnapshot): Explained {
       return explainLimited(snapshot);
     case 'ready':
     case 'dispatched':
-      return explainQueued(snapshot);
+      return explainSuspect(snapshot) ?? explainQueued(snapshot);
     case 'running':
       return explainRunning(snapshot);
     default:

@@ -72,7 +72,9 @@ local function start(id, task, holder, level)
     grant, obstacle = try_start(id, task, holder, level)
   end
   if grant or obstacle == 'ended' then return grant end
-  if obstacle == 'gate' then return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by) end
+  if obstacle == 'gate' then
+    return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by or SUSPECTS)
+  end
   if obstacle == 'locks' and task_locks().take_or_wait(id, task)
     or task.limit and limits().step_back(id, task) then
     grant = try_start(id, task, holder, level)

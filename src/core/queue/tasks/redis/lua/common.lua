@@ -166,7 +166,7 @@ end
 -- Lazy modules (scripts.ts). Redis recreates all functions of a script on each call, which costs more than handling one
 -- task, so rarely needed functions are created on first use.
 local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents
-local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace
+local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace, load_suspects
 local loaded = {}
 local function module(load)
   loaded[load] = loaded[load] or load()
@@ -178,6 +178,11 @@ local function suspended() return module(load_suspended) end
 local function free_agents() return module(load_free_agents) end
 local function order() return module(load_order) end
 local function gates() return module(load_gates) end
+local function suspects() return module(load_suspects) end
+
+-- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
+local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
+local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
 
 -- Whether any capability is paused or any breaker is open. Otherwise no gate can be closed.
 local gate_keys
@@ -247,7 +252,11 @@ local assign_directly
 local function place_ready(id, task, ready)
   task.ready_at = task.state == 'ready' and task.ready_at or NOW
   if has_gates() and not gates().publish(id, task) then return end
+  local may_publish, agent = true, nil
+  if task.lost_alone then may_publish, agent = suspects().invite(id, task) end
+  if not may_publish then return end
   local described = describe(id, task)
+  described[9] = agent or described[9]
   ready[#ready + 1] = described
   if assign_directly and assign_directly(described) then return end
   task.state = 'ready'

@@ -8,12 +8,12 @@
 --   the maximum number of tasks to reclaim in this call
 --   only_ended: 1: do nothing if the instance's lease is valid | 0
 --   for a heartbeat: lease_ms, and the tasks that it lists. Only attempts that none has listed for that long are lost
--- Reply: {tasks that are now ready}, {tasks that ended}, 1 if work remains | 0
+-- Reply: {tasks that are now ready}, {tasks that ended}, 1 if work remains | 0, {{id, capability} of withheld suspects}
 local holder, max_lost, max, only_ended, lease_ms = unpack(ARGV, 4, 8)
 -- The instance may have renewed its lease since the caller checked, and may still be running its tasks.
 if only_ended == '1' then
   local lease = tonumber(redis.call('ZSCORE', PREFIX .. ':instances', holder) or 0)
-  if lease > now then return { {}, {}, 0 } end
+  if lease > now then return { {}, {}, 0, {} } end
 end
 local held = PREFIX .. ':held:' .. holder
 
@@ -36,28 +36,36 @@ end
 
 local function pop_any() return redis.call('SPOP', held, max), redis.call('SCARD', held) > 0 end
 
-local ready, ended, parents = {}, {}, {}
+-- Equals lostTooOften in rules/suspects.ts.
+local function lost_too_often(lost, lost_alone)
+  local fact = lost .. ' agents vanished while running it, the last was ' .. holder .. '.'
+  if lost_alone == 0 then return fact end
+  return fact .. ' In ' .. lost_alone .. ' of these attempts it was the only suspect on its agent, so it probably causes '
+    .. 'the crashes. Check the log and the memory limit of that agent, and fix the handler or the input before a replay.'
+end
+
+local ready, ended, parents, withheld = {}, {}, {}, {}
 -- Sorted for determinism: if a dependent waits for several of these tasks, the first one decides how it ends.
 local ids, has_more = (lease_ms and pop_unlisted or pop_any)()
 table.sort(ids)
 for _, id in ipairs(ids) do
   local key = key_of('task', id)
-  local task = HMGET(key, TASK.state, TASK.holder, TASK.capability, TASK.timeout, TASK.deadline_at, TASK.attempt,
-    TASK.started_at, TASK.locks, TASK.owns_tickets, TASK.limit)
+  local task = read_task(id)
   if task.state == 'running' and task.holder == holder then
     local lost = redis.call('HINCRBY', key, TASK.lost_attempts, 1)
+    task.lost_attempts = lost
+    suspects().record_loss(id, task)
     add_to_history(id, task.attempt, holder, task.started_at,
       '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}')
     if lost > tonumber(max_lost) then
-      local err = '{"code":"AGENTS_LOST","message":"' .. lost .. ' agents vanished while running it, the last was '
-        .. holder .. '."}'
+      local err = '{"code":"AGENTS_LOST","message":"' .. lost_too_often(lost, task.lost_alone or 0) .. '"}'
       end_task(id, 'dead', 'agents_lost', nil, err, parents)
       ended[#ended + 1] = { id, task.capability, 'dead', 'agents_lost' }
     else
       drop_timeout(id, task.timeout, task.deadline_at)
       if task.owns_tickets then task_locks().end_attempt(id, task) end
       if task.limit then redis.call('HSET', key, TASK.rescued_at, NOW) end
-      make_ready(id, ready)
+      if suspects().put_back(id, task) then withheld[#withheld + 1] = { id, task.capability } else make_ready(id, ready) end
     end
   end
 end
@@ -66,4 +74,4 @@ admit_freed(budget, ready)
 resume_waiters(ready)
 if has_more then more = 1 end
 flush_notices()
-return { ready, ended, more }
+return { ready, ended, more, withheld }

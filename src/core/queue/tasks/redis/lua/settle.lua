@@ -157,6 +157,7 @@ local function settle(i)
       task.max_attempts = output
       redis.call('HSET', key, TASK.max_attempts, output)
     end
+    if task.seat and verdict ~= 'decline' then gates().check_now(SUSPECTS) end
     if unstarted ~= '' and task.limit then limits().give_back(id, task) end
     if verdict == 'complete' then
       end_task(id, 'completed', nil, output, nil, parents, task, after ~= '' and after)
@@ -200,7 +201,7 @@ local function settle(i)
           free_agents().use_queues(task.capability)
           redis.call('HINCRBY', key, TASK.attempt, -1)
         end
-        make_ready(id, ready)
+        if not (verdict == 'decline' and task.lost_alone and suspects().put_back(id, task)) then make_ready(id, ready) end
       end
     end
     if #parents > 0 then more, budget = release_dependents(parents, budget, ready, ended) end

@@ -1,0 +1,141 @@
+// Runs suspects apart. The model of suspects.lua, which explains the rules.
+
+import { agentOf, BUS_ONLY, OVER_HTTP } from '../../../../base/instances.js';
+import { pathOf } from '../../tasks/lineage.js';
+import { agentsOf } from '../../tasks/memory/assign.js';
+import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
+import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
+import { checkLater, withhold } from './gates.js';
+import { hasBusOnlyAgent } from './invitations.js';
+import { freeSlots } from './slots.js';
+
+const TURN_MS = 30_000;
+const TURN_GROWTH = 8;
+const MOVE_MS = 5000;
+
+interface Candidate {
+  readonly name: string;
+  readonly instance: string;
+  readonly process: string;
+  readonly load: number;
+}
+
+export const isSuspect = ({ lostAlone, lost }: TaskRecord): boolean =>
+  lostAlone !== undefined && lost >= SUSPECT_LOSSES;
+
+const runsApart = (model: TaskModel, record: TaskRecord): boolean =>
+  isSuspect(record) && !hasBusOnlyAgent(model, record.task.capability);
+
+/** The suspects that run in a process or are on their way to it. Drops the entries of all others. */
+function seatedIn(model: TaskModel, process: string): TaskRecord[] {
+  const found = (model.seats.get(process) ?? [])
+    .flatMap((id) => model.tasks.get(id) ?? [])
+    .filter(({ state, withheldBy }) => state === 'running' || (state === 'ready' && withheldBy === undefined))
+    .filter((record) => isSuspect(record) && record.seat?.processId === process);
+  writeSeats(model, process, found);
+  return found;
+}
+
+function writeSeats(model: TaskModel, process: string, records: readonly TaskRecord[]): void {
+  const ids = records.map(({ task }) => task.id);
+  if (ids.length === 0) model.seats.delete(process);
+  else model.seats.set(process, ids);
+}
+
+function hasTurnBefore(model: TaskModel, other: TaskRecord, { task, lost }: TaskRecord): boolean {
+  if (pathOf(task.lineage ?? {}).includes(other.task.id)) return false;
+  return model.now < other.startedAt! + TURN_MS * TURN_GROWTH ** (Math.max(other.lost, lost) - SUSPECT_LOSSES);
+}
+
+/** `isClaim`: suspects that are only on their way do not count. */
+function hasRoom(model: TaskModel, process: string, record: TaskRecord, isClaim = false): boolean {
+  return seatedIn(model, process).every(
+    (other) => other === record || (other.state === 'running' ? !hasTurnBefore(model, other, record) : isClaim),
+  );
+}
+
+/** Returns the other suspects of the process. */
+function takeSeat(model: TaskModel, record: TaskRecord, process: string, instance: string): TaskRecord[] {
+  const others = seatedIn(model, process).filter((other) => other !== record);
+  record.seat = { processId: process, instance, since: model.now };
+  writeSeats(model, process, [record, ...others]);
+  checkLater(model, SUSPECTS);
+  return others;
+}
+
+/** The least loaded agent whose process has room. The process of the previous seat counts as full. */
+function choose(model: TaskModel, record: TaskRecord): Candidate | undefined {
+  const { capability, assignedTo: only } = record.task;
+  const view = agentsOf(model);
+  let best: Candidate | undefined;
+  for (const { name, instance, capacity } of view.offers(capability).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const isMeant =
+      only === undefined || name === only || (instance.startsWith(OVER_HTTP) && agentOf(instance) === only);
+    if (!isMeant || !view.takesTasks(instance) || view.isBlocking(`${capability}@${name}`)) continue;
+    const process = view.processOf(instance);
+    const load =
+      (model.held.get(instance)?.size ?? 0) / capacity +
+      (view.isEligible(instance) ? 0 : 1) +
+      (process === record.seat?.processId ? 1 : 0);
+    if ((best === undefined || load < best.load) && hasRoom(model, process, record))
+      best = { name, instance, process, load };
+  }
+  return best;
+}
+
+export const findsSeat = (model: TaskModel, record: TaskRecord): boolean =>
+  !runsApart(model, record) || choose(model, record) !== undefined;
+
+/**
+ * Seats a suspect that is about to be published. Returns the fields that address its message, or undefined if it is
+ * withheld.
+ */
+export function inviteSuspect(model: TaskModel, record: TaskRecord): { readonly assignedTo?: string } | undefined {
+  if (!runsApart(model, record)) return {};
+  const agent = choose(model, record);
+  if (agent === undefined) return void withhold(model, record, SUSPECTS);
+  takeSeat(model, record, agent.process, agent.instance);
+  return record.task.assignedTo !== undefined || agent.instance.startsWith(BUS_ONLY) ? {} : { assignedTo: agent.name };
+}
+
+export const isApart = (model: TaskModel, record: TaskRecord, instance: string): boolean =>
+  !runsApart(model, record) || hasRoom(model, agentsOf(model).processOf(instance), record, true);
+
+/** Call it for a suspect that starts. */
+export function suspectStarted(model: TaskModel, record: TaskRecord, instance: string): void {
+  const others = takeSeat(model, record, agentsOf(model).processOf(instance), instance);
+  const running = others.filter(({ state }) => state === 'running');
+  for (const other of running) other.aloneIn = undefined;
+  record.aloneIn = running.length === 0 && runsApart(model, record) ? record.attempt + 1 : undefined;
+}
+
+/** Records a loss that `record.lost` already includes. */
+export function recordLoss(model: TaskModel, record: TaskRecord): void {
+  if (record.lost < SUSPECT_LOSSES) record.lostAlone = undefined;
+  else if (record.lostAlone !== undefined || agentsOf(model).isAgent(record.holder!))
+    record.lostAlone = (record.lostAlone ?? 0) + (record.aloneIn === record.attempt ? 1 : 0);
+}
+
+/** Withholds a suspect that was lost or declined, so that the gate decides when it goes next. Returns whether it did. */
+export function putBack(model: TaskModel, record: TaskRecord): boolean {
+  if (!runsApart(model, record)) return false;
+  freeSlots(model, record);
+  record.readyAt = model.now;
+  withhold(model, record, SUSPECTS);
+  return true;
+}
+
+/**
+ * Frees the seats of suspects that have left, and of those that wait for an agent that is gone, or while another is
+ * free.
+ */
+export function reviewSeats(model: TaskModel): void {
+  for (const process of [...model.seats.keys()].sort()) {
+    for (const record of seatedIn(model, process)) {
+      const { instance, since } = record.seat!;
+      if (record.state !== 'ready' || model.now < since + MOVE_MS) continue;
+      const isAnotherFree = (choose(model, record)?.load ?? 1) < 1;
+      if (isAnotherFree || !agentsOf(model).takesTasks(instance)) withhold(model, record, SUSPECTS);
+    }
+  }
+}

@@ -1,0 +1,199 @@
+-- Runs suspects apart, so that a task that crashes its process takes no other task with it to the limit of losses. A lazy
+-- module, used as suspects(); memory/suspects.ts is its model.
+--
+-- A suspect has lost several agents (is_suspect in common.lua). It starts only in a process in which no other suspect has
+-- its turn. Its own running ancestors do not count, since they may be waiting for it. A turn lasts for a limited time, so
+-- that neither a long task nor a wait that the store cannot see blocks the others.
+--
+-- A suspect that finds no process is withheld at the gate SUSPECTS (gates.lua). Otherwise it gets a seat in one process,
+-- and its message goes to that agent, so that no agent receives a suspect that it may not start.
+local SEATS = PREFIX .. ':waiters:#seats'
+-- The first turn. It is TURN_GROWTH times as long after each further loss, so that it outlasts a task that crashes late.
+local TURN_MS, TURN_GROWTH = 30000, 8
+-- A suspect that its agent has not claimed after this time may move to a free agent.
+local MOVE_MS = 5000
+-- The size of the samples: agents per capability, agents for a task with `assigned_to`, and processes per review.
+local MAX_COMPARED, MAX_OFFERS, MAX_REVIEWED = 64, 1000, 200
+
+-- An eager agent starts whatever RabbitMQ delivers, and must not get a second message.
+local function runs_apart(task) return is_suspect(task) and not limits().has_bus_only_agent(task.capability) end
+
+-- Agents that report the same `process_id` crash together.
+local function process_of(instance)
+  local agent = redis.call('HGET', PREFIX .. ':owners', instance)
+  local record = agent and redis.call('HGET', PREFIX .. ':agents', agent)
+  return record and string.match(record, '"process_id":"([%w_-]+)"') or instance
+end
+
+-- -> process, instance, ms since when | nil
+local function seat_of(task) return string.match(task.seat or '', '^(%S+) (%S+) (%d+)$') end
+
+local function write_seats(process, tasks)
+  local ids = {}
+  for n, task in ipairs(tasks) do ids[n] = task.id end
+  if #ids == 0 then redis.call('HDEL', SEATS, process) else redis.call('HSET', SEATS, process, table.concat(ids, ' ')) end
+end
+
+-- The suspects that run in a process or are on their way to it. Drops the entries of all others.
+local function seated_in(process)
+  local found, has_stale = {}, false
+  for id in string.gmatch(redis.call('HGET', SEATS, process) or '', '%S+') do
+    local task = HMGET(key_of('task', id), TASK.state, TASK.withheld_by, TASK.seat, TASK.lost_attempts, TASK.lost_alone,
+      TASK.started_at)
+    local is_live = task.state == 'running' or task.state == 'ready' and not task.withheld_by
+    task.id = id
+    if is_live and is_suspect(task) and seat_of(task) == process then found[#found + 1] = task else has_stale = true end
+  end
+  if has_stale then write_seats(process, found) end
+  return found
+end
+
+local function has_turn_before(other, task)
+  if string.find(' ' .. (task.ancestors or '') .. ' ' .. (task.parent or '') .. ' ', ' ' .. other.id .. ' ', 1, true) then
+    return false
+  end
+  local lost = math.max(tonumber(other.lost_attempts), tonumber(task.lost_attempts))
+  return now < other.started_at + TURN_MS * TURN_GROWTH ^ (lost - SUSPECT_LOSSES)
+end
+
+-- `is_claim`: suspects that are only on their way do not count.
+local function has_room(process, id, task, is_claim)
+  for _, other in ipairs(seated_in(process)) do
+    local is_running = other.state == 'running'
+    if other.id ~= id and (is_running and has_turn_before(other, task) or not is_running and not is_claim) then
+      return false
+    end
+  end
+  return true
+end
+
+-- -> the other suspects of the process
+local function take_seat(id, task, process, instance)
+  local others = {}
+  for _, other in ipairs(seated_in(process)) do
+    if other.id ~= id then others[#others + 1] = other end
+  end
+  task.seat = process .. ' ' .. instance .. ' ' .. NOW
+  redis.call('HSET', key_of('task', id), TASK.seat, task.seat)
+  write_seats(process, { { id = id }, unpack(others) })
+  gates().check_later(SUSPECTS)
+  return others
+end
+
+local function takes_tasks(instance)
+  local agent = redis.call('HGET', PREFIX .. ':owners', instance)
+  return agent and (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', instance)) or 0) > now
+    and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 0
+end
+
+-- The agents that could run a task, by name. Read once per call. -> { { name, instance, process, load }, ... }
+local agents_by_route = {}
+local function agents_for(task)
+  local only = task.assigned_to
+  local route = task.capability .. '@' .. (only or '')
+  if agents_by_route[route] then return agents_by_route[route] end
+  local agents = {}
+  local offers = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. task.capability, only and MAX_OFFERS or MAX_COMPARED,
+    'WITHVALUES')
+  for i = 1, #offers, 2 do
+    local name, capacity, instance = offers[i], string.match(offers[i + 1], '^(%S+) (%S+)')
+    local is_meant = not only or name == only or string.match(instance, '^http:(.*)%-%w+$') == only
+    if is_meant and takes_tasks(instance) and not gates().is_blocking(task.capability .. '@' .. name) then
+      local load = redis.call('SCARD', PREFIX .. ':held:' .. instance) / capacity
+      if redis.call('HGET', PREFIX .. ':health', name) == 'unhealthy' then load = load + 1 end
+      agents[#agents + 1] = { name = name, instance = instance, process = process_of(instance), load = load }
+    end
+  end
+  table.sort(agents, function(a, b) return a.name < b.name end)
+  agents_by_route[route] = agents
+  return agents
+end
+
+-- The least loaded agent whose process has room. The process of the previous seat counts as full.
+-- -> the agent and its load | nil
+local function choose(id, task)
+  local best, best_load
+  for _, agent in ipairs(agents_for(task)) do
+    local load = agent.load + (agent.process == seat_of(task) and 1 or 0)
+    if (not best or load < best_load) and has_room(agent.process, id, task) then best, best_load = agent, load end
+  end
+  return best, best_load
+end
+
+local function may_publish(id, task) return not runs_apart(task) or choose(id, task) ~= nil end
+
+-- Seats a suspect that is about to be published, or withholds it.
+-- -> whether it may be published; and the agent to which its message goes, unless it takes its usual route
+local function invite(id, task)
+  if not runs_apart(task) then return true end
+  local agent = choose(id, task)
+  if not agent then
+    gates().withhold(id, task, SUSPECTS)
+    return false
+  end
+  take_seat(id, task, agent.process, agent.instance)
+  -- A bus-only agent need not read its inbox.
+  return true, not task.assigned_to and string.sub(agent.instance, 1, 4) ~= 'bus:' and agent.name or nil
+end
+
+local function may_start(id, task, instance) return not runs_apart(task) or has_room(process_of(instance), id, task, true) end
+
+-- Call it for a suspect that starts.
+local function started(id, task, instance)
+  local is_alone = runs_apart(task)
+  for _, other in ipairs(take_seat(id, task, process_of(instance), instance)) do
+    if other.state == 'running' then
+      is_alone = false
+      redis.call('HDEL', key_of('task', other.id), TASK.alone_in)
+    end
+  end
+  redis.call('HSET', key_of('task', id), TASK.alone_in, is_alone and task.attempt + 1 or 0)
+end
+
+-- Records a loss that `task.lost_attempts` already includes. Only the loss of a registered agent makes a suspect, since
+-- only such agents have seats.
+local function record_loss(id, task)
+  local key = key_of('task', id)
+  if tonumber(task.lost_attempts) < SUSPECT_LOSSES then
+    task.lost_alone = nil
+    redis.call('HDEL', key, TASK.lost_alone)
+  elseif task.lost_alone or redis.call('HEXISTS', PREFIX .. ':owners', task.holder) == 1 then
+    task.lost_alone = redis.call('HINCRBY', key, TASK.lost_alone, task.alone_in == task.attempt and 1 or 0)
+  end
+end
+
+-- Withholds a suspect that was lost or declined, so that the gate decides when it goes next. -> whether it did
+local function put_back(id, task)
+  if not runs_apart(task) then return false end
+  if task.limit then limits().free_slots(id, task.limit) end
+  task.ready_at = NOW
+  gates().withhold(id, task, SUSPECTS)
+  return true
+end
+
+-- Frees the seats of suspects that have left, and of those that wait for an agent that is gone, or while another is free.
+local function review()
+  local processes = redis.call('HRANDFIELD', SEATS, MAX_REVIEWED)
+  table.sort(processes)
+  for _, process in ipairs(processes) do
+    for _, seated in ipairs(seated_in(process)) do
+      local _, instance, since = seat_of(seated)
+      if seated.state == 'ready' and now >= since + MOVE_MS then
+        local task = read_task(seated.id)
+        local _, load = choose(seated.id, task)
+        if not takes_tasks(instance) or load and load < 1 then gates().withhold(seated.id, task, SUSPECTS) end
+      end
+    end
+  end
+end
+
+return {
+  may_publish = may_publish,
+  invite = invite,
+  may_start = may_start,
+  started = started,
+  record_loss = record_loss,
+  put_back = put_back,
+  review = review,
+  has_seats = function() return redis.call('EXISTS', SEATS) == 1 end,
+}

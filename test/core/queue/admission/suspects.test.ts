@@ -1,0 +1,89 @@
+// Suspects run apart on every kind of agent that claims. test/sim/suspects.test.ts has the crashes.
+import { storeReader } from '../../../../src/app/stores.js';
+import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
+import { explain } from '../../../../src/core/queue/tasks/views/why.js';
+import { agent, capability } from '../../../../src/index.js';
+import { CAPABILITY, Fleet, KINDS, type TestAgent, type Work } from '../../../support/three-agents.js';
+
+let fleet: Fleet;
+beforeEach(async () => {
+  fleet = await Fleet.open();
+});
+afterEach(() => fleet.close());
+
+const stored = async (id: string) => (await fleet.client.task(id))!;
+const submit = (options = {}) => fleet.until(fleet.client.submit(CAPABILITY, {}, options));
+
+async function loseAgentOf(id: string): Promise<void> {
+  const { ports, taskCommands, emitter } = fleet.client.instance;
+  const holder = (await stored(id)).agent!;
+  await fleet.until(rescueAll({ tasks: ports.tasks, taskCommands, emitter }, holder, 'agent_gone', { own: true }));
+}
+
+describe.each(KINDS.filter((kind) => kind !== 'with RabbitMQ alone'))('an agent %s', (kind) => {
+  let ann: TestAgent;
+  const next = () => fleet.until(ann.next());
+  async function lose(...running: Work[]): Promise<void> {
+    await loseAgentOf(running[0]!.id);
+    for (const work of running) expect(await fleet.until(work.complete(null))).toBe('lost');
+  }
+  beforeEach(async () => {
+    ann = await fleet.start(kind);
+    await submit();
+    await submit();
+    for (let loss = 0; loss < 2; loss++) await lose(await next(), await next());
+  });
+  afterEach(() => fleet.until(ann.stop()));
+
+  it('gets new tasks beside a suspect, and the next suspect after it', async () => {
+    const first = await next();
+    const following = ann.next();
+    await fleet.advance(3000);
+    const { id } = await submit();
+    const fresh = await fleet.until(following);
+    expect(fresh.id).toBe(id);
+    const rescued = fleet.seen('task.rescued').map(({ task }) => task);
+    expect(rescued).toHaveLength(4);
+    const waiting = rescued.find((task) => task !== first.id)!;
+    const why = await fleet.until(explain(storeReader(fleet.client.instance), waiting));
+    expect(why.sentence).toMatch(/2 agents disappeared while running it, so it is a suspect/);
+    await fleet.until(first.complete(null));
+    const second = await fleet.until(ann.next(), 1500);
+    expect(second.id).toBe(waiting);
+    for (const work of [fresh, second]) await fleet.until(work.complete(null));
+  });
+
+  it('loses only the guilty task, whose error says why', async () => {
+    const guilty = await next();
+    await lose(guilty);
+    for (let loss = 0; loss < 3; loss++) await lose(await next());
+    expect(await stored(guilty.id)).toMatchObject({
+      reason: 'agents_lost',
+      error: { message: expect.stringMatching(/^6 agents vanished .* In 4 of these attempts it was the only suspect/) },
+    });
+    expect(await fleet.until((await next()).complete(null))).toBe('counts');
+  });
+});
+
+it('agents of one process run one suspect at a time', async () => {
+  const finish: (() => void)[] = [];
+  const work = capability(CAPABILITY).handle(() => new Promise<void>((resolve) => finish.push(resolve)));
+  const agents = await fleet.until(Promise.all(['ann', 'ben'].map((id) => agent(id, work).start(fleet.client))));
+  const tasks = [await submit({ assignedTo: 'ann' }), await submit({ assignedTo: 'ben' })];
+  const finishAll = async (): Promise<void> => {
+    for (const resolve of finish.splice(0)) resolve();
+    await fleet.advance(3000);
+  };
+  await fleet.advance(1000);
+  for (let loss = 0; loss < 2; loss++) {
+    expect(finish).toHaveLength(2);
+    for (const { id } of tasks) await loseAgentOf(id);
+    await finishAll();
+  }
+  for (const _ of tasks) {
+    expect(finish).toHaveLength(1);
+    await finishAll();
+  }
+  for (const { id } of tasks) expect((await stored(id)).status).toBe('completed');
+  await fleet.until(Promise.all(agents.map((running) => running.stop())));
+});

@@ -1,0 +1,52 @@
+// Random commands that lose agents often and keep several locks contended, for the comparison of the scripts with the
+// model. The general generator rarely makes a suspect or a reservation, and its agents offer nothing.
+import type { PriorityClass } from '../../src/base/priority.js';
+import type { Command } from '../../src/core/queue/tasks/memory/machine.js';
+import type { TaskModel } from '../../src/core/queue/tasks/memory/model.js';
+import type { NewTask, Verdict } from '../../src/core/queue/tasks/store-types.js';
+import type { Chance, Step } from './task-commands.js';
+import { aContext, aTask, COMPLETE, retry } from './task-stage.js';
+
+export const OFFERS = [
+  { name: 'ann', instance: 'ann-1', capacity: 2 },
+  { name: 'ben', instance: 'ben-1', capacity: 4 },
+];
+const VERDICTS: readonly Verdict[] = [COMPLETE, COMPLETE, retry(100), { do: 'decline' }, { do: 'hand_back' }];
+
+function step(chance: Chance, model: TaskModel, needs: readonly Partial<NewTask>[], losses: number): Step {
+  const inState = (state: string) => [...model.tasks.values()].filter((record) => record.state === state);
+  const [ready, running] = [inState('ready'), inState('running')];
+  const one = (command: Command): Step => ({ commands: [command] });
+  const holder = chance.one(OFFERS).instance;
+  const draw = chance.below(100);
+  if (draw < losses) return one({ do: 'rescue', holder, maxLost: 5, limit: 1000 });
+  if (draw < 30 && running.length > 0) {
+    const { task, token, holder } = chance.one(running);
+    const verdict = chance.one(VERDICTS);
+    return one({ do: 'settle', settlements: [{ id: task.id, token, holder: holder!, verdict, takeNext: ['build'] }] });
+  }
+  if (draw < 58 && ready.length > 0)
+    return { commands: ready.map(({ task }) => ({ do: 'claim', id: task.id, holder, redelivered: false })) };
+  if (draw < 70) {
+    const id = `t${model.tasks.size}`;
+    const parent = running.length > 0 && chance.hit(0.3) && { lineage: { parent: chance.one(running).task.id } };
+    const task = aTask(id, { priority: chance.one([0, 2, 2]) as PriorityClass, ...chance.one(needs), ...parent });
+    return one({ do: 'submit', task, context: aContext({ root: id }), digest: 'd' });
+  }
+  return draw < 85
+    ? one({ do: 'release', limit: 100, assigns: true })
+    : { pass: chance.one([1, 300, 1000, 6000, 31_000]) };
+}
+
+export const suspectStep = (chance: Chance, model: TaskModel): Step =>
+  step(chance, model, [{}, {}, { assignedTo: 'ann' }, { limit: 'api' }, { locks: ['a'] }], 24);
+
+export function lockStep(chance: Chance, model: TaskModel): Step {
+  const sets = [['a'], ['b'], ['c'], ['a', 'b'], ['c', 'b'], ['a', 'b', 'c']];
+  return step(
+    chance,
+    model,
+    sets.map((locks) => ({ locks })),
+    1,
+  );
+}
