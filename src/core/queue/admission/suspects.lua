@@ -30,7 +30,7 @@ local function seat_of(task) return string.match(task.seat or '', '^(%S+) (%S+) 
 
 local function write_seats(process, tasks)
   local ids = {}
-  for n, task in ipairs(tasks) do ids[n] = task.id end
+  for n, seated in ipairs(tasks) do ids[n] = seated.id end
   if #ids == 0 then redis.call('HDEL', SEATS, process) else redis.call('HSET', SEATS, process, table.concat(ids, ' ')) end
 end
 
@@ -41,8 +41,12 @@ local function seated_in(process)
     local task = HMGET(key_of('task', id), TASK.state, TASK.withheld_by, TASK.seat, TASK.lost_attempts, TASK.lost_alone,
       TASK.started_at)
     local is_live = task.state == 'running' or task.state == 'ready' and not task.withheld_by
-    task.id = id
-    if is_live and is_suspect(task) and seat_of(task) == process then found[#found + 1] = task else has_stale = true end
+    if is_live and is_suspect(task) and seat_of(task) == process then
+      found[#found + 1] = task
+      found[#found].id = id
+    else
+      has_stale = true
+    end
   end
   if has_stale then write_seats(process, found) end
   return found

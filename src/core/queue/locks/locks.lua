@@ -296,11 +296,11 @@ end
 local function reserve(t, awaited)
   local may_begin, lacks_any = true, false
   for ticket in string.gmatch(t.together, '%S+') do
-    local own = read_ticket(ticket)
-    if not is_available(own) then
-      local held_at = redis.call('HGET', ticket_key(redis.call('ZRANGE', holders_key(own.lock), 0, 0)[1]), TICKET.held_at)
-      may_begin = may_begin and not awaited[own.lock] and (tonumber(held_at) or 0) > tonumber(t.reserved_at or t.asked_at or now)
-      awaited[own.lock], lacks_any = true, true
+    local needed = read_ticket(ticket)
+    if not is_available(needed) then
+      local held_at = redis.call('HGET', ticket_key(redis.call('ZRANGE', holders_key(needed.lock), 0, 0)[1]), TICKET.held_at)
+      may_begin = may_begin and not awaited[needed.lock] and (tonumber(held_at) or 0) > tonumber(t.reserved_at or t.asked_at or now)
+      awaited[needed.lock], lacks_any = true, true
     end
   end
   if is_reserving(t) then return true end
@@ -333,11 +333,12 @@ local function must_yield(ticket, t)
 end
 
 -- Grants a task all its locks, or none if any is unavailable. `together`: its tickets. `lock`: where it has its turn.
+-- -> whether it did; and if not, the first lock that is unavailable | nil
 local function grant_together(task, together, lock)
   local tickets = {}
   for ticket in string.gmatch(together, '%S+') do
     local t = read_ticket(ticket)
-    if not is_available(t) then return false end
+    if not is_available(t) then return false, t.lock end
     tickets[ticket] = t
   end
   for ticket in string.gmatch(together, '%S+') do
@@ -380,13 +381,15 @@ local function admit_waiting(lock, route)
     elseif is_reserved and (t.within or '') == '' then
       passed, left = passed + 1, left + 1
     elseif t.together then
-      if grant_together(t.task, t.together, lock) then
+      local is_granted, lacking = grant_together(t.task, t.together, lock)
+      if is_granted then
         count_overtaking(lock, tonumber(position))
         granted, lapsed = granted + 1, false
       elseif is_one_of_several(t) then
         -- The lock is held exclusively, so no later waiter can be granted it either.
         if not (lapsed or is_compatible(lock, 'shared')) then return granted > 0 end
-        is_reserved = reserve(t, awaited)
+        -- A backlog for the same locks costs no further reads.
+        if awaited[lacking or ''] then is_reserved = is_reserving(t) else is_reserved = reserve(t, awaited) end
         passed, left = passed + 1, left + 1
       else
         return false

@@ -405,7 +405,10 @@ export class MemoryLockWorld implements TaskLocks {
       else if (together !== undefined) {
         if (this.#grantTogether(ticket.task!, together, lock)) this.#countOvertaking(ticket);
         else if (together.length === 1 || isTaken()) return false;
-        else isReserved = this.#reserve(ticket, awaited);
+        else {
+          const lacking = together.map((own) => this.tickets.get(own)!).find((own) => !this.#isAvailable(own));
+          isReserved = awaited.has(lacking?.lock ?? '') ? this.#isReserving(ticket) : this.#reserve(ticket, awaited);
+        }
       } else if (this.hasWaitedTooLong(ticket)) this.end(ticket, { cause: 'timeout' });
       else if (isLeased(ticket) && (!this.registry.alive(ticket.instance) || this.isUnconfirmed(ticket)))
         this.forget(ticket);
@@ -587,7 +590,8 @@ export class MemoryLockWorld implements TaskLocks {
     }
     if (!this.#renew(id, locks)) this.#request(needs);
     this.#tasks.set(id, this.now);
-    this.admit(locks[0]!, route);
+    const others = this.#ticketsFor(id, locks).slice(1);
+    if (others.every((ticket) => this.#isAvailable(ticket))) this.admit(locks[0]!, route);
     if (!this.#unlocked.delete(id)) {
       for (const lock of locks) this.scheduleCheck(lock);
       return false;

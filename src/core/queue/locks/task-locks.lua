@@ -135,7 +135,10 @@ local function take_or_wait(id, task)
     request(id, task, tickets, locks)
   end
   redis.call('ZADD', LOCK_TASKS, now, id)
-  admit_waiting(locks[1], limits().route_of(task))
+  -- A search of the first queue is long if that lock is free and a backlog waits for another.
+  local may_succeed = true
+  for n = 2, #tickets do may_succeed = may_succeed and is_available(read_ticket(tickets[n])) end
+  if may_succeed then admit_waiting(locks[1], limits().route_of(task)) end
   if redis.call('ZREM', UNLOCKED, id) == 0 then
     for _, lock in ipairs(locks) do schedule_check(lock) end
     return false

@@ -126,8 +126,8 @@ local is_releasing
 -- Moves the compensation task of a workflow that has no result to the front of its dependents. It must inherit the
 -- workflow's order key before the next task gets it. -> whether there is such a task
 local function put_compensation_first(id)
-  local workflow = HMGET(key_of('task', id), TASK.state, TASK.order_key)
-  if not workflow.order_key or workflow.state == 'completed' then return false end
+  local task = HMGET(key_of('task', id), TASK.state, TASK.order_key)
+  if not task.order_key or task.state == 'completed' then return false end
   local list = key_of('dependents', id)
   local entries = redis.call('LRANGE', list, 0, -1)
   for n, entry in ipairs(entries) do
