@@ -16,7 +16,7 @@ local function prepare(id, task)
   local resumes = state == 'suspended' and not task.awaits_budget and not has_new_limits[id]
   if resumes then redis.call('HSET', key, TASK.resumes, 1) elseif task.resumes then redis.call('HDEL', key, TASK.resumes) end
   task.resumes = resumes
-  if state == 'suspended' or state == 'retrying' then return false end
+  if state == 'suspended' or state == 'retrying' and not loses_age(task) then return false end
   local inherited = task.parent and borrow(id, task)
   task.limited_at = inherited or NOW
   if state or inherited then redis.call('HSET', key, TASK.limited_at, task.limited_at) end

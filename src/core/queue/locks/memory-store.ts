@@ -611,7 +611,7 @@ export class MemoryLockWorld implements TaskLocks {
     return true;
   }
 
-  #request({ id, locks, priority, route, refusals }: LockNeeds): void {
+  #request({ id, locks, priority, route, refusals, since }: LockNeeds): void {
     this.#leave(id, locks);
     const together = locks.map((_, i) => `${id}#${i + 1}`);
     const { now } = this;
@@ -635,7 +635,7 @@ export class MemoryLockWorld implements TaskLocks {
         recovery: 0,
       };
       this.tickets.set(ticket.ticket, ticket);
-      this.#queue(ticket, this.#nextNumber() + (priority - 2) * CLASS_US);
+      this.#queue(ticket, (since === undefined ? this.#nextNumber() : since * 1000) + (priority - 2) * CLASS_US);
     }
   }
 

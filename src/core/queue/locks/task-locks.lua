@@ -92,8 +92,9 @@ end
 
 local function request(id, task, tickets, locks)
   local together = table.concat(tickets, ' ')
+  local keeps_age = (tonumber(task.attempt) or 0) > 0 and not task.deaths and not loses_age(task)
   for n, lock in ipairs(locks) do
-    local position = whole(next_number() + (task.priority - 2) * CLASS_US)
+    local position = whole((keeps_age and task.submitted_at * 1000 or next_number()) + (task.priority - 2) * CLASS_US)
     redis.call('HSET', ticket_key(tickets[n]), TICKET.lock, lock, TICKET.mode, 'exclusive', TICKET.instance, '',
       TICKET.task, id, TICKET.priority, task.priority, TICKET.began, NOW, TICKET.asked_at, NOW, TICKET.within, '',
       TICKET.together, together, TICKET.route, limits().route_of(task), TICKET.position, position,

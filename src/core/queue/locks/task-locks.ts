@@ -29,6 +29,8 @@ export interface LockNeeds {
   readonly route: string;
   /** How many of its claims were refused. */
   readonly refusals: number;
+  /** For started work that keeps its age: when it was submitted, in ms. */
+  readonly since?: number | undefined;
 }
 
 export interface TaskLocks {

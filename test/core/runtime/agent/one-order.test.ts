@@ -178,6 +178,30 @@ describe('an agent with the SDK', () => {
     expect(starts).toEqual([tasks[0]!.id, tasks[1]!.id, tasks[0]!.id]);
   });
 
+  it.each([{ limits: ['api'] }, { locks: ['db:orders'] }])(
+    'retries early, and starts new work, with %j',
+    async (needs) => {
+      await open();
+      const starts: [job: number, attempt: number][] = [];
+      const offer = capability('a', { breaker: false }).handle(async (input, { attempt }) => {
+        const { job } = input as { job: number };
+        starts.push([job, attempt]);
+        await sleep(world.clock, 500);
+        if (job < 3) throw new Error('Never.');
+      });
+      const { client } = world;
+      await client.limits.set('api', { concurrency: 1 });
+      await world.until(agent('ann', offer, { concurrency: 2 }).start(client));
+      const options = { ...needs, retry: { max_attempts: 20, base_ms: 100, cap_ms: 100 } };
+      const tasks = await world.until(
+        Promise.all(Array.from({ length: 20 }, (_, job) => client.submit('a', { job }, options))),
+      );
+      await world.until(client.result(tasks.at(-1)!));
+      expect(starts.findIndex(([, attempt]) => attempt === 2)).toBeLessThan(5);
+      expect(starts.length).toBeLessThanOrEqual(tasks.length + 3 * STARTED_RUN);
+    },
+  );
+
   it.each([5, 500])('continues an approved workflow before later workflows that take %d ms', async (ms) => {
     await open();
     const paid: number[] = [];

@@ -4,6 +4,7 @@ import { LOCKS_PLACE } from '../../limits/uses.js';
 import { leaveLocks, takeLocksOrWait } from '../../tasks/memory/locks.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import type { StoredState } from '../../tasks/rules/states.js';
+import { losesAge } from '../../tasks/rules/turns.js';
 import { GRACE_MS } from '../grace.js';
 import {
   checkSoon,
@@ -29,7 +30,7 @@ import { hasQueueAhead, leaveWaitQueue, setAge, TIE, waitAtLimit } from './wait-
 function prepare(model: TaskModel, record: TaskRecord, state: StoredState | 'new', hasNewLimits = false): boolean {
   if (state === 'running' || state === 'ready' || state === 'limited') return false;
   record.resumes = state === 'suspended' && record.awaitsBudget !== true && !hasNewLimits;
-  if (state === 'suspended' || state === 'retrying') return false;
+  if (state === 'suspended' || (state === 'retrying' && !losesAge(record.failed))) return false;
   const inherited = borrow(model, record);
   record.limitedAt = inherited ?? model.now;
   return inherited === undefined;

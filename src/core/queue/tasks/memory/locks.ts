@@ -2,6 +2,7 @@
 import { partitionOf } from '../../../../base/partitions.js';
 import { hasBusOnlyAgent, routeOf } from '../../admission/memory/invitations.js';
 import type { LockNeeds, TaskLocks } from '../../locks/task-locks.js';
+import { losesAge } from '../rules/turns.js';
 import type { TaskModel, TaskRecord } from './model.js';
 
 const NONE: TaskLocks = {
@@ -49,8 +50,9 @@ export function takeLocksOrWait(model: TaskModel, record: TaskRecord): boolean {
   return hasAll;
 }
 
-export function lockNeedsOf({ task, refusals = 0 }: TaskRecord): LockNeeds {
-  return { id: task.id, locks: task.locks ?? [], priority: task.priority, route: routeOf(task), refusals };
+export function lockNeedsOf({ task, refusals = 0, attempt, deaths, failed, submittedAt }: TaskRecord): LockNeeds {
+  const since = attempt > 0 && deaths === 0 && !losesAge(failed) ? submittedAt : undefined;
+  return { id: task.id, locks: task.locks ?? [], priority: task.priority, route: routeOf(task), refusals, since };
 }
 
 /** Lets the grant of a task that becomes ready lapse, unless an agent may start the task without asking. */

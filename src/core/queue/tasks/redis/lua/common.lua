@@ -266,6 +266,12 @@ local function enlist(id, task, due_at, is_started)
   redis.call('HSET', key_of('task', id), TASK.listed_in, task.listed_in)
 end
 
+-- Started work keeps its age at limits and locks, except after every fourth failure: see losesAge in rules/turns.ts.
+local function loses_age(task)
+  local failed = tonumber(task.failed_attempts) or 0
+  return failed > 0 and failed % 4 == 0
+end
+
 -- A script may set this to assign_task (assign-ready.lua). An assigned task is then never stored as ready.
 local assign_directly
 
