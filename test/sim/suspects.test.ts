@@ -167,6 +167,11 @@ describe('only the task that crashes its agent dies', () => {
     await play({ agents: 1, slots: 4, jobs: [killer('killer', { ms: 40_000 }), job('long', { ms: 45_000 })] });
   });
 
+  it('beside a long task that meets one after another', async () => {
+    const killers = many(6, 'killer', (n) => ({ at: 500 + n * 60_000, ms: 500, crashes: true }));
+    await play({ agents: 2, slots: 4, jobs: [job('long', { ms: 200_000 }), ...killers] });
+  });
+
   it('below a parent that waits for it', async () => {
     await play({
       agents: 1,

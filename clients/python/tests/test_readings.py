@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Annotated, Any
 
+import httpx
 import pydantic_ai
 import pytest
 from pydantic import AfterValidator, BaseModel, Field, SecretStr, create_model
@@ -123,6 +124,34 @@ def test_a_workflow_and_its_compensation_see_the_same_values(muster_world: World
     muster_world.until(lambda: undone)
     assert len(seen) >= 3
     assert all(each == undone[0] for each in seen)
+
+
+class Shipment(BaseModel):
+    count: int
+    parcel: Parcel
+    id: int = Field(default_factory=lambda: next(numbers))
+
+
+def test_an_edit_keeps_the_generated_defaults_of_a_workflow(muster_world: World) -> None:
+    agent, seen, client = Agent("shop"), [], muster_world.client
+
+    @agent.workflow
+    async def ship(flow: Flow, given: Shipment) -> None:
+        seen.append(given)
+        await flow.step("charge", lambda: given.id)
+        if given.count < 3:
+            raise NonRetryable("too few")
+
+    muster_world.start(agent)
+    task = client.submit("ship", {"count": 1, "parcel": {"item": "lamp"}})
+    letters = f"{muster_world.url}/api/v1/dead-letters"
+    for count in (2, 3):
+        [letter] = muster_world.until(lambda: httpx.get(letters, trust_env=False).json()["items"])
+        edit = {"input": {"count": count, "parcel": {"item": "desk"}}}
+        httpx.patch(f"{letters}/{letter['id']}", json=edit, trust_env=False).raise_for_status()
+        client.retry(task)
+    muster_world.result(task)
+    assert seen[-1] == Shipment(count=3, parcel=Parcel("desk", seen[0].parcel.id), id=seen[0].id)
 
 
 def test_the_retry_of_a_handler_has_the_same_input(muster_world: World) -> None:

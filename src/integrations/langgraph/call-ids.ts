@@ -55,19 +55,19 @@ async function separated(answer: AIMessage, earlier: unknown[], place: string, c
 
 function idsIn(message: unknown): string[] {
   const calls: unknown = Object(message).tool_calls;
-  return Array.isArray(calls) ? calls.flatMap((call) => Object(call).id || []) : [];
+  return Array.isArray(calls) ? calls.flatMap((call) => Object(call).id ?? []) : [];
 }
 
 /** A copy, since a cache may hold the message. Providers also read their calls from its other lists. */
 function withIds(message: AIMessage, given: readonly string[], own: readonly string[]): AIMessage {
   const replaced = (value: unknown): unknown => {
     if (!Array.isArray(value)) return value;
-    const left: (string | undefined)[] = [...given];
+    const left: (string | null)[] = [...given];
     return value.map((part) => {
       const field = Object(part).call_id === undefined ? 'id' : 'call_id';
-      const i = left.indexOf(Object(part)[field] ?? '');
+      const i = left.indexOf(Object(part)[field] ?? undefined);
       if (i < 0) return part;
-      left[i] = undefined;
+      left[i] = null;
       return { ...part, [field]: own[i] };
     });
   };

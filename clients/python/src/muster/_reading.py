@@ -33,8 +33,12 @@ def read_stored(schema: Schema, stored: Any, what: str, first: Any) -> tuple[Any
         value = restored[0]
     else:
         value = value if first is None else _merged(written, value, classes)
-    reading = {"value": flattened(_shortened(_written(value, classes), stored))}
+    reading = reading_of(schema, value, stored)
     return value, reading if len(json.dumps(reading)) <= MAX_CHARACTERS else first
+
+
+def reading_of(schema: Schema, value: Any, stored: Any) -> dict[str, Any]:
+    return {"value": flattened(_shortened(_written(value, Classes(schema.hint)), stored))}
 
 
 def _written(value: Any, classes: Classes) -> Any:

@@ -1,13 +1,15 @@
 """Keeps the readings of a task: those of a workflow in its history, and those of a handler among its effects."""
 
 import asyncio
+import copy
 import hashlib
 import json
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from ._attempt import Attempt
-from ._reading import MAX_CHARACTERS, read_stored
+from ._generated import generated_in, with_generated
+from ._reading import MAX_CHARACTERS, read_stored, reading_of
 from ._schema import Schema, schema_of
 from ._step_code import Placeholder
 from ._turns import unknown_fields
@@ -18,6 +20,8 @@ Json = dict[str, Any]
 
 class Readings:
     """The readings of a workflow. They travel with its turns, so each is stored before the next step starts."""
+
+    _outlasts_edits = True
 
     def __init__(self, attempt: Attempt) -> None:
         self._attempt = attempt
@@ -35,19 +39,32 @@ class Readings:
 
         return read
 
-    async def read(self, schema: Schema, stored: Any, what: str) -> Any:
+    async def read(self, schema: Schema, stored: Any, what: str, *, is_input: bool = False) -> Any:
         """Raises InvalidInput, with a message that starts with `what`."""
         if schema.variation is None or self._attempt.requester is not None:
             return schema.parse(stored, what)
         # The key includes the value, so an edited dead letter is read again.
         key = hashlib.sha256(json.dumps([what, stored], sort_keys=True).encode()).hexdigest()[:24]
         first = await self._find(key)
-        value, reading = read_stored(schema, stored, what, first)
+        edited = self._read_edited(schema, stored, what) if first is None and is_input else None
+        value, reading = read_stored(schema, stored, what, first or edited)
+        if is_input and reading and self._outlasts_edits and (generated := generated_in(value, stored)):
+            reading = {**reading, "generated": (first or {}).get("generated", generated)}
         if reading != first:
             self._known[key] = self._unrecorded[key] = reading
             if schema.variation == "generates":
                 await self.save()
         return value
+
+    def _read_edited(self, schema: Schema, edited: Any, what: str) -> Any:
+        """None if the input was not read before the edit, or the type does not accept its own defaults as input."""
+        filled = edited
+        for earlier in self._known.values():
+            filled = with_generated(filled, earlier.get("generated", {}))
+        try:
+            return None if filled == edited else reading_of(schema, schema.parse(copy.deepcopy(filled), what), edited)
+        except InvalidInput:
+            return None  # If the edit itself is invalid, read_stored() reports that.
 
     async def _find(self, key: str) -> Any:
         return self._known.get(key)
@@ -74,6 +91,8 @@ class Readings:
 
 class HandlerReadings(Readings):
     """Most handlers complete in their first attempt, so a reading without generated defaults waits for save()."""
+
+    _outlasts_edits = False
 
     def __init__(self, attempt: Attempt) -> None:
         super().__init__(attempt)

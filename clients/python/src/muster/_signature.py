@@ -85,7 +85,9 @@ class Signature:
 
     async def _read(self, value: Any, readings: Readings | None) -> Any:
         what = f"The input of '{self.name}'"
-        return self.input.parse(value, what) if readings is None else await readings.read(self.input, value, what)
+        if readings is None:
+            return self.input.parse(value, what)
+        return await readings.read(self.input, value, what, is_input=True)
 
 
 def is_async(function: Callable[..., Any], takes_blocking: bool) -> bool:

@@ -166,6 +166,35 @@ local function record_loss(id, task)
   end
 end
 
+-- -> the suspects among these tasks, separated by spaces
+local function among(ids)
+  local found = {}
+  for _, id in ipairs(ids) do
+    if is_suspect(HMGET(key_of('task', id), TASK.lost_attempts, TASK.lost_alone)) then found[#found + 1] = id end
+  end
+  return table.concat(found, ' ')
+end
+
+-- A suspect also runs beside tasks that are no suspects yet. If one of those turns out to crash its agents, the suspect
+-- gets the shared losses back. A few such tasks in a row would otherwise kill any long task.
+local function record_company(id, task, blamed)
+  if blamed == '' then return end
+  task.lost_beside = task.lost_attempts and task.lost_beside and task.lost_beside .. ' ' .. blamed or blamed
+  redis.call('HSET', key_of('task', id), TASK.lost_beside, task.lost_beside)
+end
+
+local function forgive_company(id, task)
+  redis.call('HDEL', key_of('task', id), TASK.lost_beside)
+  for other in string.gmatch(task.lost_beside or '', '%S+') do
+    local key = key_of('task', other)
+    local suspect = HMGET(key, TASK.finished_at, TASK.lost_attempts, TASK.lost_alone)
+    if not suspect.finished_at and (tonumber(suspect.lost_attempts) or 0) > SUSPECT_LOSSES then
+      redis.call('HINCRBY', key, TASK.lost_attempts, -1)
+      if (tonumber(suspect.lost_alone) or 0) > 0 then redis.call('HINCRBY', key, TASK.lost_alone, -1) end
+    end
+  end
+end
+
 -- Withholds a suspect that was lost or declined, so that the gate decides when it goes next. -> whether it did
 local function put_back(id, task)
   if not runs_apart(task) then return false end
@@ -197,6 +226,9 @@ return {
   may_start = may_start,
   started = started,
   record_loss = record_loss,
+  among = among,
+  record_company = record_company,
+  forgive_company = forgive_company,
   put_back = put_back,
   review = review,
   has_seats = function() return redis.call('EXISTS', SEATS) == 1 end,

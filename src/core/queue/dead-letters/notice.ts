@@ -32,16 +32,18 @@ export async function noticeOf(
   if (task === undefined) return { notes: [], kept: [], readsInput: true };
   const hasRun = attempts > 0 && reason !== 'invalid_input';
   const readsInput = !hasRun || !isGraph(agents, capability);
-  const effects = (await replayEffects(workflows, task)) ?? { kept: [], outdated: [], failed: [] };
+  const effects: ReplayEffects = (await replayEffects(workflows, task)) ?? { kept: [], outdated: [], failed: [] };
   const { kept, outdated } = effects;
-  if (!isChanged) return { notes: about(outdated, REPEATED, SAME_RESULTS), kept, readsInput };
+  if (!isChanged)
+    return { notes: about(outdated, REPEATED, effects.renewsKeys ? NEW_KEYS : SAME_RESULTS), kept, readsInput };
   const notes = readsInput ? [...editNotes(effects), ...(hasRun ? [OTHER_KEYS] : [])] : [GRAPH];
   return { notes, kept, readsInput };
 }
 
 const REPEATED = 'these finished steps run again, since they followed an undone step';
 const SAME_RESULTS =
-  'A code step keeps its idempotency key, so a service may skip it, unless a result before it changes or the workflow has the option renewKeys';
+  'A task among them takes effect again. A code step keeps its idempotency key, so a service may skip it, unless a result before it changes or the workflow has the option renewKeys';
+const NEW_KEYS = 'They get new idempotency keys, so they take effect again';
 const OTHER_KEYS =
   'once(), tool calls and interrupted steps keep their idempotency keys, so a service that has seen one may ignore the edit';
 const GRAPH = 'its graph resumes from a checkpoint with the old input. To use the edited input, submit a new task';
@@ -52,7 +54,7 @@ const editNotes = ({ kept, outdated, failed }: ReplayEffects): string[] => [
     'these recorded steps keep their results from the old input',
     'To run them again, submit a new task with the edited input',
   ),
-  ...about(outdated, REPEATED, 'They get new idempotency keys, so they take effect again'),
+  ...about(outdated, REPEATED, NEW_KEYS),
   ...about(
     failed,
     'these failed steps get new idempotency keys',

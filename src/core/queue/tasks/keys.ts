@@ -248,6 +248,7 @@ export const TASK = defineHash('TASK', {
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
   lost_alone: number('la', 'for a suspect: lost attempts in which it was the only suspect of its process'),
+  lost_beside: text('lab', 'suspects that were lost with it before it became one, once for each loss'),
   alone_in: number('lai', 'attempt in which it has been the only suspect of its process'),
   seat: text('las', 'for a suspect: the process and instance where it runs or is expected, and ms since when'),
   rate_limited: number('rl', 'attempts that met a rate limit of a provider, and did not count as failed'),

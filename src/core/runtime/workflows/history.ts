@@ -199,6 +199,8 @@ export interface FinalEntry {
   readonly followers?: readonly Follower[];
   /** The replay with the input that was edited in this dead letter begins. The steps in `renews` get new keys. */
   readonly edit?: { readonly letter: string; readonly renews: readonly string[] };
+  /** The workflow has the option renewKeys, so the steps after an undone one run again even if it had no result. */
+  readonly renewsKeys?: true;
   /** An approval is requested again, since its data was invalid. */
   readonly rejected?: { readonly step: string; readonly why: string };
 }
@@ -356,6 +358,8 @@ export class Progress {
   /** Whether steps were undone, and no replay has begun since. */
   awaitsReplay = false;
   readonly followers = new Followers();
+  /** See FinalEntry.renewsKeys. */
+  renewsKeys = false;
   /** The dead letter of the last FinalEntry.edit. */
   editedIn: string | undefined;
   /** By approval that has not ended: why its last data was rejected. */
@@ -642,6 +646,7 @@ export class Progress {
       this.followers.add(entry.followers);
       this.awaitsReplay = false;
     }
+    this.renewsKeys ||= entry.renewsKeys === true;
     if (entry.edit !== undefined) {
       this.editedIn = entry.edit.letter;
       this.followers.onEdited(entry.edit.renews);
@@ -737,7 +742,7 @@ export class Progress {
   #dependentsOf(undone: readonly string[]): string[] {
     const names = new Set(undone);
     const ends = undone.flatMap((name) => this.steps.get(name) ?? []);
-    const [first] = ends.filter(hasResult).sort(byPlace);
+    const [first] = ends.filter((end) => this.renewsKeys || hasResult(end)).sort(byPlace);
     if (first?.at === undefined) return [];
     const isLater = (beganAt: number, entry: Numbered<object>): boolean =>
       beganAt >= first.at! && byPlace(entry, first) > 0;

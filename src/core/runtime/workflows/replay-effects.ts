@@ -11,6 +11,8 @@ export interface ReplayEffects {
   readonly outdated: readonly string[];
   /** Their code has failed, and runs again. */
   readonly failed: readonly string[];
+  /** The workflow has the option renewKeys. */
+  readonly renewsKeys?: boolean;
 }
 
 /** undefined: the task has no history. */
@@ -23,8 +25,10 @@ export async function replayEffects(workflows: WorkflowStore, id: string): Promi
     .filter(({ name, error, undo }) => error === undefined && !undo && !isInternal(name))
     .map(({ name }) => name);
   return {
-    kept: finished.filter((name) => !discarded.has(name)),
+    // An approval is requested again if the edit changes its question.
+    kept: finished.filter((name) => !discarded.has(name) && progress.steps.get(name)!.kind !== 'approval'),
     outdated: finished.filter((name) => discarded.has(name)),
     failed: progress.reusingKeys(),
+    renewsKeys: progress.renewsKeys,
   };
 }

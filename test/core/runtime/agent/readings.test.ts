@@ -180,8 +180,30 @@ describe.each(['workflow', 'handler'])('the input of a %s', (kind) => {
     await world.until(letters.edit(await world.until(letters.show(task)), { item: 'desk' }));
     await replay(task);
     await world.advance(5000);
-    expect(seen.at(-1)).toEqual({ id: `id ${count}`, item: 'DESK' });
+    expect(seen.at(-1)).toEqual({ id: kind === 'workflow' ? 'id 1' : `id ${count}`, item: 'DESK' });
   });
+});
+
+it('an edit keeps the generated defaults of a workflow, and recomputes what depends on the edited fields', async () => {
+  const input = z
+    .object({ id: id(), count: z.number(), total: z.number().default(0), box: z.object({ id: id(), to: z.string() }) })
+    .transform((order) => ({ ...order, total: 5 * order.count, url: `/${order.id}` }));
+  const order = workflow(capability('order', { input }), async (read, flow) => {
+    await flow.step('charge', () => read.id);
+    if (read.count < 3) throw final('too few');
+    return read;
+  });
+  await offer(order);
+  const task = await submit({ count: 1, box: { to: 'Ann' } });
+  for (const edited of [2, 3]) {
+    await outcome(task);
+    await world.advance(5000);
+    const letters = await world.until(DeadLetters.of(world.client.instance));
+    await world.until(letters.edit(await world.until(letters.show(task)), { count: edited, box: { to: 'Bob' } }));
+    await replay(task);
+    await world.advance(5000);
+  }
+  expect(await result(task)).toEqual({ id: 'id 1', count: 3, total: 15, url: '/id 1', box: { id: 'id 2', to: 'Bob' } });
 });
 
 it('a retry of a handler without steps has the same input', async () => {

@@ -50,6 +50,24 @@ it.each([false, true])('a step has one key for each run of equal values, with re
   await fc.assert(property, { numRuns: 8 });
 });
 
+it('with renewKeys, a step runs again with a new key after an undone step that had no result', async () => {
+  const keys: string[] = [];
+  const provision = workflow(
+    'provision',
+    async (_, flow) => {
+      await flow.step('book', () => delay(10), { undo() {} });
+      if ((await flow.step('install', (key) => keys.push(key))) === 1) throw final('declined');
+    },
+    { renewKeys: true },
+  );
+  await offer(provision);
+  const id = await start('provision');
+  await result(`${id}.undo-1`);
+  await replay(id);
+  await result(id);
+  expect(keys).toEqual([`${id}/install`, `${id}/#2 install`]);
+});
+
 it('a step that has been given a new key keeps it in its retries', async () => {
   const keys: string[] = [];
   let servers = 0;
@@ -137,7 +155,9 @@ it('a dead letter names the finished steps that run again, and an edit renews th
   await result(`${id}.undo-1`);
   const letters = await deadLetters();
   const { notes } = await world.until(letters.notice(await world.until(letters.show(id))));
-  expect(notes).toEqual([expect.stringMatching(/run again.*: 'install'\. A code step keeps its idempotency key/)]);
+  expect(notes).toEqual([
+    expect.stringMatching(/run again.*: 'install'\. A task .* A code step keeps its idempotency key/),
+  ]);
   expect((await edit(id, { size: 2 })).notes![0]).toContain("'install'. They get new idempotency keys");
   await replay(id);
   await result(id);

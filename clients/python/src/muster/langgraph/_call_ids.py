@@ -104,7 +104,8 @@ def _separated(result: ChatResult, reused: set[str], place: str) -> ChatResult:
 
 
 def _ids_in(message: object) -> list[str]:
-    return [call["id"] for call in message.tool_calls if call["id"]] if isinstance(message, AIMessage) else []
+    calls = message.tool_calls if isinstance(message, AIMessage) else []
+    return [id for call in calls if (id := call["id"]) is not None]
 
 
 def _digest(text: str) -> str:

@@ -118,6 +118,21 @@ export function recordLoss(model: TaskModel, record: TaskRecord): void {
     record.lostAlone = (record.lostAlone ?? 0) + (record.aloneIn === record.attempt ? 1 : 0);
 }
 
+/** See record_company in suspects.lua. Call it before the loss is counted. */
+export function recordCompany(record: TaskRecord, blamed: readonly string[]): void {
+  if (blamed.length > 0) record.lostBeside = [...(record.lost > 0 ? (record.lostBeside ?? []) : []), ...blamed];
+}
+
+export function forgiveCompany(model: TaskModel, record: TaskRecord): void {
+  for (const id of record.lostBeside ?? []) {
+    const suspect = model.tasks.get(id);
+    if (suspect === undefined || suspect.finishedAt !== undefined || suspect.lost <= SUSPECT_LOSSES) continue;
+    suspect.lost -= 1;
+    if (suspect.lostAlone) suspect.lostAlone -= 1;
+  }
+  record.lostBeside = undefined;
+}
+
 /** Withholds a suspect that was lost or declined, so that the gate decides when it goes next. Returns whether it did. */
 export function putBack(model: TaskModel, record: TaskRecord): boolean {
   if (!runsApart(model, record)) return false;

@@ -29,6 +29,8 @@ export async function checkApprovalData(
   };
   const requested = async (): Promise<string[]> =>
     (JSON.parse((await read([REQUESTED]))[0] ?? '[]') as [string][]).map(([name]) => name);
+  // A replayed task may need an approval to start, and still list those that its handler had requested.
+  if (key === undefined && (await tasks.find(id))?.status === 'blocked') return;
   const keys = key === undefined ? await requested() : [key];
   for (const [i, schema] of (await read(keys.map((name) => SCHEMA + name))).entries()) {
     if (schema === undefined) continue;

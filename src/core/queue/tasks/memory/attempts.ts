@@ -7,7 +7,7 @@ import { blockingStart, checkNow, withhold } from '../../admission/memory/gates.
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
 import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
-import { putBack, recordLoss } from '../../admission/memory/suspects.js';
+import { forgiveCompany, isSuspect, putBack, recordCompany, recordLoss } from '../../admission/memory/suspects.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import { lostTooOften, SUSPECTS } from '../rules/suspects.js';
 import type { TaskStore } from '../store.js';
@@ -355,13 +355,16 @@ export function rescue(
   const held = [...(model.held.get(holder) ?? [])].sort();
   const lost = heartbeat === undefined ? held : held.filter((id) => !renew(model, model.tasks.get(id)!, heartbeat));
   const suspects: { id: string; capability: string }[] = [];
+  const blamed = lost.slice(0, limit).filter((id) => isSuspect(model.tasks.get(id)!));
   for (const id of lost.slice(0, limit)) {
     const record = model.tasks.get(id)!;
+    if (!isSuspect(record)) recordCompany(record, blamed);
     record.lost += 1;
     recordLoss(model, record);
     addToHistory(model, record, { code: 'AGENT_LOST', message: 'Its agent vanished while running it.' });
     if (record.lost > maxLost) {
       const message = lostTooOften(record.lost, holder, record.lostAlone);
+      forgiveCompany(model, record);
       const end = { state: 'dead', reason: 'agents_lost' } as const;
       endTask(model, record, { ...end, error: { code: 'AGENTS_LOST', message } }, changes);
       changes.ended.push({ id, capability: record.task.capability, ...end });

@@ -74,6 +74,8 @@ export interface TaskRecord {
   aloneIn?: number | undefined;
   /** For a suspect: where it runs, or is expected. */
   seat?: { readonly processId: string; readonly instance: string; readonly since: number };
+  /** The suspects that were lost with it before it became one, once for each loss. */
+  lostBeside?: readonly string[] | undefined;
   rateLimited?: number | undefined;
   /** The number of attempts that ended in a suspension, and the time of the last one. */
   suspensions?: number;

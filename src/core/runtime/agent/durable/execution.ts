@@ -191,6 +191,10 @@ export class Execution implements Engine {
     this.#time = new LogicalTime(instance.ports.clock, history.progress);
     this.#activity = new Activity(instance, history, this.#interrupt);
     const renewsKeys = workflow?.renewsKeys === true;
+    const beforeUndoable = async (): Promise<void> => {
+      await workflow!.beforeUndoable();
+      if (renewsKeys && !history.progress.renewsKeys) await history.append([{ kind: 'final', steps: [], renewsKeys }]);
+    };
     this.#code = new CodeRunner({
       renewsKeys,
       host,
@@ -198,7 +202,7 @@ export class Execution implements Engine {
       replayed,
       activity: this.#activity,
       now: () => view.now(),
-      beforeUndoable: () => workflow!.beforeUndoable(),
+      beforeUndoable,
       beforeRetry: (name, error) => this.repeat([...this.#nested.failedIn(name), ...this.#unusable(error)]),
       track: (set, work) => this.#track(set, work),
       retryAt: (name, time, next) => {
@@ -257,7 +261,7 @@ export class Execution implements Engine {
       activity: this.#activity,
       time: this.#time,
       now: () => view.now(),
-      beforeUndoable: () => workflow!.beforeUndoable(),
+      beforeUndoable,
       track: (work) => this.#track(this.#starting, work),
       fail: (step, error, at) => this.#finish(step, this.#failure(step.name, error), at),
       onOpened: () => this.#suspender.update(),

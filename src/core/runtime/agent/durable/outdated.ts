@@ -37,7 +37,9 @@ type Begun = readonly [name: string, at: number];
 function followersOf({ progress, workflow }: History, outdated: readonly string[]): Follower[] {
   if (!progress.awaitsReplay) return [];
   const { steps, waits, places, retries, earlierEnds, lastUndone } = progress;
-  const results = lastUndone.flatMap((name) => earlierEnds.get(name)?.filter(hasResult) ?? []);
+  const results = lastUndone.flatMap(
+    (name) => earlierEnds.get(name)?.filter((end) => progress.renewsKeys || hasResult(end)) ?? [],
+  );
   const since = results.reduce((first, { at = first }) => Math.min(first, at), Number.POSITIVE_INFINITY);
   const begun = new Map<string, number>([
     ...Object.entries(workflow.doing),

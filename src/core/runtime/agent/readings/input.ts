@@ -1,23 +1,44 @@
 // Reads the input of a task through the schema of its capability, and keeps the reading for later attempts.
 import type { z } from 'zod';
 import { digestOf } from '../../../../base/json/digest.js';
+import { validate } from '../../../../base/validation/validate.js';
 import { CALL } from '../../../queue/tasks/rules/reserved-keys.js';
 import type { OnceAnswer } from '../../../queue/tasks/store-types.js';
 import type { Reading } from '../../workflows/reading.js';
+import { withEarlierDefaults } from './defaults.js';
+import { copyOf, differenceOf } from './difference.js';
 import { readStored } from './read.js';
+
+const PREFIX = 'input ';
 
 export interface Readings {
   find(key: string): Promise<Reading | undefined>;
+  /** For a workflow: the latest reading whose key has this prefix. */
+  latest?(prefix: string): Reading | undefined;
   /** Replaces the one that find() has returned. */
   record(key: string, reading: Reading): Promise<void>;
 }
 
 /** The key includes the input, so an edited dead letter is read again. */
 export async function readInput<T>(schema: z.ZodType<T>, stored: unknown, capability: string, readings: Readings) {
-  const key = `input ${digestOf([capability, stored])}`;
-  const { value, reading } = readStored(schema, stored, `The input of '${capability}'`, await readings.find(key));
+  const key = `${PREFIX}${digestOf([capability, stored])}`;
+  const first = await readings.find(key);
+  const edited = first === undefined ? readEdited(schema, stored, readings.latest?.(PREFIX)) : undefined;
+  const { value, reading = edited } = readStored(schema, stored, `The input of '${capability}'`, first ?? edited);
   if (reading !== undefined) await readings.record(key, reading);
   return { value };
+}
+
+/** undefined: the input was not read before the edit, or the schema does not accept its own defaults as input. */
+function readEdited(schema: z.ZodType, edited: unknown, earlier: Reading | undefined): Reading | undefined {
+  if (earlier?.difference === undefined) return undefined;
+  const filled = copyOf(withEarlierDefaults(schema, edited, earlier.difference));
+  try {
+    return { difference: differenceOf(validate(schema, filled, 'The input'), edited) };
+  } catch {
+    // If the edit itself is invalid, readStored() reports that.
+    return undefined;
+  }
 }
 
 /** The effect that holds a reading of a plain handler's input. It does not count towards the limit of once(). */

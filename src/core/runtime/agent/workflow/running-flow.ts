@@ -72,6 +72,7 @@ export class RunningFlow implements Flow {
   get readings(): Readings {
     return {
       find: async (key) => this.progress.readings.get(key) as Reading | undefined,
+      latest: (prefix) => [...this.progress.readings].findLast(([key]) => key.startsWith(prefix))?.[1] as Reading,
       record: (key, reading) => this.#engine.recordReading(key, reading),
     };
   }

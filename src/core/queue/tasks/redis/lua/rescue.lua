@@ -48,17 +48,20 @@ local ready, ended, parents, withheld = {}, {}, {}, {}
 -- Sorted for determinism: if a dependent waits for several of these tasks, the first one decides how it ends.
 local ids, has_more = (lease_ms and pop_unlisted or pop_any)()
 table.sort(ids)
+local blamed = suspects().among(ids)
 for _, id in ipairs(ids) do
   local key = key_of('task', id)
   local task = read_task(id)
   if task.state == 'running' and task.holder == holder then
     local lost = redis.call('HINCRBY', key, TASK.lost_attempts, 1)
+    if not is_suspect(task) then suspects().record_company(id, task, blamed) end
     task.lost_attempts = lost
     suspects().record_loss(id, task)
     add_to_history(id, task.attempt, holder, task.started_at,
       '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}')
     if lost > tonumber(max_lost) then
       local err = '{"code":"AGENTS_LOST","message":"' .. lost_too_often(lost, task.lost_alone or 0) .. '"}'
+      suspects().forgive_company(id, task)
       end_task(id, 'dead', 'agents_lost', nil, err, parents)
       ended[#ended + 1] = { id, task.capability, 'dead', 'agents_lost' }
     else
