@@ -173,6 +173,7 @@ export class MemoryWorld {
     useLocks(this.tasks.model, this.locks);
     useAgents(this.tasks.model, {
       isAgent: (instance) => this.agents.owners.has(instance),
+      wasAgent: (instance) => this.agents.wasAgent(instance),
       offers: (capability) => this.agents.offers(capability),
       isDraining: (instance) => this.agents.draining.has(this.agents.owners.get(instance) ?? ''),
       isEligible: (instance) => this.agents.isEligible(instance),

@@ -167,14 +167,16 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
 });
 
 it('docs/reference/redis-keys.md lists the fields of each hash that has several', () => {
-  const rows = [...hashes].flatMap(([hash, fields]) =>
-    Object.entries(fields).map(([name, { stored, meaning }]) => [
-      `\`${hash.toLowerCase()}\``,
-      `\`${stored}\``,
-      `\`${name}\``,
-      escaped(meaning),
-    ]),
-  );
+  const rows = [...hashes]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([hash, fields]) =>
+      Object.entries(fields).map(([name, { stored, meaning }]) => [
+        `\`${hash.toLowerCase()}\``,
+        `\`${stored}\``,
+        `\`${name}\``,
+        escaped(meaning),
+      ]),
+    );
   generated('docs/reference/redis-keys.md', 'fields', table(['Hash', 'Field', 'Source name', 'Contents'], rows));
 });
 

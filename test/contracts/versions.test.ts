@@ -126,6 +126,7 @@ const card = {
   strict_events: true,
   asks_to_start: true,
   process_id: 'p1',
+  reserve_p0: 1,
   defaults: '0.3',
   capabilities: [capability],
   capacity: 2,

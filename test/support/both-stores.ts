@@ -63,7 +63,11 @@ export async function play(source: Source, offers: Offers = []): Promise<{ about
     await loading;
     const told = await listen(live);
     for (const instance of INSTANCES) await live.register(instance);
-    useAgents(model, { ...NO_AGENTS, offers: (capability) => (capability === 'build' ? offers : []) });
+    useAgents(model, {
+      ...NO_AGENTS,
+      wasAgent: () => true,
+      offers: (capability) => (capability === 'build' ? offers : []),
+    });
     for (const { name, instance, capacity } of offers)
       await live.redis.hset(live.keys.offers('build'), name, `${capacity}.0 ${instance}`);
     let at = 0;

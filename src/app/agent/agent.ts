@@ -101,7 +101,7 @@ export class RunningAgent {
       agentName: options.name ?? id,
       offers: this.#offers,
       capacity: this.#capacity,
-      reserveP0: Math.min(options.reserveP0 ?? 0, this.#capacity - 1),
+      reserveP0: this.#reserved,
       drain: options.fetchMode ?? options.drain ?? 'auto',
       ackAfterMs: options.ackAfterMs,
       attempt: {
@@ -227,10 +227,19 @@ export class RunningAgent {
     bindReturns(this.#instance, this.id, names);
   }
 
+  get #reserved(): number {
+    return Math.min(this.#options.reserveP0 ?? 0, this.#capacity - 1);
+  }
+
   async #join(): Promise<void> {
     const { ports, config, emitter } = this.#instance;
     const capabilities = [...this.#offers.values()].map((offer) => offer.record);
-    const card = { ...cardOf(this.id, this.#options, capabilities, this.#capacity), process_id: ports.names.process };
+    const reserved = this.#reserved;
+    const card = {
+      ...cardOf(this.id, this.#options, capabilities, this.#capacity),
+      process_id: ports.names.process,
+      ...(reserved > 0 && { reserve_p0: reserved }),
+    };
     const { updated_at } = await ports.agents.join(card, this.#instance.id, 'full', config.MUSTER_LEASE_MS);
     this.#joinedAt = Date.parse(updated_at);
     this.#intake.joined();

@@ -154,6 +154,12 @@ local function started(id, task, instance)
   redis.call('HSET', key_of('task', id), TASK.alone_in, is_alone and task.attempt + 1 or 0)
 end
 
+-- The registry may already have deregistered or replaced a lost instance. An HTTP agent cannot claim unregistered.
+local function was_registered(instance)
+  return string.sub(instance, 1, 5) == 'http:' or redis.call('HEXISTS', PREFIX .. ':owners', instance) == 1
+    or redis.call('HEXISTS', PREFIX .. ':agents', string.match(instance, '^(.*)%-%w+$') or '') == 1
+end
+
 -- Records a loss that `task.lost_attempts` already includes. Only the loss of a registered agent makes a suspect, since
 -- only such agents have seats.
 local function record_loss(id, task)
@@ -161,7 +167,7 @@ local function record_loss(id, task)
   if tonumber(task.lost_attempts) < SUSPECT_LOSSES then
     task.lost_alone = nil
     redis.call('HDEL', key, TASK.lost_alone)
-  elseif task.lost_alone or redis.call('HEXISTS', PREFIX .. ':owners', task.holder) == 1 then
+  elseif task.lost_alone or was_registered(task.holder) then
     task.lost_alone = redis.call('HINCRBY', key, TASK.lost_alone, task.alone_in == task.attempt and 1 or 0)
   end
 end
@@ -170,7 +176,8 @@ end
 local function among(ids)
   local found = {}
   for _, id in ipairs(ids) do
-    if is_suspect(HMGET(key_of('task', id), TASK.lost_attempts, TASK.lost_alone)) then found[#found + 1] = id end
+    local task = HMGET(key_of('task', id), TASK.lost_attempts, TASK.lost_alone)
+    if is_suspect(task) then found[#found + 1] = id end
   end
   return table.concat(found, ' ')
 end

@@ -1,4 +1,4 @@
-// The capabilities whose latest attempt on an agent has failed, as far as this process knows.
+// The capabilities whose latest two attempts on an agent have failed, as far as this process knows.
 //
 // Their retries are not picked ahead of new work. A breaker counts each task once, so in an outage the first tasks
 // would otherwise use up their attempts before enough others have failed to open it.
@@ -12,8 +12,8 @@ const MAX_AGENTS = 10_000;
 
 export class LatestFailures {
   readonly #clock: Clock;
-  /** By agent and capability: when the attempt failed, on the monotonic clock. */
-  readonly #failedAt = new Map<string, Map<string, number>>();
+  /** By agent and capability: when the latest attempt failed, on the monotonic clock, and whether the one before did. */
+  readonly #failedAt = new Map<string, Map<string, { readonly at: number; readonly isRepeated: boolean }>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -25,12 +25,15 @@ export class LatestFailures {
       if (own?.delete(capability) && own.size === 0) this.#failedAt.delete(agent);
       return;
     }
-    this.#failedAt.set(agent, (own ?? new Map<string, number>()).set(capability, this.#clock.monotonic()));
+    const failure = { at: this.#clock.monotonic(), isRepeated: own?.has(capability) === true };
+    this.#failedAt.set(agent, (own ?? new Map()).set(capability, failure));
     if (this.#failedAt.size > MAX_AGENTS) this.#failedAt.delete(this.#failedAt.keys().next().value!);
   }
 
   of(agent: string): string[] {
     const since = this.#clock.monotonic() - REMEMBERED_MS;
-    return [...(this.#failedAt.get(agent) ?? [])].flatMap(([capability, at]) => (at > since ? capability : []));
+    return [...(this.#failedAt.get(agent) ?? [])].flatMap(([capability, { at, isRepeated }]) =>
+      isRepeated && at > since ? capability : [],
+    );
   }
 }

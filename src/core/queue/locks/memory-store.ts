@@ -364,7 +364,10 @@ export class MemoryLockWorld implements TaskLocks {
     ticket.place = place;
     entry.line.delete(ticket.ticket);
     const line = [...entry.line];
-    const at = line.findLastIndex((name) => placeOf(name) < place) + 1;
+    // Like a sorted set of Redis, which orders equal scores by name.
+    const isAhead = (name: string): boolean =>
+      placeOf(name) < place || (placeOf(name) === place && name < ticket.ticket);
+    const at = line.findLastIndex(isAhead) + 1;
     if (at === line.length) entry.line.add(ticket.ticket);
     else entry.line = new Set(line.toSpliced(at, 0, ticket.ticket));
   }

@@ -240,6 +240,11 @@ export class MemoryRegistryWorld {
     return agent !== undefined && !this.draining.has(agent) && this.health.get(agent) !== 'unhealthy';
   }
 
+  wasAgent(instance: string): boolean {
+    const agent = /^(.*)-[a-z\d]+$/i.exec(instance)?.[1] ?? '';
+    return instance.startsWith('http:') || this.owners.has(instance) || this.entries.has(agent);
+  }
+
   takesTasks(instance: string): boolean {
     const agent = this.owners.get(instance);
     return agent !== undefined && this.alive(instance) && !this.draining.has(agent);

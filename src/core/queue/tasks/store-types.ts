@@ -264,6 +264,8 @@ export interface PickScope {
 export interface PickRequest extends PickScope, Pick<ClaimRequest, 'holder' | 'defaults'> {
   readonly kind: PickKind;
   readonly priority: PriorityClass;
+  /** The capabilities whose tasks are skipped in the agent's own list. */
+  readonly failing?: readonly string[];
 }
 
 export interface Picked {

@@ -1,5 +1,6 @@
 // Suspects run apart on every kind of agent that claims. test/sim/suspects.test.ts has the crashes.
 import { storeReader } from '../../../../src/app/stores.js';
+import { agentOf } from '../../../../src/base/instances.js';
 import { rescueAll } from '../../../../src/core/queue/tasks/recovery/rescuer.js';
 import { explain } from '../../../../src/core/queue/tasks/views/why.js';
 import { agent, capability } from '../../../../src/index.js';
@@ -63,6 +64,24 @@ describe.each(KINDS.filter((kind) => kind !== 'with RabbitMQ alone'))('an agent 
     });
     expect(await fleet.until((await next()).complete(null))).toBe('counts');
   });
+});
+
+it('the tasks of an HTTP agent become suspects although it is deregistered before their rescue', async () => {
+  const { agents } = fleet.client.instance.ports;
+  const tasks = [await submit(), await submit()];
+  for (let loss = 0; loss < 2; loss++) {
+    const ann = await fleet.start('over HTTP');
+    await fleet.until(ann.next());
+    const holder = (await stored((await fleet.until(ann.next())).id)).agent!;
+    await fleet.until(agents.leave(agentOf(holder), holder, 'lease_expired'));
+    await fleet.advance(5000);
+  }
+  const ann = await fleet.start('over HTTP');
+  const first = await fleet.until(ann.next());
+  await fleet.advance(1000);
+  const other = tasks.find(({ id }) => id !== first.id)!;
+  const why = await fleet.until(explain(storeReader(fleet.client.instance), other.id));
+  expect(why.sentence).toContain('so it is a suspect');
 });
 
 it('agents of one process run one suspect at a time', async () => {

@@ -13,7 +13,7 @@ let world: ManualWorld;
 let starts: { readonly id: string; readonly at: number }[];
 afterEach(() => world.close());
 
-async function open(slots: readonly number[]): Promise<void> {
+async function open(slots: readonly number[], reserveP0 = 0): Promise<void> {
   await world?.close();
   world = await ManualWorld.open();
   starts = [];
@@ -24,7 +24,7 @@ async function open(slots: readonly number[]): Promise<void> {
     }),
   );
   for (const [n, concurrency] of slots.entries())
-    await world.until(agent(`w${n}`, offers, { concurrency }).start(world.client));
+    await world.until(agent(`w${n}`, offers, { concurrency, reserveP0 }).start(world.client));
 }
 
 const submit = async (name: string, count: number, options = {}, input = {}): Promise<string[]> => {
@@ -67,6 +67,25 @@ it('states the position and the wait in the sentence', async () => {
   const ids = await submit('b', 13);
   await world.advance(1000);
   expect((await why(ids.at(-1)!)).sentence).toMatch(/; position about 11, expected wait about 41 s\.$/);
+});
+
+it('does not count the slots that are reserved for P0', async () => {
+  await open([4], 3);
+  await finish(await submit('a', 3));
+  const ids = await submit('a', 11);
+  await world.advance(100);
+  expect((await why(ids.at(-1)!)).sentence).toMatch(/expected wait about 20 s\.$/);
+});
+
+it('uses recent durations although an old task is still queued', async () => {
+  await open([1]);
+  await finish(await submit('a', 3, {}, { ms: 10 }));
+  await submit('a', 1, { assignedTo: 'absent' });
+  await world.advance(100);
+  await finish(await submit('a', 40));
+  const ids = await submit('a', 11);
+  await world.advance(100);
+  expect((await why(ids.at(-1)!)).sentence).toMatch(/expected wait about 20 s\.$/);
 });
 
 it('counts only the tasks of its own agent for an addressed task', async () => {

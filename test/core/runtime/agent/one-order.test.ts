@@ -116,6 +116,41 @@ describe('an agent with the SDK', () => {
     expect(starts).toHaveLength(background.length + 1);
   });
 
+  it('gives a reserved slot to an urgent addressed task behind a long inbox', async () => {
+    await open();
+    const { client } = world;
+    const offer = capability('a').handle((_, { priority }) => sleep(world.clock, priority === 'P0' ? 1 : 20_000));
+    await world.until(agent('ann', offer, { concurrency: 2, reserveP0: 1 }).start(client));
+    const submit = (priority: 'P0' | 'P3') => client.submit('a', {}, { assignedTo: 'ann', priority });
+    await world.until(Promise.all(Array.from({ length: INBOX_READ_AHEAD + 50 }, () => submit('P3'))));
+    await world.advance(1000);
+    const { id } = await world.until(submit('P0'));
+    await world.advance(1000);
+    expect(await client.task(id)).toMatchObject({ status: 'completed' });
+  });
+
+  it('keeps the order of addressed tasks whose messages expire', async () => {
+    const job = { capability: 'a', isAddressed: true, repeats: 0, priority: 2 } as const;
+    const starts = await run(Array(60).fill(job), 10_000);
+    expect(Math.max(...starts.map(({ job }, i) => Math.abs(job - i)))).toBeLessThan(3);
+  });
+
+  it('continues a woken addressed task while another capability keeps failing', async () => {
+    await open();
+    const { client } = world;
+    const good = capability('good').handle((input, context) =>
+      input === 'wakes' ? context.sleep('pause', 5000) : sleep(world.clock, 1000),
+    );
+    const bad = capability('bad').handle(() => Promise.reject(new Error('Never.')));
+    await world.until(agent('ann', [good, bad], { concurrency: 1 }).start(client));
+    const options = { assignedTo: 'ann', retry: { max_attempts: 20, base_ms: 100, cap_ms: 100 } };
+    const { id } = await world.until(client.submit('good', 'wakes', options));
+    for (let n = 0; n < 2; n++) await world.until(client.submit('bad', {}, options));
+    await world.until(Promise.all(Array.from({ length: 100 }, () => client.submit('good', {}, options))));
+    await world.advance(9000);
+    expect(await client.task(id)).toMatchObject({ status: 'completed' });
+  });
+
   it.each([
     ['agent', 'ann'],
     ['task', 'task.a.p2'],

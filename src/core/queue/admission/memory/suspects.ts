@@ -2,7 +2,7 @@
 
 import { agentOf, BUS_ONLY, OVER_HTTP } from '../../../../base/instances.js';
 import { pathOf } from '../../tasks/lineage.js';
-import { agentsOf, NO_AGENTS } from '../../tasks/memory/assign.js';
+import { agentsOf } from '../../tasks/memory/assign.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
 import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
 import { checkLater, withhold } from './gates.js';
@@ -112,7 +112,7 @@ export function suspectStarted(model: TaskModel, record: TaskRecord, instance: s
 /** Records a loss that `record.lost` already includes. */
 export function recordLoss(model: TaskModel, record: TaskRecord): void {
   const view = agentsOf(model);
-  const isRegistered = view !== NO_AGENTS && view.isAgent(record.holder!);
+  const isRegistered = view.wasAgent(record.holder!);
   if (record.lost < SUSPECT_LOSSES) record.lostAlone = undefined;
   else if (record.lostAlone !== undefined || isRegistered)
     record.lostAlone = (record.lostAlone ?? 0) + (record.aloneIn === record.attempt ? 1 : 0);

@@ -343,8 +343,7 @@ export async function pickTask(
   const isStarted = request.kind === 'started';
   const failing = isStarted ? breakers.latest.of(request.agent) : [];
   const capabilities = isStarted ? request.capabilities.filter((name) => !failing.includes(name)) : [];
-  // The agent's own list has the tasks of all its capabilities.
-  const picked = await ports.tasks.pick({ ...request, capabilities, agent: failing.length > 0 ? '' : request.agent });
+  const picked = await ports.tasks.pick({ ...request, capabilities, failing });
   if (picked === undefined) return undefined;
   taskCommands.release(picked.ready);
   return nextGrantedTask(picked);

@@ -8,6 +8,8 @@ import type { Opening, TaskModel, TaskRecord } from './model.js';
 /** The part of the registry that assignment needs. */
 export interface AgentView {
   isAgent(instance: string): boolean;
+  /** Also true if the instance was lost or replaced, while its agent has a record. See was_registered. */
+  wasAgent(instance: string): boolean;
   /** The agents that offer a capability. */
   offers(capability: string): readonly {
     readonly name: string;
@@ -32,6 +34,7 @@ export interface AgentView {
 
 export const NO_AGENTS: AgentView = {
   isAgent: () => true,
+  wasAgent: () => false,
   offers: () => [],
   isEligible: () => true,
   isDraining: () => false,

@@ -34,10 +34,11 @@ export function countPicks(model: TaskModel, { agent, capabilities }: PickScope)
 }
 
 /** The task that has been due for longest. */
-function firstListed(model: TaskModel, { agent, capabilities, priority }: PickRequest, isStarted: boolean) {
+function firstListed(model: TaskModel, { agent, capabilities, priority, failing }: PickRequest, isStarted: boolean) {
   let first: { readonly id: string; readonly list: string; readonly score: number } | undefined;
   for (const list of [listOfAgent(agent), ...capabilities]) {
     for (const [id, score] of dueIn(model, list, priority, isStarted)) {
+      if (list.startsWith('@') && failing?.includes(model.tasks.get(id)?.task.capability ?? '')) continue;
       const winsTie = score === first?.score && list === first.list && id < first.id;
       if (first === undefined || score < first.score || winsTie) first = { id, list, score };
     }

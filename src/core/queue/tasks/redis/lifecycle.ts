@@ -164,8 +164,18 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return pickCounts(await call('countPicks', [agent, ...capabilities]));
     },
 
-    async pick({ holder, defaults, kind, priority, agent, capabilities }: PickRequest): ReturnType<TaskStore['pick']> {
-      return picked(await call('pick', [holder, indexOfLevel(defaults), kind, priority, agent, ...capabilities]));
+    async pick({
+      holder,
+      defaults,
+      kind,
+      priority,
+      agent,
+      capabilities,
+      failing = [],
+    }: PickRequest): ReturnType<TaskStore['pick']> {
+      return picked(
+        await call('pick', [holder, indexOfLevel(defaults), kind, priority, agent, failing.join(' '), ...capabilities]),
+      );
     },
 
     submit: (task: NewTask, context: SubmitContext, digest: string, assigns?: boolean) =>

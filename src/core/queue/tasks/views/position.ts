@@ -46,13 +46,16 @@ export async function positionOf(
   const estimate = async (): Promise<number | string> => {
     if (able.length === 0 || paused.has(own.capability) || hasOpenBreaker) return 'no agent can start it now';
     if (isLowerBound) return `more than ${MAX_READY.toLocaleString('en-US')} tasks are queued`;
-    const pool = await poolOf(tasks, able, nowMs);
+    const pool = await poolOf(tasks, able, own, nowMs);
     const names = [...new Set([...ahead.keys(), ...pool.sample.flatMap((running) => running?.capability ?? [])])];
     if (names.length > MAX_CAPABILITIES) return 'too many capabilities share its agents';
     const meanMs = new Map<string, number>();
     for (const name of names) {
       const queuedSince = Math.min(...ready.flatMap((one) => (one.capability === name ? one.readyAt : [])));
-      const mean = (await meanDuration(tasks, name, Math.min(nowMs, queuedSince))) ?? (await meanDuration(tasks, name));
+      // The oldest queued task may be stuck. The running ones show how far the agents have come.
+      const running = pool.running.flatMap((one) => (one.capability === name ? Date.parse(one.submitted_at) : []));
+      const until = Math.min(nowMs, Math.max(queuedSince, ...running));
+      const mean = (await meanDuration(tasks, name, until)) ?? (await meanDuration(tasks, name));
       if (mean === undefined) return `too few tasks of '${name}' have completed in one attempt`;
       meanMs.set(name, mean);
     }
@@ -78,17 +81,24 @@ const queuedOf = (task: Task): QueuedTask => ({
   assignedTo: task.assigned_to,
 });
 
-async function poolOf(tasks: TaskStore, able: readonly AgentRecord[], nowMs: number): Promise<Pool> {
+async function poolOf(
+  tasks: TaskStore,
+  able: readonly AgentRecord[],
+  own: QueuedTask,
+  nowMs: number,
+): Promise<Pool & { readonly running: readonly Task[] }> {
   const some = able.slice(0, MAX_AGENTS);
   const held = await Promise.all(some.map(({ instance }) => tasks.held(instance)));
-  const places = some.flatMap(({ capacity }, i) =>
-    Array.from({ length: Math.max(capacity, held[i]!.length) }, (_, n) => held[i]![n]),
-  );
+  const places = some.flatMap(({ capacity, reserve_p0: reserved = 0 }, i) => {
+    const length = Math.max(1, Math.max(capacity, held[i]!.length) - (own.priority === 0 ? 0 : reserved));
+    return Array.from({ length }, (_, n) => held[i]![n]);
+  });
   const step = Math.ceil(places.length / MAX_RUNNING);
   const running = await Promise.all(
     places.filter((_, i) => i % step === 0).map((id) => (id === undefined ? undefined : tasks.find(id))),
   );
   return {
+    running: running.filter((task) => task !== undefined),
     places: (places.length * able.length) / some.length,
     sample: running.map((task) =>
       task?.status === 'running'

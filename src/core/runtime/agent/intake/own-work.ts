@@ -2,6 +2,7 @@
 // class, and the tasks in its pick lists. Part of the scheduler.
 
 import type { PriorityClass } from '../../../../base/priority.js';
+import { isSubmittedBefore } from '../../../../base/time/clock.js';
 import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import { Work } from './local-tasks.js';
 
@@ -29,8 +30,13 @@ export class OwnWork {
     return Math.max(this.#inbox[priority]!.length, this.picks.addressed[priority]!);
   }
 
+  /** A task whose message has expired is sent again, and must not lose its position. */
   add(work: Work): void {
-    this.#inbox[work.priority]!.push(work);
+    const buffer = this.#inbox[work.priority]!;
+    const id = newTaskOf(work);
+    let at = buffer.length;
+    while (at > 0 && isSubmittedBefore(id, newTaskOf(buffer[at - 1]!))) at -= 1;
+    buffer.splice(at, 0, work);
     this.#size += 1;
   }
 
@@ -55,4 +61,10 @@ export class OwnWork {
     this.#size -= surplus.length;
     return surplus;
   }
+}
+
+/** The id of the task; empty for a later attempt. */
+function newTaskOf({ delivery }: Work): string {
+  const { messageId = '', headers } = delivery!.message;
+  return Number(headers['x-muster-attempt'] ?? 1) > 1 ? '' : messageId;
 }

@@ -3,7 +3,7 @@
 
 import { EventEmitter } from 'node:events';
 import { COPY_HEADER } from '../../../../base/bus/names.js';
-import { INBOX_TTL_MS } from '../../../../base/bus/topology.js';
+import { INBOX_READ_AHEAD, INBOX_TTL_MS } from '../../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../../../base/time/clock.js';
 import { isNearDeliveryLimit, isRoutable } from '../../../queue/tasks/dispatch/packs/unpacker.js';
@@ -440,14 +440,21 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** Whether the passing of time alone can change a decision. */
   #needsCheck(): boolean {
     if (this.#isStopped) return false;
+    if (this.#mayMissP0) return true;
     if (this.mode === 'push')
       return this.#deps.drain === 'auto' ? this.#buffered > 0 : this.#deps.tasks.count('prefetched') > 0;
     const isAwaitingSlot = !this.openClasses[3] && this.expectsFreeSlot;
     return isAwaitingSlot || this.#buffers.some((buffer) => buffer.some(isWantedElsewhere));
   }
 
+  /** A reserved slot is free, but the inbox may deliver no more messages. Only the pick list then shows a P0 task. */
+  get #mayMissP0(): boolean {
+    return this.#own.size >= INBOX_READ_AHEAD / 2 && this.slots.freeFor(0) > 0;
+  }
+
   #check(): void {
     this.#cancelCheck = undefined;
+    if (this.#mayMissP0) this.emit('contended');
     const now = this.#deps.clock.monotonic();
     if (this.mode === 'pull') {
       const { expectsFreeSlot } = this;

@@ -7,22 +7,35 @@
 --   kind: "started" | "addressed"
 --   class
 --   agent
+--   capabilities whose tasks are skipped in the agent's own list, separated by spaces
 --   capabilities, for "started"
 -- Reply: {} | {ready task, grant, {tasks that are now ready, because the start made room}}
-local holder, level, kind, class, agent = unpack(ARGV, 4, 8)
--- The maximum number of outdated entries that one call removes.
+local holder, level, kind, class, agent, failing = unpack(ARGV, 4, 9)
+-- The maximum number of outdated entries that one call removes, and of failing ones that it skips.
 local MAX_SKIPPED = 100
 local SPARE_MS = 30 * 86400000
 if is_draining(holder) then return {} end
 
-local names = { '@' .. agent, unpack(ARGV, 9) }
+local names = { '@' .. agent, unpack(ARGV, 10) }
+
+-- -> the id and the score | nil
+local function first_in(name, band)
+  local skips = failing ~= '' and name == names[1]
+  local found = redis.call('ZRANGEBYSCORE', pick_list(name), digits(band), digits(band + now), 'WITHSCORES', 'LIMIT', 0,
+    skips and MAX_SKIPPED or 1)
+  for i = 1, #found, 2 do
+    local capability = skips and redis.call('HGET', key_of('task', found[i]), TASK.capability)
+    if not capability or not string.find(' ' .. failing .. ' ', ' ' .. capability .. ' ', 1, true) then
+      return found[i], found[i + 1]
+    end
+  end
+end
 
 -- -> the id and the list of the task that has been due for longest | nil
 local function first_listed(is_started)
   local band, id, list, oldest = pick_band(class, is_started), nil, nil, nil
   for _, name in ipairs(names) do
-    local first, score = unpack(redis.call('ZRANGEBYSCORE', pick_list(name), digits(band), digits(band + now),
-      'WITHSCORES', 'LIMIT', 0, 1))
+    local first, score = first_in(name, band)
     if first and (not id or tonumber(score) < oldest) then id, list, oldest = first, name, tonumber(score) end
   end
   return id, list
