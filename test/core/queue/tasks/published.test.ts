@@ -165,6 +165,7 @@ it('the table covers every field that a publisher may set', () => {
   const setByMuster = [
     ...['parameters_blob', 'schedule', 'workflow_type', 'submitted_by', 'event_source', 'results_of', 'traceparent'],
     ...['parent', 'root', 'hops', 'ancestors', 'detached_ancestor', 'budgeted', 'untrusted', 'fork_of', 'defaults'],
+    'edited_in',
   ];
   expect([...new Set([...sent, ...always, ...setByMuster])].sort()).toEqual(Object.keys(taskMessage.shape).sort());
 });
