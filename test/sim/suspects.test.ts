@@ -12,8 +12,8 @@ interface Job {
   readonly capability: string;
   readonly ms: number;
   readonly crashes?: boolean;
-  /** Its handler submits this task, the same one in each attempt, and waits for it. */
-  readonly child?: Job;
+  /** Its handler submits these tasks, the same ones in each attempt, and waits for each in turn. */
+  readonly child?: Job | readonly Job[];
   /** Its handler polls until the job with this name has completed, which the store cannot see. */
   readonly polls?: string;
   readonly options?: SubmitOptions;
@@ -61,7 +61,7 @@ async function play({ seed = 1, agents, slots, fetchMode = 'auto', jobs }: Scena
               const { ms, crashes, child, polls } = byName.get(name as string)!;
               await self.sleep(ms);
               if (crashes) await self.crash();
-              if (child !== undefined) await client.outcome(await submit(client, child));
+              for (const one of [child ?? []].flat()) await client.outcome(await submit(client, one));
               while (polls !== undefined && !completedAt.has(polls)) await self.sleep(500);
               completedAt.set(name as string, self.process.clock.monotonic());
             }),
@@ -87,7 +87,7 @@ async function play({ seed = 1, agents, slots, fetchMode = 'auto', jobs }: Scena
   expect(violations).toEqual([]);
   const moves = history.entries.flatMap((entry) => (entry.what === 'moved' ? [entry] : []));
   const dead = moves.filter(({ to }) => to === 'dead').map(({ task }) => names.get(task)!);
-  const losses = [...new Map(moves.map(({ task, lost }) => [task, lost])).values()].reduce((sum, n) => sum + n, 0);
+  const losses = moves.filter(({ command }) => command === 'rescue').length;
   const guilty = [...byName.values()].filter(({ crashes }) => crashes).map(({ name }) => name);
   expect(dead.sort()).toEqual(guilty.sort());
   expect(completedAt.size).toBe(byName.size - guilty.length);
@@ -170,6 +170,11 @@ describe('only the task that crashes its agent dies', () => {
   it('beside a long task that meets one after another', async () => {
     const killers = many(6, 'killer', (n) => ({ at: 500 + n * 60_000, ms: 500, crashes: true }));
     await play({ agents: 2, slots: 4, jobs: [job('long', { ms: 200_000 }), ...killers] });
+  });
+
+  it.each([20, 500])('below a parent that waits for several in turn, which crash after %d ms', async (ms) => {
+    const child = many(5, 'child', () => ({ capability: 'write', ms, crashes: true }));
+    await play({ agents: 1, slots: 4, jobs: [job('parent', { ms: 10, child })] });
   });
 
   it('below a parent that waits for it', async () => {

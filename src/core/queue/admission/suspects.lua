@@ -190,7 +190,20 @@ local function record_company(id, task, blamed)
   redis.call('HSET', key_of('task', id), TASK.lost_beside, task.lost_beside)
 end
 
+-- Its ancestors were waiting for it. They are cleared if it has also crashed without them, except for one loss.
+local function forgive_ancestors(task)
+  if (tonumber(task.lost_alone) or 0) == 0 then return end
+  for other in string.gmatch((task.ancestors or '') .. ' ' .. (task.parent or ''), '%S+') do
+    local key = key_of('task', other)
+    local ancestor = HMGET(key, TASK.finished_at, TASK.lost_attempts)
+    if not ancestor.finished_at and (tonumber(ancestor.lost_attempts) or 0) > 1 then
+      redis.call('HSET', key, TASK.lost_attempts, 1)
+    end
+  end
+end
+
 local function forgive_company(id, task)
+  forgive_ancestors(task)
   redis.call('HDEL', key_of('task', id), TASK.lost_beside)
   for other in string.gmatch(task.lost_beside or '', '%S+') do
     local key = key_of('task', other)

@@ -95,8 +95,7 @@ export const agentCard = z.looseObject({
   /** How many tasks it runs concurrently. */
   capacity: z.int().min(1).max(10_000).default(1),
   reserve_p0: z.int().min(1).max(10_000).optional().meta({
-    description:
-      'How many of its slots the agent keeps for P0 tasks. Only the expected wait of a task depends on this field.',
+    description: 'How many of its slots the agent keeps for P0 tasks. No other task is routed to them.',
   }),
   /** Tags by which agents are filtered. */
   tags: z.array(z.string().max(64)).max(64).default([]),

@@ -230,6 +230,10 @@ export class MemoryAgentStore implements AgentStore {
     if (world.paused.has(capability) || world.isBlocking(`capability:${capability}`)) return { none: 'all_full' };
     const ranked = fit
       .filter(([agent]) => !world.isBlocking(`${capability}@${agent}`))
+      .filter(
+        ([agent, { instance, card }]) =>
+          world.isUrgent(taskId) || world.load(agent, instance) < Math.max(1, card.capacity - (card.reserve_p0 ?? 0)),
+      )
       .map(([agent, entry]) => ({
         agent,
         ratio: world.load(agent, entry.instance) / entry.card.capacity,

@@ -38,6 +38,7 @@ export interface TaskView {
   stateOf(task: string): string | undefined;
   /** The number of attempts that a stored task has started. */
   attemptsOf?(task: string): number | undefined;
+  priorityOf?(task: string): number | undefined;
   /** Defined only for a ready least-connections task. */
   waiting?(task: string): Waiting | undefined;
   /** Makes a task due for dispatch immediately. */
@@ -275,6 +276,10 @@ export class MemoryRegistryWorld {
     this.unplaced.get(capability)!.delete(first);
     this.#tasks.sendNow?.(first);
     return true;
+  }
+
+  isUrgent(taskId: string): boolean {
+    return this.#tasks.priorityOf?.(taskId) === 0;
   }
 
   attemptsOf(taskId: string): number | undefined {

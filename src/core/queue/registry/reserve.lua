@@ -26,6 +26,17 @@ local function is_eligible(agent, instance)
     and redis.call('HGET', HEALTH, agent) ~= 'unhealthy'
 end
 
+-- Whether the current task has the class P0.
+local is_urgent
+
+-- The slots that the current task may use. An agent has at least one that is not reserved for P0.
+local function usable(agent, capacity)
+  if is_urgent or capacity == 1 then return capacity end
+  local reserved = string.match(redis.call('HGET', AGENTS, agent) or '', '"reserve_p0":(%d+)')
+  return math.max(1, capacity - (reserved or 0))
+end
+local function has_room(agent, load, capacity) return load == 0 or load < usable(agent, capacity) end
+
 -- An offer is "<capacity> <instance>".
 local function read_offer(offer)
   local space = string.find(offer, ' ', 1, true)
@@ -49,7 +60,7 @@ local function least_loaded(offers, capability)
     if load < capacity and (not best or ratio < best_ratio) then
       if is_eligible(agent, instance) then
         any_eligible = true
-        if not is_blocking(capability .. '@' .. agent) then
+        if not is_blocking(capability .. '@' .. agent) and has_room(agent, load, capacity) then
           best, best_ratio = agent, ratio
           if load == 0 then break end
         end
@@ -72,7 +83,7 @@ local function free_among(offers, capability)
       if is_eligible(agent, instance) then
         any_eligible = true
         if not is_blocking(capability .. '@' .. agent) then
-          free[#free + 1] = { name = agent, load = load, capacity = capacity }
+          free[#free + 1] = { name = agent, load = load, capacity = usable(agent, capacity) }
         end
       end
     elseif not any_eligible then
@@ -128,7 +139,7 @@ local function cheapest(capability, learned)
       local load = taken_slots(agent, instance)
       local now_costs = tonumber(cost) * (1 + load / capacity)
       if load < capacity and (not best or now_costs < best_cost) and is_eligible(agent, instance)
-        and not is_blocking(capability .. '@' .. agent) then
+        and not is_blocking(capability .. '@' .. agent) and has_room(agent, load, capacity) then
         best, best_cost = agent, now_costs
       end
     end
@@ -212,6 +223,7 @@ for i = 4, #ARGV, 4 do
   local capability, id, key, is_lost = unpack(ARGV, i, i + 3)
   local task = HMGET(key, TASK.state, TASK.reserved_agent, TASK.attempt, TASK.priority, TASK.ready_at,
     TASK.least_connections)
+  if is_urgent ~= (task.priority == '0') then is_urgent, none, free_of = task.priority == '0', {}, {} end
   local is_kept = task.reserved_agent and is_lost ~= '1' and is_eager(capability, task.reserved_agent)
   -- Release an existing reservation first: the reply to an earlier call was lost, or the message expired.
   if task.reserved_agent and not is_kept then

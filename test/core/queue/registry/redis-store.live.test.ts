@@ -92,6 +92,12 @@ describe('the agent store on a real Redis', () => {
     );
   });
 
+  it('leaves the slots that an agent keeps for P0', async () => {
+    await world.store.join(aCard('ann', { capacity: 3, reserve_p0: 1 }), 'ann-aaaaaa', 'full', 15_000);
+    const answers = await Promise.all(['a', 'b', 'c'].map((id) => world.store.reserve('code-review', id)));
+    expect(answers).toEqual([{ agent: 'ann' }, { agent: 'ann' }, { none: 'all_full' }]);
+  });
+
   it('never oversubscribes with 100 concurrent reservations, and leaves no requested slot free', async () => {
     const capacityOf = (i: number) => (i % 3) + 1;
     await Promise.all(

@@ -129,6 +129,19 @@ describe('an agent with the SDK', () => {
     expect(await client.task(id)).toMatchObject({ status: 'completed' });
   });
 
+  it('routes no other task to a reserved slot', async () => {
+    await open();
+    const { client } = world;
+    const offer = capability('a').handle((_, { priority }) => sleep(world.clock, priority === 'P0' ? 1 : 20_000));
+    await world.until(agent('ann', offer, { concurrency: 3, reserveP0: 1 }).start(client));
+    const submit = (priority: 'P0' | 'P2') => client.submit('a', {}, { route: 'least-connections', priority });
+    for (let n = 0; n < 3; n++) await world.until(submit('P2'));
+    await world.advance(3000);
+    const { id } = await world.until(submit('P0'));
+    await world.advance(1000);
+    expect(await client.task(id)).toMatchObject({ status: 'completed' });
+  });
+
   it('keeps the order of addressed tasks whose messages expire', async () => {
     const job = { capability: 'a', isAddressed: true, repeats: 0, priority: 2 } as const;
     const starts = await run(Array(60).fill(job), 10_000);

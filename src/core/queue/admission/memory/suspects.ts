@@ -123,7 +123,15 @@ export function recordCompany(record: TaskRecord, blamed: readonly string[]): vo
   if (blamed.length > 0) record.lostBeside = [...(record.lost > 0 ? (record.lostBeside ?? []) : []), ...blamed];
 }
 
+function forgiveAncestors(model: TaskModel, { task, lostAlone }: TaskRecord): void {
+  for (const id of lostAlone ? pathOf(task.lineage ?? {}) : []) {
+    const ancestor = model.tasks.get(id);
+    if (ancestor !== undefined && ancestor.finishedAt === undefined) ancestor.lost = Math.min(ancestor.lost, 1);
+  }
+}
+
 export function forgiveCompany(model: TaskModel, record: TaskRecord): void {
+  forgiveAncestors(model, record);
   for (const id of record.lostBeside ?? []) {
     const suspect = model.tasks.get(id);
     if (suspect === undefined || suspect.finishedAt !== undefined || suspect.lost <= SUSPECT_LOSSES) continue;

@@ -137,6 +137,10 @@ export class MemoryTaskWorld {
     return this.model.tasks.get(task)?.attempt;
   }
 
+  priorityOf(task: string): number | undefined {
+    return this.model.tasks.get(task)?.task.priority;
+  }
+
   /** Calls the listener when a task is claimed or ends, and so no longer needs a reserved slot. */
   onClaimedOrEnded(listener: (taskId: string) => void): void {
     this.#slotFreed.push(listener);
