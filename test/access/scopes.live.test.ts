@@ -250,7 +250,9 @@ describe("another tenant's work", () => {
     });
     await once(socket, 'close');
     const streamed = await readUntil(await open('bits', '/api/v1/events?after=0'), id);
-    for (const text of [received, streamed])
+    // The generated requests of bits may have named a step of its own after a foreign id.
+    const ownStep = new RegExp(`"step":"(?:${foreign.join('|')})",(?="tenant":"bits")`, 'g');
+    for (const text of [received, streamed.replace(ownStep, '')])
       expect([MARKER, ...foreign].filter((one) => text.includes(one))).toEqual([]);
     expect(await readUntil(await open('acme', '/api/v1/events?after=0'), MARKER)).toContain(foreign[0]);
   });
