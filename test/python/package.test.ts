@@ -33,6 +33,8 @@ const SLOW = [
   'tests/test_langgraph_effects.py',
   'tests/test_langgraph_oracle.py',
   'tests/test_identity.py',
+  'tests/test_pydantic_ai_alone.py',
+  'tests/test_varying_deps.py',
 ];
 
 test.each(SLOW)('%s passes', async (file) => {
