@@ -19,13 +19,14 @@ export class LatestFailures {
     this.#clock = clock;
   }
 
-  record({ agent, capability }: AgentCapability, result: ProbeResult): void {
+  /** `isShared`: other processes also receive the results of this agent, so the attempt before may have failed unseen. */
+  record({ agent, capability }: AgentCapability, result: ProbeResult, isShared = false): void {
     const own = this.#failedAt.get(agent);
     if (result !== 'failed') {
       if (own?.delete(capability) && own.size === 0) this.#failedAt.delete(agent);
       return;
     }
-    const failure = { at: this.#clock.monotonic(), isRepeated: own?.has(capability) === true };
+    const failure = { at: this.#clock.monotonic(), isRepeated: isShared || own?.has(capability) === true };
     this.#failedAt.set(agent, (own ?? new Map()).set(capability, failure));
     if (this.#failedAt.size > MAX_AGENTS) this.#failedAt.delete(this.#failedAt.keys().next().value!);
   }

@@ -157,7 +157,7 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
   const ignore = limits === false ? [] : limits.ignore;
   const judgement = breakerResult(end, ignore, attempt.policy);
   const [result, error] = judgement;
-  if (limits !== false) breakers.latest.record(of, result);
+  if (limits !== false) breakers.latest.record(of, result, true);
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
   const beganAt = Date.parse(startedAt ?? history.at(-1)?.started_at ?? '');
   // A compensation is no probe, and its success does not show that the workflow itself works.
