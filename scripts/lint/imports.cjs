@@ -13,11 +13,15 @@ const LAYERS = [
   'base/wire',
 
   ['core/ports', ...below('core', 'catalog.ts emitter.ts spans.ts')],
-  ...below('core/queue', 'pending-work ledger journal blobs values events breakers registry access requests locks'),
+  ...below(
+    'core/queue',
+    'pending-work ledger journal blobs values events breakers releases routes registry access requests locks',
+  ),
   ...below('core/queue', 'costs budgets'),
   // One layer: a script that changes a task also updates its limits or its schedule, and so does the memory store.
   // A script that stores chunks marks their task.
   below('core/queue', 'tasks admission limits schedules output'),
+  below('core/queue/releases', 'memory-store.ts redis-store.ts'),
   ...below('core/queue', 'formats subscriptions dead-letters'),
   ...below('core/runtime', 'artifacts workflows mismatches outcomes'),
   below('core', 'stores.ts instance.ts'),

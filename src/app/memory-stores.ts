@@ -22,6 +22,7 @@ import { MemoryLockStore, MemoryLockWorld } from '../core/queue/locks/memory-sto
 import { MemoryOutputStore } from '../core/queue/output/memory-store.js';
 import { MemoryAgentStore } from '../core/queue/registry/memory-store.js';
 import { MemoryRegistryWorld } from '../core/queue/registry/memory-world.js';
+import { MemoryReleaseStore } from '../core/queue/releases/memory-store.js';
 import { MemoryScheduleStore } from '../core/queue/schedules/memory-store.js';
 import { MemorySubscriptionStore } from '../core/queue/subscriptions/memory-store.js';
 import { useAgents } from '../core/queue/tasks/memory/assign.js';
@@ -172,6 +173,7 @@ export class MemoryWorld {
     this.locks = new MemoryLockWorld(this.agents);
     useLocks(this.tasks.model, this.locks);
     useAgents(this.tasks.model, {
+      fleet: this.agents.fleet,
       isAgent: (instance) => this.agents.owners.has(instance),
       wasAgent: (instance) => this.agents.wasAgent(instance),
       offers: (capability) => this.agents.offers(capability),
@@ -248,6 +250,7 @@ export function memoryStores(world: MemoryWorld): Stores {
     schedules: new MemoryScheduleStore(world.tasks),
     limits: new MemoryLimitStore(world.tasks),
     agents: new MemoryAgentStore(world.agents, world.random),
+    releases: new MemoryReleaseStore(world.agents, world.tasks),
     formats: memoryFormats(),
     audits: auditsOf(world),
     breakers: new MemoryBreakerStore(world.breakers),

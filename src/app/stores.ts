@@ -200,6 +200,11 @@ function storesOn(connections: StoreConnections): Stores {
         require('../core/queue/locks/redis-store.js') as typeof import('../core/queue/locks/redis-store.js');
       return new RedisLockStore(redis, subscriber, keys);
     }),
+    releases: atFirstUse(() => {
+      const { RedisReleaseStore } =
+        require('../core/queue/releases/redis-store.js') as typeof import('../core/queue/releases/redis-store.js');
+      return new RedisReleaseStore(redis, keys);
+    }),
     subscriptions: atFirstUse(() => {
       const { RedisSubscriptionStore } =
         require('../core/queue/subscriptions/redis-store.js') as typeof import('../core/queue/subscriptions/redis-store.js');

@@ -104,3 +104,11 @@ export function readCapabilities(setting: string): (capability: string) => boole
   const names = new Set(setting.split(','));
   return setting === '*' ? () => true : (capability) => names.has(capability);
 }
+
+/** The release of an agent's code, such as a commit or a version. */
+export const releaseName = z
+  .string()
+  .regex(
+    /^[A-Za-z0-9][\w.+-]{0,63}$/,
+    'a release has 1 to 64 letters, digits and . _ + -, and starts with a letter or digit',
+  );

@@ -28,6 +28,7 @@ import { lockKeys } from './queue/locks/keys.js';
 import { outputKeys } from './queue/output/keys.js';
 import { registryEvents } from './queue/registry/events.js';
 import { registryKeys } from './queue/registry/keys.js';
+import { releaseKeys } from './queue/releases/keys.js';
 import { requestEvents } from './queue/requests/events.js';
 import { requestKeys } from './queue/requests/keys.js';
 import { scheduleEvents } from './queue/schedules/events.js';
@@ -45,6 +46,7 @@ export const CORE_KEYS = {
   ...limitKeys,
   ...scheduleKeys,
   ...registryKeys,
+  ...releaseKeys,
   ...formatKeys,
   ...breakerKeys,
   ...lockKeys,

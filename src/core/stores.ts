@@ -22,6 +22,7 @@ import type { LockStore } from './queue/locks/store.js';
 import type { OutputStore } from './queue/output/store.js';
 import type { PendingWork } from './queue/pending-work/indexes.js';
 import type { AgentStore } from './queue/registry/store.js';
+import type { ReleaseStore } from './queue/releases/store.js';
 import type { ScheduleStore } from './queue/schedules/store.js';
 import type { SubscriptionStore } from './queue/subscriptions/store.js';
 import type { TaskStore } from './queue/tasks/store.js';
@@ -57,6 +58,7 @@ export interface CoreStores extends ModuleReads {
   readonly schedules: ScheduleStore;
   readonly limits: LimitStore;
   readonly agents: AgentStore;
+  readonly releases: ReleaseStore;
   /** The stored formats that the connected processes read. */
   readonly formats: FormatStore;
   readonly breakers: BreakerStore;

@@ -86,9 +86,9 @@ export class RunningAgent {
     this.#instance = instance;
     instance.agentId = id;
     this.#offers = new Map(offers.map((offer) => [offer.name, offer]));
-    const { defaults = instance.config.MUSTER_DEFAULTS } = options;
+    const { defaults = instance.config.MUSTER_DEFAULTS, release = instance.config.MUSTER_RELEASE } = options;
     // The card names every level except 0.2 by omission, so that `muster doctor` can advise the switch.
-    this.#options = { ...options, defaults: options.defaults ?? chosenLevel(instance.config) };
+    this.#options = { ...options, release, defaults: options.defaults ?? chosenLevel(instance.config) };
     this.#closePorts = closePorts;
     this.client = new Client(instance, () => this.stop());
     const { ports, config, emitter } = instance;
@@ -99,6 +99,7 @@ export class RunningAgent {
       instance,
       agentId: id,
       agentName: options.name ?? id,
+      release,
       offers: this.#offers,
       capacity: this.#capacity,
       reserveP0: this.#reserved,
@@ -341,6 +342,7 @@ export class RunningAgent {
       void this.#rejoin('the registry dropped it');
     }
     this.#intake.gates.onChange(change);
+    this.#intake.standing?.onChange(change);
   }
 
   /** Calls the listener with the number of running tasks whenever it changes. Used to measure utilisation. */
@@ -412,6 +414,13 @@ export class RunningAgent {
     this.#grace = { since: ports.clock.monotonic(), ms: drainMs };
     this.#stopRequested.abort();
     await closed;
+    // While its tasks finish, it must not count as a ready agent of its release, or get the tasks that require its tags.
+    if (this.#intake.running > 0 && (this.#options.release !== undefined || this.#options.tags?.length))
+      await within(
+        ports.clock,
+        CLEAN_UP_MS,
+        step('drain', () => ports.agents.setDraining(this.id, true, this.#instance.id)),
+      );
     await this.#idle(drainMs);
     this.#intake.runner.handBackAll(new Error(`Agent '${this.id}' is stopping.`));
     if (!this.#responder.handlers.isIdle) this.#responder.abandon();

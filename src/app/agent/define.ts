@@ -2,7 +2,7 @@
 
 import { defaultsLevel } from '../../base/defaults.js';
 import { errorMessage } from '../../base/errors/record.js';
-import { agentName } from '../../base/names.js';
+import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
@@ -35,6 +35,7 @@ export function agent(
 ): AgentDefinition {
   checkOptions('agent', options, AGENT_OPTIONS);
   validate(defaultsLevel.optional(), options.defaults, `The option 'defaults' of agent '${id}'`);
+  validate(releaseName.optional(), options.release, `The option 'release' of agent '${id}'`);
   const list: readonly Offer[] = [offers].flat(2);
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {

@@ -204,7 +204,8 @@ class Gateway implements Service {
 
   /**
    * Handles a task that waited too long in an agent's inbox. It goes to the queue of its capability, where any agent
-   * may take it. If it is assigned to that agent, it goes to the inbox again.
+   * may take it. If it is assigned to that agent, it goes to the inbox again. If it needs tags or a release, it is
+   * dispatched again.
    */
   async #rescue(delivery: Delivery): Promise<void> {
     const key = delivery.message.headers['x-muster-key'];
@@ -213,7 +214,7 @@ class Gateway implements Service {
     const id = delivery.message.messageId;
     const task = id === undefined ? undefined : await this.#deps.tasks.find(id);
     // With 0 ms, the dispatcher resends the task to the inbox immediately instead of after its usual interval.
-    if (id !== undefined && task?.assigned_to !== undefined) {
+    if (id !== undefined && task !== undefined && (task.assigned_to ?? task.requires ?? task.pinned) !== undefined) {
       const { kind } = takersOf(this.#deps.registry, { capability: task.capability, assignedTo: task.assigned_to });
       // A relay could not tell that this message is gone.
       if (kind === 'eager') await this.#instance.dispatcher.replaceMessage(id);

@@ -146,7 +146,10 @@ const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(ro
 
 /** Whether the task belongs in an agent's inbox, or in a more urgent queue. */
 const isInWrongQueue = (task: TaskMessage, message: IncomingMessage): boolean =>
-  task.assigned_to !== undefined || task.route === 'least-connections' || toClass(task.priority) < classOfKey(message);
+  task.assigned_to !== undefined ||
+  Boolean(task.requires?.length) ||
+  task.route === 'least-connections' ||
+  toClass(task.priority) < classOfKey(message);
 
 /** Whether the task starts only from a message of Muster, once it is stored. */
 const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>

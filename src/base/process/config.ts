@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { BASE_LEVEL, type DefaultsLevel, defaultsLevel } from '../defaults.js';
 import { InvalidConfig } from '../errors/errors.js';
-import { show } from '../names.js';
+import { releaseName, show } from '../names.js';
 import { plaintextHosts } from '../net/loopback.js';
 import { MAX_PARTITIONS } from '../partitions.js';
 import { parsePostgresUrl, plaintextPostgres } from '../postgres/address.js';
@@ -245,6 +245,10 @@ export const settings = z.object({
   }),
   MUSTER_BREAKER_MAX_OPEN_MS: number(120_000, 50, 86_400_000).meta({
     description: 'Maximum time a circuit breaker stays open before a probe.',
+  }),
+  MUSTER_RELEASE: releaseName.optional().meta({
+    description:
+      'The release of the agents in this process, such as a commit. Work that waits stays on the release that began it.',
   }),
   MUSTER_ASSIGN: z.enum(['on', 'off']).default('on').meta({
     description:

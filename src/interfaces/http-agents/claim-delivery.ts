@@ -7,6 +7,9 @@ import { passesBreakers } from '../../app/manager/on-behalf/probe.js';
 import { reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
 import type { DefaultsLevel } from '../../base/defaults.js';
+import { isStoreOutage } from '../../base/errors/store-outage.js';
+import { checkAgainst } from '../../base/json/schema.js';
+import type { CapabilityRecord } from '../../core/queue/registry/contract.js';
 import {
   announceStart,
   type ClaimedTask,
@@ -16,6 +19,9 @@ import {
   readTask,
   type TaskToClaim,
 } from '../../core/queue/tasks/attempts/claim.js';
+import { isLeftToOtherRelease } from '../../core/queue/tasks/attempts/other-release.js';
+import { decline } from '../../core/runtime/agent/intake/decline.js';
+import { WORKFLOW_TAG } from '../../core/runtime/workflows/rules.js';
 import type { Fetched, PickTurn } from './batch-fetcher.js';
 
 export interface DeliveryClaimerDeps {
@@ -26,6 +32,9 @@ export interface DeliveryClaimerDeps {
   readonly holding: readonly string[];
   readonly defaults: DefaultsLevel | undefined;
   readonly checkInput: InputCheck | undefined;
+  /** The capabilities of an agent with a release. */
+  readonly released: readonly CapabilityRecord[] | undefined;
+  readonly onUnfit: () => Promise<void>;
   /** Whether the poll has ended, in which case a claimed task would not reach the agent. */
   readonly isOver: () => boolean;
   readonly onDraining: () => void;
@@ -58,6 +67,10 @@ export class DeliveryClaimer implements Claimer {
 
   onDraining(): void {
     this.#deps.onDraining();
+  }
+
+  onUnfit(): Promise<void> {
+    return this.#deps.onUnfit();
   }
 
   knows(id: string): boolean {
@@ -114,11 +127,29 @@ export class DeliveryClaimer implements Claimer {
     return this.#admit(claimed);
   }
 
+  /** Only the agent knows the inputs of a workflow's earlier versions. */
+  async #leavesToOtherRelease(task: ClaimedTask): Promise<boolean> {
+    const { released } = this.#deps;
+    const offered = released?.find(({ name }) => name === task.message.capability);
+    if (offered === undefined || (offered.workflow_versions?.length ?? 0) > 1) return false;
+    const isLeft = await isLeftToOtherRelease(this.#instance, task, {
+      isWorkflow: offered.tags.includes(WORKFLOW_TAG),
+      accepts: (input) => checkAgainst(offered.parameters, input).length === 0,
+    }).catch((error) => {
+      // deliverable() reports any other error, such as an input that is missing.
+      if (isStoreOutage(error)) throw error;
+      return false;
+    });
+    if (isLeft) await decline(this.#instance, task.grant, undefined);
+    return isLeft;
+  }
+
   /** If Redis is unavailable, the agent keeps the task without receiving it, and its next claim checks again. */
   async #admit(task: ClaimedTask): Promise<HttpTask | undefined> {
     const { agentId, holder, checkInput } = this.#deps;
-    announceStart(this.#instance.emitter, task.grant, task.message, agentId, task.root);
     try {
+      if (this.#deps.released !== undefined && (await this.#leavesToOtherRelease(task))) return undefined;
+      announceStart(this.#instance.emitter, task.grant, task.message, agentId, task.root);
       if (!(await passesBreakers(this.#instance, holder, task))) return undefined;
       return await deliverable(this.#instance, holder, task, checkInput);
     } catch (error) {

@@ -33,6 +33,8 @@ export interface ClaimRequest {
   readonly bound?: readonly string[] | undefined;
   /** 0: claims nothing, and releases the tasks that the agent holds but does not list in `holding`. */
   readonly max: number;
+  /** With `max: 0`: the agent is stopping, and must get no more tasks. */
+  readonly stopping?: boolean | undefined;
   /** Whether this process validates inputs. Default: true. */
   readonly validatesInput?: boolean;
   readonly waitMs: number;
@@ -98,6 +100,7 @@ export class HttpClaims {
     try {
       await this.#instance.breakers.start();
       if (request.max === 0) {
+        if (request.stopping) await this.#instance.ports.agents.setDraining(agentId, true, holder);
         await this.giveBack(holder, await this.#unknownTasks(holder, request.holding));
         return [];
       }
@@ -115,6 +118,8 @@ export class HttpClaims {
         consumers: this.#consumers,
         checkInput,
         defaults: record.defaults,
+        release: record.release,
+        capabilities: record.capabilities,
         turns: this.#turnsOf(`${agentId} ${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,
         max: request.max,

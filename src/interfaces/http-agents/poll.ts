@@ -10,8 +10,10 @@ import type { DefaultsLevel } from '../../base/defaults.js';
 import { agentOf } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../core/queue/breakers/capability.js';
+import type { CapabilityRecord } from '../../core/queue/registry/contract.js';
 import type { RegistryChange } from '../../core/queue/registry/store.js';
 import { NO_PICKS, type PickCounts } from '../../core/queue/tasks/rules/pick-lists.js';
+import { affectsStanding } from '../../core/runtime/agent/intake/release-watch.js';
 import type { RoundRobin, Source } from '../../core/runtime/agent/intake/round-robin.js';
 import { BatchFetcher, type Fetched } from './batch-fetcher.js';
 import { DeliveryClaimer } from './claim-delivery.js';
@@ -27,6 +29,9 @@ export interface HttpPollDeps {
   readonly consumers: SharedConsumers;
   readonly defaults: DefaultsLevel | undefined;
   readonly checkInput: InputCheck | undefined;
+  readonly release: string | undefined;
+  /** As registered. */
+  readonly capabilities: readonly CapabilityRecord[];
   /** All capabilities that the agent offers. */
   readonly offered: readonly string[];
   /** The offered capabilities that this claim does not request. */
@@ -60,6 +65,8 @@ export class HttpPoll implements QueueWaiter {
   #cancelProbe: Cancel = () => undefined;
   #state: 'running' | 'ended' | 'lost' = 'running';
   #isDraining: boolean;
+  /** The capabilities whose new work goes to another release. */
+  #superseded: readonly string[] = [];
   #onEnd: () => void = () => undefined;
 
   constructor(instance: Instance, deps: HttpPollDeps) {
@@ -74,7 +81,9 @@ export class HttpPoll implements QueueWaiter {
       holding,
       checkInput,
       defaults: deps.defaults,
+      released: deps.release === undefined ? undefined : deps.capabilities,
       isOver,
+      onUnfit: () => this.#checkStanding(),
       onDraining: () => {
         this.#isDraining = true;
         this.#end();
@@ -95,6 +104,7 @@ export class HttpPoll implements QueueWaiter {
     if (this.#isAbandoned) end();
     const cleanUps: Cancel[] = [clock.after(waitMs, end), this.#renewLease()];
     try {
+      if (this.#deps.release !== undefined) await this.#checkStanding();
       await this.#claimAvailable();
       if (this.claimed.length === 0) {
         await this.#wait(cleanUps);
@@ -151,7 +161,7 @@ export class HttpPoll implements QueueWaiter {
       try {
         // One at a time while a probe is due, since the first task blocks its capability.
         const count = [...this.#probeWaits().values()].includes(0) ? 1 : max - this.claimed.length;
-        fetched = await fetcher.next(count, this.#unavailable());
+        fetched = await fetcher.next(count, this.#unread());
         if (fetched.length === 0) return;
       } catch (error) {
         // Tasks that are already claimed must reach the agent, so throw only if there are none.
@@ -167,11 +177,11 @@ export class HttpPoll implements QueueWaiter {
     }
   }
 
-  /** Each listed task also has a message, so a failure only changes the order. */
+  /** Each listed task also has a message, or gets one, so a failure only changes the order. */
   #countPicks(): Promise<PickCounts> {
     const { holder, offered } = this.#deps;
     return this.#instance.ports.tasks
-      .countPicks({ agent: agentOf(holder), capabilities: this.#available(offered) })
+      .countPicks({ agent: agentOf(holder), holder, capabilities: this.#available(offered) })
       .catch((error) => {
         this.#report('claim', error);
         return NO_PICKS;
@@ -217,6 +227,23 @@ export class HttpPoll implements QueueWaiter {
     return new Set([...this.#deps.excluded, ...blocked]);
   }
 
+  /** The capabilities whose queues the poll does not read. */
+  #unread(): ReadonlySet<string> {
+    return new Set([...this.#unavailable(), ...this.#superseded]);
+  }
+
+  /** The store refuses the claims of a superseded agent, so a failure costs only messages. Never rejects. */
+  async #checkStanding(): Promise<void> {
+    const { release, holder, offered } = this.#deps;
+    if (release === undefined) return;
+    try {
+      this.#superseded = await this.#instance.ports.releases.superseded(holder, offered);
+      if (this.#joined.size > 0) this.#updateQueues();
+    } catch (error) {
+      this.#report('release', error);
+    }
+  }
+
   #onBreakerChange(): void {
     this.#cancelProbe();
     if (this.#state !== 'running') return;
@@ -232,7 +259,7 @@ export class HttpPoll implements QueueWaiter {
    */
   #updateQueues(): void {
     const { sources, draining, consumers } = this.#deps;
-    const unavailable = this.#unavailable();
+    const unavailable = this.#unread();
     for (const { queue, capability } of sources) {
       const isWanted =
         this.#state === 'running' && !draining && (capability === undefined || !unavailable.has(capability));
@@ -258,7 +285,9 @@ export class HttpPoll implements QueueWaiter {
   }
 
   #onRegistryChange(change: RegistryChange): void {
-    const { agentId, holder } = this.#deps;
+    const { agentId, holder, release, offered: capabilities } = this.#deps;
+    if (release !== undefined && affectsStanding(change, { release, capabilities, superseded: this.#superseded }))
+      void this.#checkStanding();
     if (change.kind === 'draining' && change.agent_id === agentId) this.#end();
     if (change.kind === 'left' && change.instance === holder) this.#end('lost');
   }

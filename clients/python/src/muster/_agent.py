@@ -83,6 +83,9 @@ class Agent(Listeners):
     defaults as in AsyncClient. If it sends no heartbeat for `lease` (default: the API's MUSTER_LEASE_MS), other agents
     take over its tasks. `defaults` is the level of defaults for the tasks that it begins (default: MUSTER_DEFAULTS,
     `muster.defaults` in the project's package.json, or "0.2").
+
+    `release` names the release of your code, such as a commit (default: MUSTER_RELEASE). Work that waits stays on the
+    release that began it, and new work goes to the current one.
     """
 
     def __init__(
@@ -93,6 +96,7 @@ class Agent(Listeners):
         drain_timeout: Duration = 25,
         lease: Duration | None = None,
         version: str | None = None,
+        release: str | None = None,
         defaults: Level | None = None,
         tags: Sequence[str] = (),
         metadata: Mapping[str, Any] | None = None,
@@ -106,6 +110,7 @@ class Agent(Listeners):
         self._concurrency = concurrency
         self._drain_timeout = seconds(drain_timeout)
         self._card = present(agent_id=id, agent_name=id, version=version, tags=list(tags), metadata=metadata)
+        self._card.update(present(release=release or os.environ.get("MUSTER_RELEASE", "").strip().strip("\"'") or None))
         self._card["request_delivery"] = "claim"
         self._card.update(present(lease_seconds=None if lease is None else seconds(lease)))
         self._processes = _processes.Processes()

@@ -233,6 +233,12 @@ class Workflow:
             raise TypeError(f"Workflow '{name}' must be an `async def`. Its steps may be synchronous.")
         self.signature = next(iter(self._versions.values()))
 
+    def _versions_for(self, input: Any) -> list[str]:
+        """A new workflow begins on the first of these, so the versions that accept the input come first."""
+        if len(self._versions) == 1:
+            return list(self._versions)
+        return sorted(self._versions, key=lambda version: not self._versions[version].accepts(input))
+
     async def invoke(self, attempt: Attempt) -> Any:
         input = attempt.task["parameters"]
         undone = input.get("$undo") if isinstance(input, dict) else None
@@ -242,7 +248,7 @@ class Workflow:
                 undone, lambda version, of: self._versions[version].call(of, Flow(replay, undone), replay.readings)
             )
         is_strict = attempt.has_default("strict_workflows") if self._is_strict is None else self._is_strict
-        steps = Steps(attempt, list(self._versions), is_strict, self._renews_keys)
+        steps = Steps(attempt, self._versions_for(input), is_strict, self._renews_keys)
         try:
             version = str(await steps.open())
         except MusterError as error:

@@ -105,6 +105,8 @@ class RecurringOptions(TypedDict, total=False):
     risk: float
     """From 0 to 1. Rules of autonomy use it to decide the approval."""
     assigned_to: str
+    requires: Sequence[str]
+    """The task runs only on an agent that has all of these tags, and waits while there is none."""
     route: Literal["queue", "least-connections"]
     limits: Sequence[str]
     locks: Sequence[str]

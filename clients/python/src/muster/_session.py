@@ -29,6 +29,8 @@ class Session:
         self.transport = transport
         self.agent_id: str = card["agent_id"]
         self.path = f"/agents/{segment(self.agent_id)}"
+        self.is_routed_to = bool(card.get("release") or card.get("tags"))
+        """Whether tasks may be sent to this agent because of its release or its tags."""
         self.instance = ""
         self.has_replicas = False
         """Whether the API lets processes share an id, with short leases. An older one does not."""

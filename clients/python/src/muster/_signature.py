@@ -13,6 +13,7 @@ from ._readings import Readings
 from ._schema import Constant, Schema, is_record, schema_of
 from ._transport import log
 from ._untrusted import keeps_order
+from .errors import InvalidInput
 
 signatures: "weakref.WeakSet[Signature]" = weakref.WeakSet()
 application_packages: set[str] = set()
@@ -82,6 +83,15 @@ class Signature:
         bound = functools.partial(self.function, *args, **kwargs)
         returned = await call_function(bound, self._is_inline)
         return self.output.dump(returned, f"The result of '{self.name}'", keeps_order=keeps_order())
+
+    def accepts(self, value: Any) -> bool:
+        if self._default is not inspect.Parameter.empty and value == {}:
+            return True
+        try:
+            self.input.parse(value, "The input")
+        except InvalidInput:
+            return False
+        return True
 
     async def _read(self, value: Any, readings: Readings | None) -> Any:
         what = f"The input of '{self.name}'"

@@ -13,7 +13,7 @@ from ._results import Results
 from ._session import Session, survive
 from ._tracing import span
 from ._transport import log
-from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
+from .errors import InvalidInput, LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
 _MAX_CLAIM = 100
@@ -104,10 +104,18 @@ class Worker:
             await survive(error)
             return []
 
+    async def _stop_claiming(self) -> None:
+        await self._claim(0, 0)
+        if self._held and self._session.is_routed_to:
+            body = {"holding": list({attempt.id for attempt in self._held}), "max": 0, "stopping": True}
+            # An older API does not know the field, and does not route by release or tags either.
+            with suppress(InvalidInput):
+                await self._session.call("claim", body)
+
     async def drain(self, seconds: float, hurry: asyncio.Event) -> None:
         """Waits for the running tasks, then releases the rest. Call this after cancelling claim()."""
         # Releases the tasks of a claim whose response was not read.
-        releasing = asyncio.create_task(asyncio.wait_for(self._claim(0, 0), _REPORT_GRACE))
+        releasing = asyncio.create_task(asyncio.wait_for(self._stop_claiming(), _REPORT_GRACE))
         finished = asyncio.gather(releasing, *self._runs, return_exceptions=True)
         hurried = asyncio.create_task(hurry.wait())
         waits: list[asyncio.Future[Any]] = [finished, hurried]

@@ -126,10 +126,7 @@ local function give_up_holdings(id, task, earlier)
   if not task.limit and has_outdated_limits(task) then limits().apply_declared(id, task) end
   if task.limit then limits().give_up(id, task, earlier) end
   if task.locks then task_locks().end_attempt(id, task) end
-  if task.reserved_agent then
-    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
-    redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
-  end
+  release_reservation(id, task)
 end
 
 -- A running ancestor of the same capability may be a probe that waits for this task, which should be the next probe.
@@ -241,9 +238,9 @@ local function release_suspects(budget, ready)
     for _, entry in ipairs(redis.call('ZRANGE', list_key(SUSPECTS, class), 0, MAX_CANDIDATES - 1)) do
       if budget <= 0 then return budget end
       local id = string.match(entry, '^%S+')
-      local task = HMGET(key_of('task', id), TASK.state, TASK.withheld_by, TASK.capability, TASK.assigned_to, TASK.parent,
-        TASK.ancestors, TASK.lost_attempts, TASK.lost_alone, TASK.seat)
-      local needs = table.concat({ task.capability or '', task.assigned_to or '', task.parent or '', task.lost_attempts or '' }, ' ')
+      local task = read_task(id)
+      local needs = table.concat({ task.state and route_for(id, task) or task.capability or '', task.assigned_to or '',
+        task.parent or '', task.lost_attempts or '' }, ' ')
       if task.state ~= 'ready' or task.withheld_by ~= SUSPECTS or not has_no_room[needs] and suspects().may_publish(id, task) then
         release(SUSPECTS, class, entry, ready)
         budget = budget - 1

@@ -24,7 +24,11 @@ local ASKED, KEPT = '#back', '#lent'
 local function invitations_key(key) return PREFIX .. ':turns:invited:' .. key end
 
 -- A route is a class and the queue that the task's message takes: '2#review', or '2#review@ann' for an agent's inbox.
-local function queue_name(task) return '#' .. task.capability .. (task.assigned_to and '@' .. task.assigned_to or '') end
+-- Tasks with tags or a release wait for other agents: '2#review?gpu;a1f3'.
+local function queue_name(task)
+  local needs = (task.requires or task.release) and '?' .. (task.requires or '') .. ';' .. (task.release or '')
+  return '#' .. task.capability .. (task.assigned_to and '@' .. task.assigned_to or '') .. (needs or '')
+end
 local function route_of(task) return task.priority .. queue_name(task) end
 
 -- Whether a pause or a breaker stops a task, so that holding capacity for it would be a waste. Read once per call.

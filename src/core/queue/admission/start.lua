@@ -16,12 +16,13 @@ end
 local has_started = {}
 
 -- What keeps a task from starting now.
--- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'limit' | 'locks' | nil
+-- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'unfit' | 'limit' | 'locks' | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   if has_outdated_limits(task) then return 'outdated' end
   local may_refuse = not has_started[task]
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
+  if instance and may_refuse and not is_fit(id, task, instance) then return 'unfit' end
   if task.lost_alone and instance and may_refuse and not suspects().may_start(id, task, instance) then return 'gate' end
   if task.limit and may_refuse and not limits().has_room(id, task) then return 'limit' end
   if task.locks and not task_locks().has_all(id, task.locks) then return 'locks' end
@@ -42,13 +43,11 @@ local function begin_attempt(id, task, holder, level, unsaved)
   if level ~= '0' and attempt == '1' and not task.defaults then
     task.defaults, unsaved = level, { TASK.defaults, level, unpack(unsaved or {}) }
   end
+  if has_releases() then unsaved = { TASK.ran_on, routes().traits_of(holder).release or '', unpack(unsaved or {}) } end
   redis.call('HSET', key, TASK.state, 'running', TASK.attempt, attempt, TASK.token, task.token, TASK.holder, holder,
     TASK.started_at, NOW, TASK.ready_at, task.ready_at, unpack(unsaved or {}))
   if task.listed_in then unlist(id, task) end
-  if task.reserved_agent then
-    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
-    redis.call('HDEL', key, TASK.reserved_agent)
-  end
+  release_reservation(id, task)
   if task.unique and string.sub(task.unique, 1, 1) == 's' then release_unique(id, task.unique) end
   if task.timeout then
     local ends = now + tonumber(task.timeout)
@@ -73,7 +72,7 @@ local function try_start(id, task, instance, level, batch, unsaved)
   if obstacle then return nil, obstacle end
   if not instance then
     -- Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
-    if task.declared or is_suspect(task) then return nil, 'agents' end
+    if task.declared or is_suspect(task) or route_for(id, task) then return nil, 'agents' end
     -- In the buffer of an agent, a task would hold a slot of its limit without running, or could be lost a second time.
     local may_buffer = not task.limit and not task.lost_attempts
     instance, level = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, may_buffer)
@@ -93,4 +92,36 @@ local function try_start(id, task, instance, level, batch, unsaved)
   if has_gates() then gates().started(id, task) end
   if is_suspect(task) then suspects().started(id, task, instance) end
   return begin_attempt(id, task, instance, level, unsaved), instance
+end
+
+-- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent does not fit is added to
+-- `ready`. -> the grant | nil and the obstacle
+local function start_or_wait(id, task, holder, level, ready, batch)
+  local grant, obstacle = try_start(id, task, holder, level, batch)
+  if obstacle == 'outdated' then
+    if task.limit then limits().give_back(id, task) end
+    limits().apply_declared(id, task)
+    grant, obstacle = try_start(id, task, holder, level)
+  end
+  if grant or obstacle == 'ended' then return grant end
+  if obstacle == 'gate' then
+    return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by or SUSPECTS)
+  end
+  if obstacle == 'unfit' then
+    release_reservation(id, task)
+    place_ready(id, task, ready)
+    return nil, obstacle
+  end
+  if obstacle == 'locks' and task_locks().take_or_wait(id, task)
+    or task.limit and limits().step_back(id, task) then
+    grant = try_start(id, task, holder, level)
+    return grant
+  end
+  if task.withheld_by then gates().forget(id, task) end
+  task.state = 'limited'
+  redis.call('HSET', key_of('task', id), TASK.state, 'limited')
+  redis.call('ZREM', ready_key(task.priority), id)
+  -- An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
+  if has_started[task] then redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1) end
+  release_reservation(id, task)
 end

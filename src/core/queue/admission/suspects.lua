@@ -92,9 +92,9 @@ end
 
 -- The agents that could run a task, by name. Read once per call. -> { { name, instance, process, load }, ... }
 local agents_by_route = {}
-local function agents_for(task)
+local function agents_for(id, task)
   local only = task.assigned_to
-  local route = task.capability .. '@' .. (only or '')
+  local route = route_for(id, task) or task.capability .. '@' .. (only or '')
   if agents_by_route[route] then return agents_by_route[route] end
   local agents = {}
   local offers = redis.call('HRANDFIELD', PREFIX .. ':offers:' .. task.capability, only and MAX_OFFERS or MAX_COMPARED,
@@ -102,7 +102,8 @@ local function agents_for(task)
   for i = 1, #offers, 2 do
     local name, capacity, instance = offers[i], string.match(offers[i + 1], '^(%S+) (%S+)')
     local is_meant = not only or name == only or string.match(instance, '^http:(.*)%-%w+$') == only
-    if is_meant and takes_tasks(instance) and not gates().is_blocking(task.capability .. '@' .. name) then
+    if is_meant and takes_tasks(instance) and is_fit(id, task, instance)
+      and not gates().is_blocking(task.capability .. '@' .. name) then
       local load = redis.call('SCARD', PREFIX .. ':held:' .. instance) / capacity
       if redis.call('HGET', PREFIX .. ':health', name) == 'unhealthy' then load = load + 1 end
       agents[#agents + 1] = { name = name, instance = instance, process = process_of(instance), load = load }
@@ -117,7 +118,7 @@ end
 -- -> the agent and its load | nil
 local function choose(id, task)
   local best, best_load
-  for _, agent in ipairs(agents_for(task)) do
+  for _, agent in ipairs(agents_for(id, task)) do
     local load = agent.load + (agent.process == seat_of(task) and 1 or 0)
     if (not best or load < best_load) and has_room(agent.process, id, task) then best, best_load = agent, load end
   end

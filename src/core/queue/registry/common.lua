@@ -27,6 +27,13 @@ local LENT = PREFIX .. ':lent'
 -- The last heartbeat is kept for a day, longer than the record of a dead agent.
 local BEAT_MS = 86400000
 
+-- The lazy module routes/routes.lua, in the scripts that include it.
+local load_routes, loaded_routes
+local function routes()
+  loaded_routes = loaded_routes or load_routes()
+  return loaded_routes
+end
+
 local function ms(value) return string.format('%.0f', value) end
 
 -- Formats ms since 1970 as ISO 8601 in UTC. The date uses Howard Hinnant's civil_from_days: years start in March, so

@@ -6,7 +6,7 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import { defaultsLevel } from '../../../base/defaults.js';
 import { agentOf } from '../../../base/instances.js';
 import { json } from '../../../base/json/value.js';
-import { agentName, name } from '../../../base/names.js';
+import { agentName, name, releaseName } from '../../../base/names.js';
 import { exposure } from '../../ports/exposure/contract.js';
 import { breakerRecord } from '../breakers/contract.js';
 import { limitTexts } from '../tasks/contract.js';
@@ -64,6 +64,10 @@ export const agentCard = z.looseObject({
   version: z.string().min(1).max(64).optional().meta({
     description: 'The version of the agent program. Versions are compared when a capability starts to fail.',
   }),
+  release: releaseName.optional().meta({
+    description:
+      'The release of its code, such as a commit. Work that waits stays on the release that began it, and new work goes to the current one. Ignored for a bus-only agent.',
+  }),
   /** The agent's HTTP base URL, under which managers probe its health. */
   base_url: z.url().optional(),
   request_delivery: z.enum(['claim', 'push', 'none']).optional().meta({
@@ -97,7 +101,7 @@ export const agentCard = z.looseObject({
   reserve_p0: z.int().min(1).max(10_000).optional().meta({
     description: 'How many of its slots the agent keeps for P0 tasks. No other task is routed to them.',
   }),
-  /** Tags by which agents are filtered. */
+  /** Tags by which agents are filtered, and which tasks may require. */
   tags: z.array(z.string().max(64)).max(64).default([]),
   /** Arbitrary JSON that is shown with the agent. */
   metadata: z.record(z.string().max(64), json).default({}),

@@ -10,11 +10,12 @@
 --   capacity
 --   card: JSON of the agent's card, without its opening '{'
 --   only if the id is free: "new" | "running": and the instance has its lease | ''
--- ARGV[10..]: per capability that it offers: the name, then a space and its limits if it declares some
+--   traits: see writeTraits in routes/names.ts
+-- ARGV[11..]: per capability that it offers: the name, then a space and its limits if it declares some
 -- Reply: JSON of its record | nil if it did not join
 --
 -- The JSON is built by concatenation: cjson would turn empty lists into objects and truncate long numbers.
-local agent, instance, kind, lease_ms, capacity, card, if_free = unpack(ARGV, 3, 9)
+local agent, instance, kind, lease_ms, capacity, card, if_free, traits = unpack(ARGV, 3, 10)
 lease_ms, capacity = tonumber(lease_ms), tonumber(capacity)
 local old_json = redis.call('HGET', AGENTS, agent)
 local old = old_json and cjson.decode(old_json)
@@ -32,6 +33,7 @@ if former_record and former_record.instance == instance then
     redis.call('HDEL', PREFIX .. ':offers:' .. capability.name, former)
     declare_limits(capability.name, former, '')
   end
+  withdraw_kinds(former_record)
   redis.call('HDEL', AGENTS, former)
   redis.call('HDEL', PREFIX .. ':health', former)
   redis.call('DEL', PREFIX .. ':reserved:' .. former, PREFIX .. ':beat:' .. former)
@@ -50,7 +52,7 @@ end
 -- read the same number.
 local mark = kind == 'bus' and cjson.decode('{' .. card).asks_to_start == true and '.00 ' or '.0 '
 local offered = {}
-for i = 10, #ARGV do
+for i = 11, #ARGV do
   local capability, limits = string.match(ARGV[i], '^(%S+) ?(.*)$')
   offered[capability] = true
   redis.call('HSET', PREFIX .. ':offers:' .. capability, agent, ms(capacity) .. mark .. instance)
@@ -64,6 +66,8 @@ for _, capability in ipairs(old and old.capabilities or {}) do
     declare_limits(capability.name, agent, '')
   end
 end
+if old then withdraw_kinds(old) end
+record_traits(instance, traits, offered)
 
 local is_same = not is_new and string.sub(old_json, -#card) == card
 local created, updated = old and old.created_at or iso(now), is_same and old.updated_at or iso(now)

@@ -25,6 +25,7 @@ for _, capability in ipairs(record.capabilities) do
   redis.pcall('HDEL', PREFIX .. ':openings:' .. capability.name, agent)
   if was_online then redis.pcall('ZADD', QUEUES, 'GT', needed_until, capability.name) end
 end
+withdraw_kinds(record)
 if was_online and reason == 'stopped' then
   local exposed = PREFIX .. ':left-exposed'
   for _, capability in ipairs(record.capabilities) do
@@ -49,7 +50,10 @@ redis.call('HDEL', PREFIX .. ':health', agent)
 if reason == 'stopped' then
   redis.call('HDEL', AGENTS, agent)
   redis.call('DEL', PREFIX .. ':beat:' .. agent)
-  if redis.call('EXISTS', PREFIX .. ':held:' .. instance) == 0 then redis.call('ZREM', INSTANCES, instance) end
+  if redis.call('EXISTS', PREFIX .. ':held:' .. instance) == 0 then
+    redis.call('ZREM', INSTANCES, instance)
+    forget_traits(instance)
+  end
 end
 if lease_of(instance) > now then redis.call('ZADD', INSTANCES, EXPIRED, instance) end
 if was_online then announce_left(agent, instance, reason) end

@@ -5,7 +5,7 @@ import { BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import type { Cancel, Random } from '../../../base/time/clock.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
-import type { Choice, MemoryRegistryWorld, SilentCause } from './memory-world.js';
+import type { Choice, MemoryRegistryWorld, Placing, SilentCause } from './memory-world.js';
 import { ProcessWatch } from './process-watch.js';
 import {
   type AgentStore,
@@ -50,6 +50,7 @@ export class MemoryAgentStore implements AgentStore {
       updatedAt: same ? old.updatedAt : now,
     };
     world.entries.set(agent, entry);
+    world.fleet.join(instance, stored, kind);
     world.owners.set(instance, agent);
     world.leases.set(instance, { endsAt: now + leaseMs });
     world.beats.set(agent, now);
@@ -115,7 +116,7 @@ export class MemoryAgentStore implements AgentStore {
     if (reason === 'stopped') {
       world.entries.delete(agent);
       world.beats.delete(agent);
-      if (world.heldBy(instance) === 0) world.leases.delete(instance);
+      if (world.heldBy(instance) === 0) for (const known of [world.leases, world.fleet.traits]) known.delete(instance);
     }
     if (world.alive(instance)) world.leases.set(instance, { endsAt: 0, condemned: 'lease_expired' });
     if (owned) world.announce({ kind: 'left', agent_id: agent, instance, reason });
@@ -161,9 +162,10 @@ export class MemoryAgentStore implements AgentStore {
     );
   }
 
-  async setDraining(agent: string, draining: boolean): Promise<boolean> {
+  async setDraining(agent: string, draining: boolean, instance?: string): Promise<boolean> {
     const world = this.#world;
-    if (!world.entries.has(agent)) return false;
+    const entry = world.entries.get(agent);
+    if (entry === undefined || entry.instance !== (instance ?? entry.instance)) return false;
     if (draining) world.draining.add(agent);
     else world.draining.delete(agent);
     world.announce({ kind: 'draining', agent_id: agent, draining });
@@ -205,23 +207,34 @@ export class MemoryAgentStore implements AgentStore {
     if (!isLost && world.isReservedAtEagerAgent(taskId)) return { none: 'reserved' };
     world.releaseReserved(taskId);
     if (world.isPastReserving(taskId)) return { none: 'all_full' };
-    const chosen = this.#choose(capability, taskId);
+    const placing = world.placing(taskId);
+    const chosen = placing?.isBehind ? ({ none: 'all_full' } as const) : this.#choose(capability, taskId, placing);
+    if ('none' in chosen && placing?.hasRoute) {
+      placing.wait();
+      return { none: 'listed' };
+    }
     if ('none' in chosen) {
       world.waitForSlot(capability, taskId);
       return chosen;
     }
     world.unplaced.get(capability)?.delete(taskId);
+    placing?.take();
     const tasks = world.reserved.get(chosen.agent) ?? new Set();
     world.reserved.set(chosen.agent, tasks.add(taskId));
     return chosen;
   }
 
-  #choose(capability: string, taskId: string): Awaited<ReturnType<AgentStore['reserve']>> {
+  #choose(
+    capability: string,
+    taskId: string,
+    placing: Placing | undefined,
+  ): Awaited<ReturnType<AgentStore['reserve']>> {
     const world = this.#world;
     const fit = [...world.entries].filter(
       ([agent, entry]) =>
         entry.card.capabilities.some(({ name }) => name === capability) &&
         world.owners.has(entry.instance) &&
+        placing?.fits(entry.instance) !== false &&
         world.isOnline(agent, entry.instance) &&
         !world.draining.has(agent) &&
         world.health.get(agent) !== 'unhealthy',
@@ -242,7 +255,7 @@ export class MemoryAgentStore implements AgentStore {
       .filter(({ ratio }) => ratio < 1)
       .sort((a, b) => a.ratio - b.ratio || a.tie - b.tie);
     const best = ranked[0];
-    if (best === undefined || world.yieldsSlot(capability, taskId)) return { none: 'all_full' };
+    if (best === undefined || (!placing?.hasRoute && world.yieldsSlot(capability, taskId))) return { none: 'all_full' };
     return { agent: this.#compare(capability, taskId, ranked, best.agent) };
   }
 
@@ -297,6 +310,7 @@ export class MemoryAgentStore implements AgentStore {
     this.#world.owners.delete(instance);
     this.#world.lent.delete(instance);
     this.#world.leases.delete(instance);
+    this.#world.fleet.traits.delete(instance);
   }
 
   async nextPollMs(): Promise<number | undefined> {

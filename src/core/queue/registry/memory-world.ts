@@ -6,6 +6,7 @@ import { BUS_ONLY, isAlive, isEager } from '../../../base/instances.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
+import { MemoryFleet } from './memory-fleet.js';
 import type { LeftGuard, Pause, RegistryChange } from './store.js';
 
 export type SilentCause = 'lease_expired' | 'agent_gone';
@@ -41,6 +42,8 @@ export interface TaskView {
   priorityOf?(task: string): number | undefined;
   /** Defined only for a ready least-connections task. */
   waiting?(task: string): Waiting | undefined;
+  /** Defined for a stored task. */
+  placing?(task: string): Placing | undefined;
   /** Makes a task due for dispatch immediately. */
   sendNow?(task: string): void;
   /** By capability: the number of tasks that ended while their messages were queued. */
@@ -49,6 +52,17 @@ export interface TaskView {
   forgetOpenings?(agent: string): void;
   /** Sets the limits that apply to every task of a capability. A key may be listed several times. */
   declareLimits?(capability: string, limits: readonly string[]): void;
+}
+
+/** What reserve() does with a task that not every agent may fit. */
+export interface Placing {
+  fits(instance: string): boolean;
+  readonly hasRoute: boolean;
+  /** Other tasks of its route have waited longer. */
+  readonly isBehind: boolean;
+  /** Call one of these, once the task has got a slot or not. */
+  take(): void;
+  wait(): void;
 }
 
 export interface Waiting {
@@ -97,6 +111,7 @@ export class MemoryRegistryWorld {
   /** By instance: the number of its tasks that occupy no slot. */
   readonly lent = new Map<string, number>();
   readonly listeners = new Set<(change: RegistryChange) => void>();
+  readonly fleet: MemoryFleet = new MemoryFleet(this);
   readonly cutOff = new Set<string>();
   readonly clock: Clock;
   readonly #tasks: TaskView;
@@ -145,7 +160,21 @@ export class MemoryRegistryWorld {
 
   #contents(): Contents[] {
     const { entries, leases, owners, beats, queues, draining, health, paused, reserved, lent } = this;
-    return [entries, leases, owners, beats, queues, draining, health, paused, reserved, lent] as Contents[];
+    const { releases, traits } = this.fleet;
+    return [
+      entries,
+      leases,
+      owners,
+      beats,
+      queues,
+      draining,
+      health,
+      paused,
+      reserved,
+      lent,
+      releases,
+      traits,
+    ] as Contents[];
   }
 
   /** Marks an instance as lost if it claimed a task without a lease. Otherwise no manager would rescue the task. */
@@ -276,6 +305,10 @@ export class MemoryRegistryWorld {
     this.unplaced.get(capability)!.delete(first);
     this.#tasks.sendNow?.(first);
     return true;
+  }
+
+  placing(taskId: string): Placing | undefined {
+    return this.#tasks.placing?.(taskId);
   }
 
   isUrgent(taskId: string): boolean {

@@ -5,10 +5,19 @@ import { batched } from '../../../base/async/batch.js';
 import { isAlive, keepsStoreConnection } from '../../../base/instances.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
-import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import {
+  type Argument,
+  jsonForLua,
+  type LuaModule,
+  loadScript,
+  type Reply,
+  runScript,
+} from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
+import { writeTraits } from '../routes/names.js';
+import { ROUTES, TRAITS, WAITING } from '../routes/scripts.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -24,17 +33,18 @@ import {
   type RegistryChange,
 } from './store.js';
 
-const script = (name: string, ...shared: string[]) => loadScript('core/queue/registry', name, ['common', ...shared]);
+const script = (name: string, ...shared: (string | LuaModule)[]) =>
+  loadScript('core/queue/registry', name, ['common', ...shared]);
 const scripts = {
-  join: script('join', 'declarations'),
-  leave: script('leave', 'declarations'),
+  join: script('join', 'declarations', TRAITS),
+  leave: script('leave', 'declarations', TRAITS),
   load: script('load'),
-  reserve: script('reserve'),
+  reserve: script('reserve', ROUTES, WAITING),
   silent: script('silent'),
   find: script('find'),
   mark: script('mark'),
   lent: script('lent'),
-  forget: script('forget'),
+  forget: script('forget', TRAITS),
   needQueues: script('need-queues'),
   unneededQueues: script('unneeded-queues'),
   finishQueueCleanup: script('finish-queue-cleanup'),
@@ -95,11 +105,21 @@ export class RedisAgentStore implements AgentStore {
     return this.#join(card, instance, 'http', leaseMs, state);
   }
 
-  async #join(card: AgentCard, instance: string, kind: string, leaseMs: number, ifFree: string) {
+  async #join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number, ifFree: string) {
     const stored = storedCard(card);
     const names = stored.capabilities.map(({ name, limits }) => (limits ? `${name} ${limits.join(',')}` : name));
     const tail = jsonForLua(stored).slice(1);
-    const args = [stored.agent_id, instance, kind, leaseMs, stored.capacity, tail, ifFree, ...names];
+    const args = [
+      stored.agent_id,
+      instance,
+      kind,
+      leaseMs,
+      stored.capacity,
+      tail,
+      ifFree,
+      writeTraits(stored, kind),
+      ...names,
+    ];
     const reply = await this.#run('join', args);
     if (reply === null) return undefined;
     await this.#changes.caughtUp();
@@ -162,7 +182,7 @@ export class RedisAgentStore implements AgentStore {
       args.push(capability, taskId, this.#keys.task(taskId), isLost ? 1 : 0);
     const replies = (await this.#run('reserve', args)) as [string, string][];
     return replies.map(([outcome, what]) =>
-      outcome === 'agent' ? { agent: what } : { none: what as 'no_agent' | 'all_full' | 'reserved' },
+      outcome === 'agent' ? { agent: what } : { none: what as 'no_agent' | 'all_full' | 'reserved' | 'listed' },
     );
   }
 
@@ -283,8 +303,8 @@ export class RedisAgentStore implements AgentStore {
     return [...known.values()];
   }
 
-  async setDraining(agentId: string, draining: boolean): Promise<boolean> {
-    const marked = (await this.#run('mark', [agentId, 'draining', draining ? 1 : 0])) === 1;
+  async setDraining(agentId: string, draining: boolean, instance = ''): Promise<boolean> {
+    const marked = (await this.#run('mark', [agentId, 'draining', draining ? 1 : 0, instance])) === 1;
     await this.#changes.caughtUp();
     return marked;
   }

@@ -7,7 +7,7 @@
 --
 -- ARGV[3]: a random integer
 -- ARGV[4..], per task: capability, id, key of its hash, 1 if its earlier message is known to be lost | 0
--- Reply, per task: {"agent", agent} | {"none", "no_agent" | "all_full" | "reserved"}
+-- Reply, per task: {"agent", agent} | {"none", "no_agent" | "all_full" | "reserved" | "listed": see routes/waiting.lua}
 
 -- Up to 32 agents are compared exhaustively. Beyond that, 16 are sampled: the best of them is in the top fifth with a
 -- probability of 97%, and with 1,000 agents this takes 60 us instead of 900. If all 16 are full, up to 1,000 are read.
@@ -20,9 +20,12 @@ local DRAINING, HEALTH = PREFIX .. ':draining', PREFIX .. ':health'
 local left = {}
 local function taken_slots(agent, instance) return load_of(agent, instance) + (left[agent] or 0) end
 
--- Whether an agent is eligible for tasks.
+-- What the current task needs of its agent | false
+local needs = false
+
+-- Whether an agent is eligible for the current task.
 local function is_eligible(agent, instance)
-  return is_online(agent, instance) and redis.call('SISMEMBER', DRAINING, agent) == 0
+  return (not needs or routes().fits(instance, needs)) and is_online(agent, instance) and redis.call('SISMEMBER', DRAINING, agent) == 0
     and redis.call('HGET', HEALTH, agent) ~= 'unhealthy'
 end
 
@@ -218,12 +221,20 @@ local function is_eager(capability, agent)
   return string.find(redis.call('HGET', PREFIX .. ':offers:' .. capability, agent) or '', '^%d+%.?0? bus:') ~= nil
 end
 
+local has_releases = redis.pcall('EXISTS', PREFIX .. ':waiters:#releases') == 1
+-- The route of the tasks for which `none` and `free_of` hold.
+local cached_route = false
 local answers = {}
 for i = 4, #ARGV, 4 do
   local capability, id, key, is_lost = unpack(ARGV, i, i + 3)
   local task = HMGET(key, TASK.state, TASK.reserved_agent, TASK.attempt, TASK.priority, TASK.ready_at,
-    TASK.least_connections)
-  if is_urgent ~= (task.priority == '0') then is_urgent, none, free_of = task.priority == '0', {}, {} end
+    TASK.least_connections, TASK.capability, TASK.requires, TASK.release, TASK.version, TASK.rejected_by, TASK.assigned_to,
+    TASK.order_key, TASK.root, TASK.listed_in, TASK.withheld_by)
+  needs = task.state and (task.requires or task.version or has_releases) and routes().needs_of(id, task)
+  local route = needs and routes().route_of(id, task)
+  if is_urgent ~= (task.priority == '0') or route ~= cached_route then
+    is_urgent, cached_route, none, free_of = task.priority == '0', route, {}, {}
+  end
   local is_kept = task.reserved_agent and is_lost ~= '1' and is_eager(capability, task.reserved_agent)
   -- Release an existing reservation first: the reply to an earlier call was lost, or the message expired.
   if task.reserved_agent and not is_kept then
@@ -236,12 +247,12 @@ for i = 4, #ARGV, 4 do
     -- Already claimed or finished, so the slot would never be released.
     answers[#answers + 1] = { 'none', 'all_full' }
   else
-    local best = not none[capability] and choose(capability)
+    local best = not none[capability] and not (route and is_behind(route, task)) and choose(capability)
     local is_paused = best and redis.call('SISMEMBER', PREFIX .. ':paused', capability) == 1
     if best and (is_paused or is_blocking('capability:' .. capability)) then
       best, none[capability] = nil, 'all_full'
     end
-    if best and task.least_connections and yields_slot(id, capability, task) then
+    if best and task.least_connections and not route and yields_slot(id, capability, task) then
       left[best] = (left[best] or 0) + 1
       best = nil
     end
@@ -255,11 +266,16 @@ for i = 4, #ARGV, 4 do
         redis.call('HSET', key, TASK.reserved_agent, best)
         redis.pcall('ZREM', unplaced_key(capability, task.priority), id)
       end
+      if task.listed_in and string.find(task.listed_in, '?', 1, true) then take_from_list(id, key, task) end
       answers[#answers + 1] = { 'agent', best }
+    elseif route then
+      if not task.withheld_by then wait_in_list(id, key, task, route, needs) end
+      answers[#answers + 1] = { 'none', 'listed' }
     else
       if task.state and task.least_connections then wait_for_slot(id, capability, task) end
       answers[#answers + 1] = { 'none', none[capability] or 'all_full' }
     end
   end
 end
+wake_successors()
 return answers

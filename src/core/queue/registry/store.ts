@@ -14,6 +14,8 @@ export type RegistryChange =
     }
   | { readonly kind: 'draining'; readonly agent_id: string; readonly draining: boolean }
   | { readonly kind: 'paused' | 'resumed'; readonly capability: string }
+  /** The share of new work of a release has changed. */
+  | { readonly kind: 'promoted'; readonly release: string }
   /** The breaker of one of an agent's capabilities opened or closed. */
   | { readonly kind: 'breaker'; readonly agent_id: string; readonly capability: string; readonly open: boolean };
 
@@ -69,7 +71,8 @@ export interface AgentStore {
   leftExposed(name?: string): Promise<readonly CapabilityRecord[]>;
   /** The guards of a capability that were declared by agents that stopped within KEEP_LEFT_MS. */
   leftGuards(capability: string): Promise<readonly LeftGuard[]>;
-  setDraining(agentId: string, draining: boolean): Promise<boolean>;
+  /** With `instance`, it has no effect if another process has replaced that one. */
+  setDraining(agentId: string, draining: boolean, instance?: string): Promise<boolean>;
   setHealth(agentId: string, health: AgentRecord['health_status']): Promise<boolean>;
   /** Pausing again with a reason replaces the details of the pause. Without a reason it changes nothing. */
   setPaused(capability: string, paused: boolean, why?: Pick<Pause, 'by' | 'reason'>): Promise<void>;
@@ -86,13 +89,14 @@ export interface AgentStore {
    * Atomically reserves a slot for a task at the agent with the lowest load relative to its capacity, excluding full,
    * draining, unhealthy and offline agents. Also returns all_full if the slot is yielded to an older or higher-priority
    * task, which becomes due for dispatch. An eager agent would run a second message too, so a reservation there
-   * stands, with the result 'reserved', unless its message `isLost`.
+   * stands, with the result 'reserved', unless its message `isLost`. Only agents that fit the task count. A task with a
+   * route that gets no slot is 'listed': it waits in the route's pick list, and needs no further call.
    */
   reserve(
     capability: string,
     taskId: string,
     isLost?: boolean,
-  ): Promise<{ readonly agent: string } | { readonly none: 'no_agent' | 'all_full' | 'reserved' }>;
+  ): Promise<{ readonly agent: string } | { readonly none: 'no_agent' | 'all_full' | 'reserved' | 'listed' }>;
   /**
    * Instances whose lease has expired or whose process has closed its connections. Also returns, once each, instances
    * whose record disappeared several seconds ago, because nothing else would rescue their tasks.

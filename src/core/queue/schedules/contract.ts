@@ -5,6 +5,7 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name } from '../../../base/names.js';
 import { priorityInput } from '../../../base/priority.js';
+import { requiredTags } from '../routes/contract.js';
 import { constraints, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
 
 /** Leaves room for the timestamp in a task id, which starts with the schedule's name. */
@@ -31,6 +32,7 @@ export const scheduledTask = z.strictObject({
   priority: priorityInput.optional(),
   constraints: constraints.optional(),
   assigned_to: agentName.optional().meta({ description: 'The only agent that may run the task.' }),
+  requires: requiredTags.optional(),
   route: z.enum(['queue', 'least-connections']).optional(),
   limits: limitKeys.optional(),
   locks: lockNames.optional(),

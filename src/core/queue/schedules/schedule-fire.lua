@@ -83,7 +83,7 @@ end
 
 local outcome = accept(15, watermark)
 write_accepted()
-if outcome == 'ready' or outcome == 'waits' then
+if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
   if terms ~= '' then open_budget(PREFIX, id, terms) end
   if is_exclusive then
     redis.call('HDEL', key, SCHEDULE.earlier_tasks)

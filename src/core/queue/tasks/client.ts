@@ -106,6 +106,8 @@ export interface SubmitOptions {
   readonly risk?: number;
   /** The only agent that may run the task. */
   readonly assignedTo?: string;
+  /** The task runs only on an agent that has all of these `tags`, and waits while there is none. At most 8. */
+  readonly requires?: readonly string[];
   /**
    * 'queue' (default): free agents compete for the task. 'least-connections': the task is sent to the least loaded free
    * agent.
@@ -182,6 +184,7 @@ const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   requiresApproval: true,
   risk: true,
   assignedTo: true,
+  requires: true,
   route: true,
   limits: true,
   locks: true,
@@ -253,6 +256,7 @@ export function toSpec(capability: string, input: unknown, options: SubmitOption
     on_failure: options.onFailure,
     priority: options.priority,
     assigned_to: options.assignedTo,
+    requires: options.requires,
     route: options.route,
     limits: options.limits,
     locks: options.locks,

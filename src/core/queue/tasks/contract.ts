@@ -11,6 +11,7 @@ import { PRIORITIES, priorityInput } from '../../../base/priority.js';
 import { timestamp } from '../../../base/time/timestamp.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
+import { requiredTags } from '../routes/contract.js';
 import { inputRef, valueRef } from '../values/contract.js';
 import { untrusted } from './untrusted/contract.js';
 
@@ -180,6 +181,7 @@ const taskFields = {
     description:
       'queue (default): any free agent takes the task; least-connections: the task is sent to the least loaded free agent.',
   }),
+  requires: requiredTags.optional(),
   /** The limits that the task counts towards. */
   limits: limitKeys.optional(),
   locks: lockNames.optional(),
@@ -400,6 +402,11 @@ export const task = z.strictObject({
   }),
   /** The only agent that may run it. */
   assigned_to: z.string().optional(),
+  requires: z.array(z.string()).optional().meta({ description: 'The tags that its agent must have.' }),
+  release: z.string().optional().meta({
+    description: 'The release that the task is pinned to, or else that of the agent of its latest attempt.',
+  }),
+  pinned: z.boolean().optional().meta({ description: 'True if only agents of `release` may run the task.' }),
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({
     description:

@@ -66,7 +66,7 @@ export const taskKeys = {
   ),
   pickList: key(
     (name: string) => `waiters:#pick:${name}`,
-    'zset per capability, and per @agent; task id -> its class, whether it is new, and ms when it is due; started and addressed tasks that wait for a slot',
+    'zset per capability, per @agent and per route; task id -> its class, whether it is new, and ms when it is due; started, addressed and routed tasks that wait for a slot',
   ),
   spare: key(
     'waiters:#spare',
@@ -196,6 +196,11 @@ export const TASK = defineHash('TASK', {
   deadline_at: time('d', 'ms after which it is dead'),
   assigned_to: text('to', 'the only agent that may run it'),
   least_connections: flag('lc', '1: it is routed to the least loaded agent'),
+  requires: text('rq', 'tags that its agent must have: sorted, percent-encoded and separated by commas'),
+  release: text('re', 'release that it is pinned to'),
+  ran_on: text('rn', 'release of the agent of its latest attempt, or empty'),
+  version: text('ve', 'for a workflow that has begun: the version of its code, percent-encoded'),
+  rejected_by: text('rj', "releases that do not accept its input: ',a,b,'"),
   root: text('rt', 'root run from which it descends, if different from its run'),
   hops: number('hp', 'number of submissions between its root and it'),
   parent: text('pa', 'task whose handler submitted it'),

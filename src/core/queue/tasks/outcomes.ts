@@ -62,6 +62,7 @@ export class Outcomes {
   /** As JSON, since the size of a parsed value is unknown. */
   readonly #recent: Cache<string>;
   #unsubscribe: Cancel | undefined;
+  readonly #onPicks = new Set<() => void>();
   readonly #onCancel = new Set<(id: string, reason: string) => void>();
   readonly #listeners = new Map<string, Set<() => void>>();
   readonly #poll: Service;
@@ -91,6 +92,12 @@ export class Outcomes {
   onAnyEnd(listener: (id: string) => void): Cancel {
     this.#onEnded.add(listener);
     return () => this.#onEnded.delete(listener);
+  }
+
+  /** Calls `listener` when tasks without a message wait for the agent of this instance. */
+  onPicks(listener: () => void): Cancel {
+    this.#onPicks.add(listener);
+    return () => this.#onPicks.delete(listener);
   }
 
   /** Calls `listener` when a task that runs in this instance is cancelled. */
@@ -214,7 +221,9 @@ export class Outcomes {
     if (notice.kind === 'ended' || notice.kind === 'wake')
       for (const listener of this.#listeners.get(notice.id) ?? []) listener();
     if (notice.kind === 'wake') return;
-    if (notice.kind === 'cancel') {
+    if (notice.kind === 'picks') {
+      for (const listener of this.#onPicks) listener();
+    } else if (notice.kind === 'cancel') {
       for (const listener of this.#onCancel) listener(notice.id, notice.reason);
     } else if (notice.kind === 'run_ended') {
       const { run, status } = notice;

@@ -11,6 +11,7 @@ import { toClass, toPriority } from '../../../base/priority.js';
 import type { Names } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { limitText, writeUses } from '../limits/uses.js';
+import { writeTags } from '../routes/names.js';
 import {
   type FailureRule,
   type RunSpec,
@@ -92,6 +93,7 @@ function toNewTask(
   if (spec.deadline_at !== undefined) task.deadlineAt = Date.parse(spec.deadline_at);
   if (spec.assigned_to !== undefined) task.assignedTo = spec.assigned_to;
   if (spec.route === 'least-connections') task.leastConnections = true;
+  if (spec.requires?.length) task.requires = writeTags(spec.requires);
   if (spec.limits !== undefined && spec.limits.length > 0) task.limit = writeUses(spec.limits);
   if (spec.locks !== undefined && spec.locks.length > 0) task.locks = spec.locks;
   if (spec.tenant !== undefined) task.tenant = spec.tenant;

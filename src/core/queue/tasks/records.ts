@@ -6,6 +6,7 @@ import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import type { Values } from '../../../base/redis/fields.js';
 import { viewUses } from '../limits/uses.js';
+import { readTags } from '../routes/names.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from './contract.js';
 import type { RUN, TASK } from './keys.js';
 import { type Lineage, pathOf } from './lineage.js';
@@ -82,6 +83,9 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     untrusted: fields.untrusted,
     defaults: levelField(levelOfTask(levelAt(fields.defaults ?? 0), message)).defaults,
     assigned_to: fields.assigned_to,
+    requires: fields.requires === undefined ? undefined : readTags(fields.requires),
+    release: fields.release ?? (fields.ran_on || undefined),
+    pinned: fields.release === undefined ? undefined : true,
     agent: fields.holder,
     schedule: message.schedule,
     parameters: message.parameters_blob === undefined ? message.parameters : undefined,

@@ -28,6 +28,12 @@ export interface NewTask {
   readonly deadlineAt?: number;
   readonly assignedTo?: string;
   readonly leastConnections?: boolean;
+  /** A result of writeTags(). */
+  readonly requires?: string;
+  /** Only the store sets these three: see Needs in routes/names.ts. */
+  readonly release?: string | undefined;
+  readonly version?: string;
+  readonly rejectedBy?: string | undefined;
   readonly unique?: UniqueClaim;
   /** Tasks with the same order key run one at a time, in the order in which they were stored. */
   readonly orderKey?: string;
@@ -114,6 +120,7 @@ export interface ReadyTask {
   readonly root: string;
   readonly hops: number;
   readonly assignedTo?: string;
+  /** Its message goes to the least loaded agent that fits. Also set for a task with a route (routes/rules.ts). */
   readonly leastConnections?: boolean;
   /**
    * The number of earlier deaths. The message carries it, so that a message from before the last redrive is not run.
@@ -225,7 +232,7 @@ type ClaimOutcome =
   | { readonly outcome: 'held'; readonly by: string; readonly second?: true }
   /**
    * The task has finished or is not ready, so the message is stale and can be dropped. `state` is 'picked' if its
-   * attempt started from a pick list.
+   * attempt started from a pick list, and 'unfit' if it needs another agent, for which it gets a new message.
    */
   | { readonly outcome: 'obsolete'; readonly state: string }
   /** The claimer takes no new tasks, so the message must go to another agent. */
@@ -257,14 +264,33 @@ export interface ClaimRequest {
 export interface PickScope {
   /** '' leaves out the agent's own list. */
   readonly agent: string;
+  /** The agent's instance, which decides the routes that it fits. Default: an agent without tags and release. */
+  readonly holder?: string;
   readonly capabilities: readonly string[];
 }
 
-/** With the kind 'addressed', `capabilities` must be empty. */
-export interface PickRequest extends PickScope, Pick<ClaimRequest, 'holder' | 'defaults'> {
+export interface Repin {
+  readonly id: string;
+  /** The release that the task is pinned to now. */
+  readonly from: string | undefined;
+  /** undefined unpins the task, so that it goes to the current release. */
+  readonly to: string | undefined;
+  /** The task moves only if it still has this number of attempts. */
+  readonly attempt?: number;
+}
+
+export interface RepinAnswer {
+  /** 'changed': `from` or `attempt` is outdated. */
+  readonly outcome: 'moved' | 'running' | 'changed' | 'unknown';
+  /** The caller must dispatch these. */
+  readonly ready: readonly ReadyTask[];
+}
+
+export interface PickRequest extends PickScope, Pick<ClaimRequest, 'defaults'> {
+  readonly holder: string;
   readonly kind: PickKind;
   readonly priority: PriorityClass;
-  /** The capabilities whose tasks are skipped in the agent's own list. */
+  /** The capabilities whose tasks are skipped, unless they have a route. */
   readonly failing?: readonly string[];
 }
 
@@ -443,6 +469,8 @@ export interface RequestedApproval {
     | undefined;
 }
 export interface Observation {
+  /** With `token`: the attempt records progress, so the task stays on the release of its agent from now on. */
+  readonly pins?: boolean;
   readonly id: string;
   /** The running attempt. It receives a 'wake' notice from then on. */
   readonly token?: number | undefined;
@@ -640,6 +668,8 @@ export type StoreNotice =
   | ({ readonly kind: 'ended'; readonly fetch?: true } & TaskOutcome)
   /** `ms` is the time since submission, for clients of the previous version, which emit run.finished themselves. */
   | { readonly kind: 'run_ended'; readonly run: string; readonly status: 'completed' | 'failed'; readonly ms: number }
+  /** A pick list that the instance fits has tasks without a message. */
+  | { readonly kind: 'picks' }
   | { readonly kind: 'cancel'; readonly id: string; readonly reason: string }
   /** A task running in the instance has a new history entry or an answered approval. */
   | { readonly kind: 'wake'; readonly id: string };

@@ -42,6 +42,8 @@ import type {
   Redrive,
   RedriveAnswer,
   ReleaseAnswer,
+  Repin,
+  RepinAnswer,
   RetireAnswer,
   RunCursor,
   RunFilter,
@@ -144,6 +146,18 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
   /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
   setPriority(id: string, priority: PriorityClass): Promise<PriorityAnswer>;
+  /** Moves a task that is not running to another release. A dead task is then replayed there. */
+  repin(request: Repin): Promise<RepinAnswer>;
+  /**
+   * Records that the release of the attempt's agent does not accept the input. Resolves to true if another release may,
+   * or one that was deployed when the task was accepted. The agent must then decline the task.
+   */
+  rejectInput(id: string, token: number): Promise<boolean>;
+  /**
+   * Records the version that a workflow needs, if that is not the current one of its agent. Returns false if the token
+   * is stale.
+   */
+  requireVersion(id: string, token: number, version: string): Promise<boolean>;
   approve(id: string, answer?: ApprovalAnswer): Promise<ApprovalAnswered>;
   /**
    * Records that RabbitMQ confirmed these messages, so that due() returns the tasks again only after `recheckMs`.

@@ -47,13 +47,19 @@ function debounceProblem({ unique, not_before, constraints }: TaskMessage): stri
  * to another customer, be cancelled with another subtree, run without its locks, or lose its mark.
  */
 function debounceScope(message: TaskMessage): string {
-  const { capability, tenant, labels, budgeted = false, submitted_by, order_key, assigned_to } = message;
+  const { capability, tenant, labels, budgeted = false, submitted_by, order_key, assigned_to, requires } = message;
   const { unique, locks = [], limits = [] } = message;
   return canonical({
     capability,
     key: unique!.key,
     owner: { tenant, labels, budgeted, submitted_by, untrusted: message.untrusted?.source, ...tiesToTree(message) },
-    needs: { order_key, assigned_to, locks: [...locks].sort(), limits: limits.map(keyOf).sort() },
+    needs: {
+      order_key,
+      assigned_to,
+      requires: requires?.toSorted(),
+      locks: [...locks].sort(),
+      limits: limits.map(keyOf).sort(),
+    },
   });
 }
 

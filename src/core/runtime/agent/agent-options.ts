@@ -13,6 +13,11 @@ export interface AgentOptions {
    * a capability starts to fail.
    */
   readonly version?: string;
+  /**
+   * The release of your code, such as a commit. Work that waits stays on the release that began it, and new work goes to
+   * the current one (docs/guides/releases.md). Default: the setting MUSTER_RELEASE.
+   */
+  readonly release?: string;
   /** The level of defaults for the tasks that this agent begins. Default: MUSTER_DEFAULTS, the project's level, or '0.2'. */
   readonly defaults?: DefaultsLevel;
   /** How many tasks run concurrently. Default: the setting WORKER_CONCURRENCY. */
@@ -37,7 +42,7 @@ export interface AgentOptions {
    * `concurrency`, and `reserveP0` more for P0.
    */
   readonly requests?: number;
-  /** Tags by which `client.agents` and `muster agent list` can filter agents. */
+  /** Tags that a task can ask for with `requires`, and by which `client.agents` and `muster agent list` filter. */
   readonly tags?: readonly string[];
   /** Arbitrary JSON that is shown with the agent. */
   readonly metadata?: AgentCard['metadata'];
@@ -56,6 +61,7 @@ export interface AgentOptions {
 export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
   name: true,
   version: true,
+  release: true,
   defaults: true,
   concurrency: true,
   waiting: true,
@@ -72,7 +78,7 @@ export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
 /** The agent's description in the registry. */
 export function cardOf(
   id: string,
-  { name, version, tags, metadata, baseUrl, defaults }: AgentOptions,
+  { name, version, release, tags, metadata, baseUrl, defaults }: AgentOptions,
   capabilities: AgentCard['capabilities'],
   capacity: number,
 ): AgentCard {
@@ -80,6 +86,7 @@ export function cardOf(
     agent_id: id,
     agent_name: name ?? id,
     version,
+    ...(release && { release }),
     ...(defaults && { defaults }),
     base_url: baseUrl,
     capabilities,

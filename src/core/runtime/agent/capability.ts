@@ -62,6 +62,8 @@ export interface Offer {
   readonly breaker?: false | BreakerLimits;
   /** The schema of the chunks that the handler emits. */
   readonly chunk?: z.ZodType | undefined;
+  /** @internal Whether the input matches its schema. */
+  readonly accepts?: (input: unknown) => boolean;
   /**
    * Validates the input, runs the handler, and validates the output. Throws INVALID_INPUT if either does not match its
    * schema.
@@ -132,6 +134,14 @@ function offer(
     timeoutMs: options.timeoutMs,
     breaker: options.breaker,
     chunk: options.chunk,
+    accepts(value) {
+      try {
+        return input?.safeParse(withDates === undefined ? value : withDates(value)).success ?? true;
+      } catch {
+        // A schema that throws is a fault of this code, which invoke() reports.
+        return true;
+      }
+    },
     async invoke(value, context) {
       const given = withDates === undefined ? value : withDates(value);
       const readings = input !== undefined && variationOf(input) !== 'none' ? readingsOf(context, name) : undefined;

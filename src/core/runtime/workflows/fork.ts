@@ -141,7 +141,8 @@ async function specOf(
   request: ForkRequest,
 ): Promise<SingleTaskSpec & Pick<TaskMessage, 'results_of' | 'workflow_type' | 'fork_of' | 'defaults'>> {
   const { history, task, message } = original;
-  const { parameters, tenant, limits, locks, retry, constraints, assigned_to, route, workflow_type } = message;
+  const { parameters, tenant, limits, locks, retry, constraints, assigned_to, requires, route, workflow_type } =
+    message;
   const { budget, on_budget_spent } = request.budget === undefined ? await budgetOf(instance, original) : request;
   return {
     capability: history.type,
@@ -153,6 +154,7 @@ async function specOf(
     retry,
     constraints,
     assigned_to,
+    requires,
     route,
     workflow_type,
     budget,

@@ -32,6 +32,10 @@ const claimRequest = takes(
       description:
         'With 0, nothing is claimed, and tasks missing from `holding` are released. Send it when you stop claiming.',
     }),
+    stopping: z.boolean().optional().meta({
+      description:
+        'With `max: 0`: this process is stopping. It then no longer counts as ready for its release and its tags.',
+    }),
     validate_input: z.boolean().default(true).meta({
       description:
         "A task whose input does not match the capability's `parameters` fails instead of being returned. Set to false if the agent validates inputs itself.",

@@ -13,6 +13,7 @@ import { joinGroups } from '../../views/overview/deferred.js';
 import type { OverviewStore, TaskCounts } from '../../views/overview/store.js';
 import { joinAgentStores } from './agents.js';
 import { copyingGates } from './gates.js';
+import { joinReleaseStores } from './releases.js';
 import { PartitionRouter, type Report } from './router.js';
 import { joinTaskStores } from './tasks.js';
 
@@ -29,6 +30,7 @@ export function joinStores(
     pendingWork: undefined,
     tasks: joinTaskStores(each('tasks'), report),
     agents: joinAgentStores(each('agents'), each('tasks'), spreads),
+    releases: joinReleaseStores(each('releases')),
     formats: joinFormatStores(each('formats')),
     letters: joinLetterStores(each('letters')),
     overviews: joinOverviewStores(each('overviews')),

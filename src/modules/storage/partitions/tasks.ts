@@ -51,6 +51,8 @@ const BY_ID = [
   'progress',
   'question',
   'readers',
+  'rejectInput',
+  'requireVersion',
   'retire',
   'runningAttempt',
   'runTasks',
@@ -63,7 +65,16 @@ const BY_ID = [
   'watch',
 ] as const;
 /** Methods whose first argument is an object with a task id. */
-const BY_ITS_ID = ['answerHandoff', 'claim', 'handOff', 'markCancelled', 'repair', 'observe', 'redrive'] as const;
+const BY_ITS_ID = [
+  'answerHandoff',
+  'claim',
+  'handOff',
+  'markCancelled',
+  'repair',
+  'observe',
+  'redrive',
+  'repin',
+] as const;
 type Routed = (typeof BY_ID)[number] | (typeof BY_ITS_ID)[number];
 
 function routed(router: PartitionRouter<TaskStore>): Pick<TaskStore, Routed> {

@@ -53,9 +53,9 @@ export class MemoryAuditStore implements AuditStore {
       [...index].flatMap(([id, at]) => {
         const record = model.tasks.get(id);
         if (record === undefined || !isConfirmed(at)) return [];
-        const { capability, priority, assignedTo, leastConnections } = record.task;
-        const agent = assignedTo ?? (leastConnections === true ? this.#registry.reservedAt(id) : undefined);
-        if (leastConnections === true && agent === undefined) return [];
+        const { capability, priority, assignedTo, leastConnections, requires, release } = record.task;
+        const agent = assignedTo ?? this.#registry.reservedAt(id);
+        if ((leastConnections ?? requires ?? release) !== undefined && agent === undefined) return [];
         return [{ id, capability, priority, confirmedAt: at - RECHECK_MS, agent }];
       }),
     );

@@ -205,16 +205,18 @@ export class RedisAuditStore implements AuditStore {
 
   async #unclaimedOf(confirmed: readonly [string, number][], priority: PriorityClass): Promise<UnclaimedTask[]> {
     const pipeline = this.#redis.pipeline();
-    const { state, capability, assigned_to, least_connections, reserved_agent } = TASK;
-    const names = [state, capability, assigned_to, least_connections, reserved_agent].map((field) => field.stored);
+    const { state, capability, assigned_to, least_connections, reserved_agent, requires, release } = TASK;
+    const names = [state, capability, assigned_to, reserved_agent, least_connections, requires, release].map(
+      (field) => field.stored,
+    );
     for (const [id] of confirmed) pipeline.hmget(this.#keys.task(id), ...names);
     const records = (await this.#exec(pipeline)) as (string | null)[][];
-    return records.flatMap(([state, capability, to, leastConnections, reserved], i) => {
+    return records.flatMap(([state, capability, to, reserved, ...routing], i) => {
       // The task was sent to the least loaded agent, whose slot reservation has been released. Its queue is unknown
       // until it is dispatched again.
-      const lost = leastConnections !== null && reserved === null && to === null;
+      const lost = routing.some((field) => field !== null) && reserved === null && to === null;
       if (state !== 'ready' || typeof capability !== 'string' || lost) return [];
-      const agent = to ?? (leastConnections === null ? undefined : (reserved ?? undefined));
+      const agent = to ?? reserved ?? undefined;
       const [id, at] = confirmed[i]!;
       return [{ id, capability, priority, confirmedAt: at - RECHECK_MS, agent }];
     });

@@ -16,8 +16,9 @@ const MAX_REFUSALS = 4;
 const [MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW] = [4, 16, 64];
 const [MIN_RECHECK_MS, MAX_RECHECK_MS] = [1000, 60_000];
 
-export function queueName({ capability, assignedTo }: NewTask): string {
-  return assignedTo === undefined ? `#${capability}` : `#${capability}@${assignedTo}`;
+export function queueName({ capability, assignedTo, requires = '', release = '' }: NewTask): string {
+  const needs = requires + release === '' ? '' : `?${requires};${release}`;
+  return `#${capability}${assignedTo === undefined ? '' : `@${assignedTo}`}${needs}`;
 }
 
 export const routeOf = (task: NewTask): string => `${task.priority}${queueName(task)}`;

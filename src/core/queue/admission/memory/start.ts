@@ -8,6 +8,7 @@ import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
 import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
 import { isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
 import { unlist } from '../../tasks/memory/pick-lists.js';
+import { fitsTask, fleetOf, routeOfTask } from '../../tasks/memory/routes.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
 import type { Assignment, ClaimRequest, Grant } from '../../tasks/store-types.js';
 import { hasOutdatedLimits } from './declared.js';
@@ -22,7 +23,7 @@ export const hasStarted = (agent?: Starter): boolean =>
   agent !== undefined && isEager(agent.holder, agent.nonce !== undefined);
 
 /** What keeps a task from starting. 'ended': a manager ends it soon. 'agents': no agent can take it. */
-export type Obstacle = 'ended' | 'outdated' | 'gate' | 'limit' | 'locks' | 'agents';
+export type Obstacle = 'ended' | 'outdated' | 'gate' | 'unfit' | 'limit' | 'locks' | 'agents';
 
 /** A manager checks this for a bus-only agent that asks. An eager one has already started. */
 export const isDraining = (model: TaskModel, holder: string): boolean =>
@@ -38,11 +39,13 @@ export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter):
   if (hasOutdatedLimits(model, record)) return 'outdated';
   const mayRefuse = !hasStarted(agent);
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
+  if (mayRefuse && agent !== undefined && !fitsTask(model, record, agent.holder)) return 'unfit';
   if (mayRefuse && agent !== undefined && !isApart(model, record, agent.holder)) return 'gate';
   if (mayRefuse && !hasRoom(model, record)) return 'limit';
   if (!hasLocks(model, record)) return 'locks';
   // Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
   if (agent === undefined && (record.declared !== undefined || isSuspect(record))) return 'agents';
+  if (agent === undefined && routeOfTask(model, record) !== undefined) return 'agents';
   const free = agent === undefined ? findFree(model, record) : undefined;
   const holder = agent?.holder ?? free?.instance;
   if (holder === undefined) return 'agents';
@@ -64,6 +67,7 @@ function beginAttempt(model: TaskModel, record: TaskRecord, holder: string): Gra
   record.token = Math.max(record.token + 1, model.now * 1000);
   if (task.locks !== undefined) record.token = locksOf(model).hold(task.id, holder, record.token);
   record.holder = holder;
+  record.ranOn = fleetOf(model).traitsOf(holder).release;
   delete record.beganWith;
   record.startedAt = model.now;
   model.ready[task.priority].delete(task.id);

@@ -4,6 +4,7 @@ import { agentOf, BUS_ONLY, OVER_HTTP } from '../../../../base/instances.js';
 import { pathOf } from '../../tasks/lineage.js';
 import { agentsOf } from '../../tasks/memory/assign.js';
 import type { TaskModel, TaskRecord } from '../../tasks/memory/model.js';
+import { fitsTask } from '../../tasks/memory/routes.js';
 import { SUSPECT_LOSSES, SUSPECTS } from '../../tasks/rules/suspects.js';
 import { checkLater, withhold } from './gates.js';
 import { hasBusOnlyAgent } from './invitations.js';
@@ -72,6 +73,7 @@ function choose(model: TaskModel, record: TaskRecord): Candidate | undefined {
     const isMeant =
       only === undefined || name === only || (instance.startsWith(OVER_HTTP) && agentOf(instance) === only);
     if (!isMeant || !view.takesTasks(instance) || view.isBlocking(`${capability}@${name}`)) continue;
+    if (!fitsTask(model, record, instance)) continue;
     const process = view.processOf(instance);
     const load =
       (model.held.get(instance)?.size ?? 0) / capacity +

@@ -107,6 +107,8 @@ export interface Claimer {
   onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
   /** Called if the store refuses the claim because the agent is draining. The delivery is requeued afterwards. */
   onDraining?(): Promise<void> | void;
+  /** Called if the task needs another agent, perhaps of a newer release. The delivery is acknowledged afterwards. */
+  onUnfit?(): Promise<void>;
   /** Called if the attempt of the message was picked ahead of it. The delivery is acknowledged afterwards. */
   onSpare?(delivery: Delivery): void;
 }
@@ -200,6 +202,7 @@ export async function claimTask(
         case 'obsolete':
           // The message is stale. A task that must wait for its limits gets a new one.
           if (answer.state === 'picked') claimer.onSpare?.(delivery);
+          else if (answer.state === 'unfit') await claimer.onUnfit?.();
           else if (answer.state !== 'limited')
             deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
           delivery.ack();
@@ -340,10 +343,8 @@ export async function pickTask(
   { ports, taskCommands, breakers }: Pick<ClaimDeps, 'ports' | 'taskCommands'> & { readonly breakers: Breakers },
   request: PickRequest,
 ): Promise<ClaimedTask | undefined> {
-  const isStarted = request.kind === 'started';
-  const failing = isStarted ? breakers.latest.of(request.agent) : [];
-  const capabilities = isStarted ? request.capabilities.filter((name) => !failing.includes(name)) : [];
-  const picked = await ports.tasks.pick({ ...request, capabilities, failing });
+  const failing = request.kind === 'started' ? breakers.latest.of(request.agent) : [];
+  const picked = await ports.tasks.pick({ ...request, failing });
   if (picked === undefined) return undefined;
   taskCommands.release(picked.ready);
   return nextGrantedTask(picked);
@@ -518,7 +519,7 @@ async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, messa
   if (message.appId === 'muster') return false;
   if (task.unique?.debounce_ms !== undefined) return true;
   if (message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
-  if (task.assigned_to !== undefined) return true;
+  if (task.assigned_to !== undefined || task.requires?.length) return true;
   // Only a manager keeps looking for a free agent.
   return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;
 }

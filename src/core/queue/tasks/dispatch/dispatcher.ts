@@ -122,8 +122,8 @@ export class Dispatcher {
       body,
       traceparent: task.traceparent ?? '',
       ...placeOf(id, message),
-      assignedTo: task.assigned_to,
-      leastConnections: message.route === 'least-connections',
+      assignedTo: task.requires === undefined ? task.assigned_to : undefined,
+      leastConnections: message.route === 'least-connections' || task.requires !== undefined,
       deaths: task.deaths,
       isLost: true,
     };
@@ -221,6 +221,8 @@ export class Dispatcher {
       if ('agent' in choice) {
         exchange = exchangeName(prefix, 'agent');
         routingKey = choice.agent;
+      } else if (choice.none === 'listed') {
+        return;
       } else if (choice.none === 'reserved') {
         return this.#lossWatch.isConfirmOverdue(task) ? this.#publish({ ...task, isLost: true }, tries) : undefined;
       } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);

@@ -1,12 +1,14 @@
 // Assigns ready tasks to agents with free slots. The model of free-agents.lua and assign-ready.lua.
 
 import { tryStart } from '../../admission/memory/start.js';
+import { type Fleet, isSuperseded, NO_FLEET } from '../../routes/rules.js';
 import { isAssignable } from '../rules/assignable.js';
 import type { Assignment, Openings, ReadyTask } from '../store-types.js';
 import type { Opening, TaskModel, TaskRecord } from './model.js';
 
 /** The part of the registry that assignment needs. */
 export interface AgentView {
+  readonly fleet: Fleet;
   isAgent(instance: string): boolean;
   /** Also true if the instance was lost or replaced, while its agent has a record. See was_registered. */
   wasAgent(instance: string): boolean;
@@ -33,6 +35,7 @@ export interface AgentView {
 }
 
 export const NO_AGENTS: AgentView = {
+  fleet: NO_FLEET,
   isAgent: () => true,
   wasAgent: () => false,
   offers: () => [],
@@ -98,10 +101,11 @@ function loadOf(running: number, slots: number, prefetch: number): number | unde
 /** The least loaded agent that accepts another task. */
 export function findFree(model: TaskModel, { task, lost }: TaskRecord): Opening | undefined {
   const { capability, priority, limit } = task;
-  const openings = [...(model.openings.get(capability)?.values() ?? [])];
+  const all = [...(model.openings.get(capability)?.values() ?? [])];
   const view = agentsOf(model);
+  const openings = all.filter(({ instance }) => !isSuperseded(view.fleet, instance, capability));
   // Agents that only consume queues would otherwise get no tasks.
-  if (openings.length === 0 || view.offers(capability).length > openings.length) return undefined;
+  if (openings.length === 0 || view.offers(capability).length > all.length) return undefined;
   const queuedUntil = model.queued.get(capability) ?? 0;
   if (queuedUntil >= model.now + CROWDED_MS / 2) return undefined;
   // Rotate the starting point, so that idle agents are chosen round-robin.

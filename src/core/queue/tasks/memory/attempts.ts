@@ -37,9 +37,12 @@ import {
   makeReady,
   moveTo,
   newChanges,
+  placeReady,
   runOf,
 } from './moves.js';
 import { enlist } from './pick-lists.js';
+import { keepVersion, pinToHolder } from './pins.js';
+import { routeOfTask } from './routes.js';
 import { hasOldPriority } from './set-priority.js';
 import { resumeWaiters, suspend } from './suspended.js';
 
@@ -50,13 +53,13 @@ const BUS_ONLY_MS = 3_600_000;
 
 /** The last response lists the tasks that were admitted into the room that the whole batch made. */
 export function claim(model: TaskModel, requests: readonly ClaimRequest[]): ClaimAnswer[] {
-  const answers = requests.map((request) => answerClaim(model, request));
   const changes = newChanges();
+  const answers = requests.map((request) => answerClaim(model, request, changes));
   admitFreed(model, changes, DEPENDENT_BATCH_SIZE);
   return changes.ready.length === 0 ? answers : [...answers.slice(0, -1), { ...answers.at(-1)!, ready: changes.ready }];
 }
 
-function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
+function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes): ClaimAnswer {
   const { id, holder, deaths, attempt, copy, nonce } = request;
   const record = model.tasks.get(id);
   if (isSpare(model, record, request) && !hasStarted(request)) return { outcome: 'obsolete', state: 'picked' };
@@ -71,7 +74,8 @@ function answerClaim(model: TaskModel, request: ClaimRequest): ClaimAnswer {
   const isReady =
     record.state === 'ready' ||
     (!isLate(model, record) && !isStopped(model, record) && makeClaimable(model, record, request));
-  const grant = isReady ? start(model, record, request) : undefined;
+  const grant = isReady ? startOrWait(model, record, request, changes) : undefined;
+  if (grant === 'unfit') return { outcome: 'obsolete', state: grant };
   // An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
   const source = nonce === undefined ? { attempt, copy } : { attempt: grant?.attempt, copy: nonce };
   if (grant === undefined) {
@@ -118,13 +122,23 @@ function makeClaimable(model: TaskModel, record: TaskRecord, request: ClaimReque
   return true;
 }
 
-/** Starts a ready task, or makes it wait for what it lacks. */
-function start(model: TaskModel, record: TaskRecord, agent: Starter): Grant | undefined {
+/** Starts a ready task, or makes it wait for what it lacks. A task that this agent does not fit is ready again. */
+export function startOrWait(
+  model: TaskModel,
+  record: TaskRecord,
+  agent: Starter,
+  changes: Changes,
+): Grant | 'unfit' | undefined {
   let started = tryStart(model, record, agent);
   if (started === 'outdated') {
     giveBack(model, record);
     applyDeclared(model, record);
     started = tryStart(model, record, agent);
+  }
+  if (started === 'unfit') {
+    model.slotsFreed.push(record.task.id);
+    placeReady(model, record, changes);
+    return started;
   }
   if (started === 'gate') withhold(model, record, blockingStart(model, record) ?? record.withheldBy ?? SUSPECTS);
   if (started === 'limit' || started === 'locks') {
@@ -182,6 +196,10 @@ export function settle(model: TaskModel, settlements: readonly Settlement[]): Se
     if (verdict.do === 'decline') declined.add(settlement.id);
     if (record.seat !== undefined && verdict.do !== 'decline') checkNow(model, SUSPECTS);
     if (settlement.isUnstarted) giveBack(model, record);
+    if (!settlement.isUnstarted && !['complete', 'die', 'decline'].includes(verdict.do)) {
+      keepVersion(model, record);
+      if (verdict.do === 'suspend') pinToHolder(model, record);
+    }
     const delayed = carryOut(model, record, verdict, changes);
     const rest = releaseDependents(model, changes, budget);
     budget = admitFreed(model, changes, rest.budget);
@@ -275,7 +293,8 @@ function delay(model: TaskModel, record: TaskRecord, afterMs: number): SettleAns
   moveTo(record, 'retrying');
   const dueAt = model.now + afterMs;
   const { leastConnections, limit, locks } = record.task;
-  const needsCheck = leastConnections === true || limit !== undefined || locks !== undefined;
+  const needsCheck =
+    leastConnections === true || limit !== undefined || locks !== undefined || routeOfTask(model, record) !== undefined;
   // A bus-only agent would take a returning message even behind a closed gate.
   if (afterMs > LADDER_TOP_MS || needsCheck || record.holder!.startsWith(BUS_ONLY)) {
     delete record.dueAt;
@@ -285,7 +304,7 @@ function delay(model: TaskModel, record: TaskRecord, afterMs: number): SettleAns
   record.dueAt = dueAt;
   model.timers.set(record.task.id, dueAt + BACKSTOP_MS);
   enlist(model, record, dueAt, true);
-  return { task: describe(record), afterMs };
+  return { task: describe(model, record), afterMs };
 }
 
 /**
@@ -333,7 +352,7 @@ function takeWaiting(
   for (const record of classes.flatMap((priority) => records.filter(({ task }) => task.priority === priority))) {
     const index = model.ready[record.task.priority];
     if (yields && index.size > line.filter((id) => index.has(id)).length) return undefined;
-    const task = describe(record);
+    const task = describe(model, record);
     const started = tryStart(model, record, agent);
     if (typeof started === 'object') return { task, grant: started.grant };
   }
@@ -369,6 +388,7 @@ export function rescue(
       endTask(model, record, { ...end, error: { code: 'AGENTS_LOST', message } }, changes);
       changes.ended.push({ id, capability: record.task.capability, ...end });
     } else {
+      keepVersion(model, record);
       endAttempt(model, record);
       leaveAttemptLocks(model, record);
       if (record.task.limit !== undefined) record.rescuedAt = model.now;

@@ -7,6 +7,7 @@ import { declareLimits } from '../../admission/memory/declared.js';
 import { mayPublish, setGates, withhold } from '../../admission/memory/gates.js';
 import { beginGrace } from '../../admission/memory/grace.js';
 import { admitFreed, changeLoan, clearLimit, pauseLimit, setLimit } from '../../admission/memory/limits.js';
+import { isRoute } from '../../routes/names.js';
 import type { RecountRequest, RepairRequest } from '../recovery/repair-store.js';
 import { checksOf, confirmedPart, DISPATCH_MS, isConfirmed } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -41,10 +42,13 @@ import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.j
 import { accepted, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
 import { giveUpOrder } from './order.js';
+import { unlist } from './pick-lists.js';
 import { countPicks, pick } from './picks.js';
+import { rejectInput, repin, requireVersion } from './pins.js';
 import { markDeadLettersPublished, redrive, reserveDeadLetters, retire } from './redrive.js';
 import { recount, repair } from './repair.js';
 import { detectDataLoss, reconcile } from './rewind.js';
+import { checkRoutes, routeOfTask } from './routes.js';
 import {
   changeSchedule,
   dueSchedules,
@@ -93,6 +97,9 @@ const commands = {
   answerHandoff: (model: TaskModel, c: HandoffAnswer) => answerHandoff(model, c),
   cancel: (model: TaskModel, c: { id: string; how: CancelHow }) => cancel(model, c.id, c.how),
   setPriority,
+  repin,
+  rejectInput,
+  requireVersion,
   approve: (model: TaskModel, c: { id: string } & ApprovalAnswer) => approve(model, c.id, c),
   dispatched,
   due: (model: TaskModel, c: { limit: number }) => due(model, c.limit),
@@ -200,6 +207,7 @@ function dispatched(
 
 function due(model: TaskModel, limit: number): Answer<'due'> {
   const found: { task: ReturnType<typeof describe>; confirmed: boolean; checks: number }[] = [];
+  checkRoutes(model);
   for (const index of model.ready) {
     for (const id of earliest(index, model.now, limit - found.length)) {
       const entry = index.get(id)!;
@@ -210,9 +218,10 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
         if (isConfirmed(entry)) record.queuedFor = record.attempt + 1;
         continue;
       }
+      if (isRoute(record.listedIn ?? '') && routeOfTask(model, record) !== record.listedIn) unlist(model, record);
       // Keep the fraction, which encodes the confirm and the check count (rules/outbox.ts).
       index.set(id, model.now + DISPATCH_MS + (entry % 1));
-      found.push({ task: describe(record), confirmed: isConfirmed(entry), checks: checksOf(entry) });
+      found.push({ task: describe(model, record), confirmed: isConfirmed(entry), checks: checksOf(entry) });
     }
   }
   return found;

@@ -87,6 +87,8 @@ export interface TaskRecord {
   readyAt?: number;
   /** For a ready task without a message: the gate that it waits for. */
   withheldBy?: string | undefined;
+  /** The release of the agent of its latest attempt. */
+  ranOn?: string | undefined;
   /** The pick list that has an entry for it. */
   listedIn?: string | undefined;
   startedAt?: number;
@@ -301,6 +303,8 @@ export interface TaskModel {
   readonly leftovers: Map<string, number>;
   /** By name: see rules/pick-lists.ts. */
   readonly pickLists: Map<string, Index>;
+  /** When a manager must dispatch the first task in the pick list of each route. */
+  readonly routes: Index;
   /** By '<id> <attempt>': when that attempt was picked ahead of its message. */
   readonly spare: Index;
   readonly timers: Index;
@@ -402,6 +406,7 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     ready: [new Map(), new Map(), new Map(), new Map()],
     leftovers: new Map(),
     pickLists: new Map(),
+    routes: new Map(),
     spare: new Map(),
     timers: new Map(),
     deadlines: new Map(),

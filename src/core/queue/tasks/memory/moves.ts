@@ -5,6 +5,7 @@ import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { mayPublish, withholds } from '../../admission/memory/gates.js';
 import { freeSlots, inviteOrWait, leaveLimit } from '../../admission/memory/slots.js';
 import { inviteSuspect } from '../../admission/memory/suspects.js';
+import { hasOffered } from '../../routes/rules.js';
 import type { FinalState, TaskOutcome, TaskReason } from '../contract.js';
 import { DISPATCH_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
@@ -21,6 +22,7 @@ import {
 } from './model.js';
 import { leaveOrder } from './order.js';
 import { enlist, isStartedWork, unlist } from './pick-lists.js';
+import { fleetOf, routeOfTask } from './routes.js';
 import { markOf } from './untrusted.js';
 import { waitsUpstream } from './upstream.js';
 
@@ -64,14 +66,14 @@ export function placeReady(model: TaskModel, task: TaskRecord, changes: Changes)
   const isStarted = isStartedWork(task);
   if (task.state !== 'ready') moveTo(task, 'ready');
   enterOutbox(model, task, isStarted);
-  const ready = Object.assign(describe(task), address);
+  const ready = Object.assign(describe(model, task), address);
   const assigned = changes.assign?.(task);
   changes.ready.push(assigned === undefined ? ready : { ...ready, assigned });
 }
 
 export function enterOutbox(model: TaskModel, task: TaskRecord, isStarted = false): void {
   task.readyAt ??= model.now;
-  enlist(model, task, task.readyAt, isStarted);
+  enlist(model, task, task.readyAt, isStarted, routeOfTask(model, task) !== undefined);
   model.ready[task.task.priority].set(task.task.id, model.now + DISPATCH_MS);
 }
 
@@ -88,7 +90,9 @@ export function unblock(model: TaskModel, task: TaskRecord, changes: Changes): v
 }
 
 /** The ready task with everything needed to publish its message. */
-export function describe({ task, context, attempt, deaths, queuedFor, submittedPriority }: TaskRecord): ReadyTask {
+export function describe(model: TaskModel, record: TaskRecord): ReadyTask {
+  const { task, context, attempt, deaths, queuedFor, submittedPriority } = record;
+  const isRouted = routeOfTask(model, record) !== undefined;
   // A redrive or a change of priority makes a message obsolete.
   const hasMessage = queuedFor === attempt + 1 && deaths === 0 && submittedPriority === undefined;
   return {
@@ -100,8 +104,8 @@ export function describe({ task, context, attempt, deaths, queuedFor, submittedP
     traceparent: context.traceparent,
     root: context.root,
     hops: context.hops,
-    assignedTo: task.assignedTo,
-    ...(task.leastConnections === true ? { leastConnections: true } : {}),
+    assignedTo: isRouted ? undefined : task.assignedTo,
+    ...(isRouted || task.leastConnections === true ? { leastConnections: true } : {}),
     ...(deaths === 0 ? {} : { deaths }),
     ...(hasMessage && { hasMessage }),
   };
@@ -162,6 +166,10 @@ export function addToHistory(model: TaskModel, record: TaskRecord, error: ErrorR
 
 /** Makes a finished task blocked. Only a redrive does this; it bypasses the transition table. */
 export function reopen(model: TaskModel, record: TaskRecord): void {
+  const { release, rejectedBy, capability } = record.task;
+  // An unused release may have been removed since.
+  const kept = release !== undefined && hasOffered(fleetOf(model), release, capability) ? release : undefined;
+  if ((release ?? rejectedBy) !== undefined) record.task = { ...record.task, release: kept, rejectedBy: undefined };
   const { task } = record;
   record.state = 'blocked';
   for (const field of ['outcome', 'reason', 'finishedAt', 'error'] as const) delete record[field];

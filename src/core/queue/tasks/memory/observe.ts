@@ -5,15 +5,17 @@ import { isFinalState } from '../rules/states.js';
 import type { Observation, Observed, TaskReader, TaskTimes } from '../store-types.js';
 import { addTo, type TaskModel } from './model.js';
 import { accepted } from './moves.js';
+import { pinToHolder } from './pins.js';
 import { keepFor } from './suspended.js';
 
-export function observe(model: TaskModel, { id, token, keys = [], approvals }: Observation): Observed {
+export function observe(model: TaskModel, { id, token, keys = [], approvals, pins }: Observation): Observed {
   const record = accepted(model, id);
   if (record === undefined) return { outcome: 'unknown' };
   const isWoken = record.wake === 'due';
   if (token !== undefined) {
     if (record.state !== 'running' || record.token !== token) return { outcome: 'stale' };
     record.wake = token;
+    if (pins) pinToHolder(model, record);
     if (approvals?.length === 0) {
       record.effects?.delete(REQUESTED);
       delete record.asksSince;

@@ -21,13 +21,21 @@ export function unlist(model: TaskModel, record: TaskRecord): void {
   record.listedIn = undefined;
 }
 
-/** Lists a started or addressed task that is due at `dueAt`. */
-export function enlist(model: TaskModel, record: TaskRecord, dueAt: number, isStarted: boolean): void {
-  const { id, priority, assignedTo } = record.task;
+export function listIn(model: TaskModel, record: TaskRecord, name: string, score: number): void {
   unlist(model, record);
-  if (!isStarted && assignedTo === undefined) return;
-  const name = pickListOf(record);
   record.listedIn = name;
-  const list = model.pickLists.get(name) ?? new Map<string, number>();
-  model.pickLists.set(name, list.set(id, bandOf(priority, isStarted) + dueAt));
+  model.pickLists.set(name, (model.pickLists.get(name) ?? new Map<string, number>()).set(record.task.id, score));
+}
+
+/** Lists a started or addressed task that is due at `dueAt`. A task with a route is listed when it finds no slot. */
+export function enlist(
+  model: TaskModel,
+  record: TaskRecord,
+  dueAt: number,
+  isStarted: boolean,
+  isRouted = false,
+): void {
+  const { priority, assignedTo } = record.task;
+  if (isRouted || (!isStarted && assignedTo === undefined)) unlist(model, record);
+  else listIn(model, record, pickListOf(record), bandOf(priority, isStarted) + dueAt);
 }

@@ -5,12 +5,16 @@ import type { PriorityClass } from '../../../../base/priority.js';
 import { hasBusOnlyAgent } from '../../admission/memory/invitations.js';
 import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { isDraining, tryStart } from '../../admission/memory/start.js';
+import { isRoute, readRoute } from '../../routes/names.js';
+import { isSuperseded } from '../../routes/rules.js';
 import { bandOf, listOfAgent, type PickCounts, SPARE_MS } from '../rules/pick-lists.js';
 import type { Grant, Picked, PickRequest, PickScope } from '../store-types.js';
 import { agentsOf } from './assign.js';
+import { startOrWait } from './attempts.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
 import { describe, newChanges } from './moves.js';
 import { pickListOf, removeEntry, unlist } from './pick-lists.js';
+import { fleetOf, makeDue, routesFor } from './routes.js';
 import { ABSENT_MS } from './set-priority.js';
 
 /** The maximum number of outdated entries that one call removes. */
@@ -21,22 +25,33 @@ function dueIn(model: TaskModel, name: string, priority: PriorityClass, isStarte
   return [...(model.pickLists.get(name) ?? [])].filter(([, score]) => score >= band && score <= band + model.now);
 }
 
-export function countPicks(model: TaskModel, { agent, capabilities }: PickScope): PickCounts {
+/** The capabilities whose lists of started tasks an agent may take from. */
+const sharedLists = (model: TaskModel, { holder = '', capabilities }: PickScope): string[] =>
+  capabilities.filter((name) => model.pickLists.has(name) && !isSuperseded(fleetOf(model), holder, name));
+
+export function countPicks(model: TaskModel, scope: PickScope): PickCounts {
+  const { agent, holder = '', capabilities } = scope;
   const own = listOfAgent(agent);
   const count = (names: readonly string[], priority: PriorityClass, isStarted: boolean): number =>
     names.reduce((sum, name) => sum + dueIn(model, name, priority, isStarted).length, 0);
-  const listed = capabilities.filter((name) => CLASSES.some((priority) => count([name], priority, true) > 0));
+  const routes = routesFor(model, holder, capabilities).filter((route) => model.pickLists.has(route));
+  const shared = sharedLists(model, scope).filter((name) =>
+    CLASSES.some((priority) => count([name], priority, true) > 0),
+  );
+  const listed = new Set([...shared, ...routes.map((route) => readRoute(route).capability)]);
   return {
-    started: CLASSES.map((priority) => count([own, ...listed], priority, true)),
-    addressed: CLASSES.map((priority) => count([own], priority, true) + count([own], priority, false)),
-    capabilities: listed,
+    started: CLASSES.map((priority) => count([own, ...shared, ...routes], priority, true)),
+    addressed: CLASSES.map((priority) => count([own], priority, true) + count([own, ...routes], priority, false)),
+    capabilities: capabilities.filter((name) => listed.has(name)),
   };
 }
 
 /** The task that has been due for longest. */
-function firstListed(model: TaskModel, { agent, capabilities, priority, failing }: PickRequest, isStarted: boolean) {
+function firstListed(model: TaskModel, request: PickRequest, isStarted: boolean) {
+  const { agent, holder, kind, capabilities, priority, failing } = request;
+  const shared = kind === 'started' ? sharedLists(model, request).filter((name) => !failing?.includes(name)) : [];
   let first: { readonly id: string; readonly list: string; readonly score: number } | undefined;
-  for (const list of [listOfAgent(agent), ...capabilities]) {
+  for (const list of [listOfAgent(agent), ...shared, ...routesFor(model, holder, capabilities)]) {
     for (const [id, score] of dueIn(model, list, priority, isStarted)) {
       if (list.startsWith('@') && failing?.includes(model.tasks.get(id)?.task.capability ?? '')) continue;
       const winsTie = score === first?.score && list === first.list && id < first.id;
@@ -90,6 +105,20 @@ function start(model: TaskModel, record: TaskRecord, request: PickRequest): Gran
   return started.grant;
 }
 
+/** A manager dispatches the task if it is still ready afterwards. */
+function startRouted(model: TaskModel, record: TaskRecord, route: string, request: PickRequest): Grant | undefined {
+  if (record.state !== 'ready' || record.listedIn !== route) return undefined;
+  const grant = startOrWait(model, record, request, newChanges());
+  if (typeof grant === 'object') return grant;
+  if (record.withheldBy === undefined) makeDue(model, record.task.id);
+  return undefined;
+}
+
+function startListed(model: TaskModel, record: TaskRecord, list: string, request: PickRequest): Grant | undefined {
+  if (isRoute(list)) return startRouted(model, record, list, request);
+  return isPickable(model, record, list, request) ? start(model, record, request) : undefined;
+}
+
 export function pick(model: TaskModel, request: PickRequest): Picked | undefined {
   if (isDraining(model, request.holder)) return undefined;
   for (let skipped = 0; skipped < MAX_SKIPPED; skipped++) {
@@ -98,8 +127,8 @@ export function pick(model: TaskModel, request: PickRequest): Picked | undefined
       (request.kind === 'addressed' ? firstListed(model, request, false) : undefined);
     if (first === undefined) break;
     const record = model.tasks.get(first.id);
-    const task = record && describe(record);
-    const grant = record && isPickable(model, record, first.list, request) ? start(model, record, request) : undefined;
+    const task = record && describe(model, record);
+    const grant = record && startListed(model, record, first.list, request);
     if (record?.listedIn === first.list) unlist(model, record);
     else removeEntry(model, first.list, first.id);
     if (grant === undefined) continue;

@@ -53,7 +53,7 @@ export function setPriority(
   if (dueAt === undefined) return answer;
   delete record.confirmedDueAt;
   enlist(model, record, dueAt, true);
-  return { ...answer, delayed: { task: describe(record), afterMs: Math.max(0, dueAt - model.now) } };
+  return { ...answer, delayed: { task: describe(model, record), afterMs: Math.max(0, dueAt - model.now) } };
 }
 
 /** An eager agent that has left may return. */

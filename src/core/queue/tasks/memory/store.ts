@@ -9,7 +9,7 @@ import { declareLimits } from '../../admission/memory/declared.js';
 import type { BudgetStore } from '../../budgets/store.js';
 import type { RecordDecision } from '../../journal/decisions.js';
 import { mergeUses, readUses, writeUses } from '../../limits/uses.js';
-import type { MemoryRegistryWorld, Waiting } from '../../registry/memory-world.js';
+import type { MemoryRegistryWorld, Placing, Waiting } from '../../registry/memory-world.js';
 import type { Run, Task } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
@@ -38,6 +38,7 @@ import { findMerge } from './merges.js';
 import { emptyModel, type TaskModel } from './model.js';
 import { hasOrderKey, placeInOrder } from './order.js';
 import { holderOf } from './redrive.js';
+import { fitsTask, isBehind, routeOfTask, takeFromList, waitInList } from './routes.js';
 import {
   countByState,
   countRuns,
@@ -128,6 +129,24 @@ export class MemoryTaskWorld {
     return { capability: stored.capability, priority: stored.priority, readyAt };
   }
 
+  placing(task: string): Placing | undefined {
+    const { model } = this;
+    const record = model.tasks.get(task);
+    if (record === undefined) return undefined;
+    model.now = this.#clock.now();
+    const route = routeOfTask(model, record);
+    return {
+      fits: (instance) => fitsTask(model, record, instance),
+      hasRoute: route !== undefined,
+      isBehind: route !== undefined && isBehind(model, record, route),
+      take: () => takeFromList(model, record),
+      wait: () => {
+        if (record.withheldBy === undefined) waitInList(model, record, route!);
+        this.#deliverNotices();
+      },
+    };
+  }
+
   sendNow(task: string): void {
     const { priority } = this.model.tasks.get(task)!.task;
     this.model.ready[priority].set(task, this.#clock.now());
@@ -170,8 +189,12 @@ export class MemoryTaskWorld {
     this.checkAvailable();
     const answer = apply(this.model, command, this.#clock.now());
     for (const id of this.model.slotsFreed.splice(0)) for (const listener of this.#slotFreed) listener(id);
-    for (const { instance, notice } of this.model.notices.splice(0)) this.#deliver(instance, notice);
+    this.#deliverNotices();
     return answer;
+  }
+
+  #deliverNotices(): void {
+    for (const { instance, notice } of this.model.notices.splice(0)) this.#deliver(instance, notice);
   }
 
   /** The current time, standing in for the Redis clock. */
@@ -253,6 +276,13 @@ class MemoryTaskStore implements TaskStore {
   async markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean> {
     return this.#world.carryOut({ do: 'markUntrusted', id, token, mark });
   }
+
+  repin: TaskStore['repin'] = async (request) => this.#world.carryOut({ do: 'repin', ...request });
+
+  rejectInput: TaskStore['rejectInput'] = async (id, token) => this.#world.carryOut({ do: 'rejectInput', id, token });
+
+  requireVersion: TaskStore['requireVersion'] = async (id, token, version) =>
+    this.#world.carryOut({ do: 'requireVersion', id, token, version });
 
   async addToolError(id: string, token: number, line: string): Promise<boolean> {
     return this.#world.carryOut({ do: 'addToolError', id, token, line });

@@ -26,6 +26,7 @@ import {
 } from './model.js';
 import { askIfLast, type Changes, newChanges, releaseUnique, unblock } from './moves.js';
 import { advanceOrder, hasRoomInOrder, joinOrder, leaveOrder } from './order.js';
+import { inheritPin } from './pins.js';
 import { endOfRun } from './retained.js';
 import { resumeWaiters } from './suspended.js';
 import { markDependent } from './untrusted.js';
@@ -203,6 +204,7 @@ function addTask(model: TaskModel, run: NewRun, task: NewTask, context: SubmitCo
   askIfLast(model, record);
   if (!run.append && record.open.size === 0) appendTo(model.dependents, run.run, { key, rule: 'continue' });
   if (task.deadlineAt !== undefined) model.deadlines.set(task.id, task.deadlineAt);
+  inheritPin(model, record);
   model.tasks.set(task.id, record);
   model.runs.get(run.run)!.members.push(key);
   return added;

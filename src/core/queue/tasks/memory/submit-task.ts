@@ -14,6 +14,7 @@ import { findMerge, recordMerge } from './merges.js';
 import { NEW_RECORD, type TaskModel, type TaskRecord } from './model.js';
 import { askIfLast, describe, enterOutbox } from './moves.js';
 import { hasRoomInOrder, joinOrder } from './order.js';
+import { inheritPin } from './pins.js';
 
 export function submit(
   model: TaskModel,
@@ -59,6 +60,7 @@ export function submit(
     history: [],
     open: new Set(task.requiresApproval ? [APPROVAL] : []),
   };
+  inheritPin(model, record);
   if (task.hasMessage === true) record.queuedFor = 1;
   if (joinOrder(model, record)) record.state = 'blocked';
   askIfLast(model, record);
@@ -80,7 +82,7 @@ export function submit(
 }
 
 function dispatch(model: TaskModel, record: TaskRecord, assigns: boolean): ReadyTask {
-  const ready = describe(record);
+  const ready = describe(model, record);
   enterOutbox(model, record);
   const assigned = assigns ? assign(model, record) : undefined;
   return assigned === undefined ? ready : { ...ready, assigned };

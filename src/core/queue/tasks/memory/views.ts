@@ -3,6 +3,7 @@
 import { indexOfLevel } from '../../../../base/defaults.js';
 import { joinTaskId } from '../../../../base/names.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
+import { readTags } from '../../routes/names.js';
 import type { Run, Task, TaskOutcome } from '../contract.js';
 import {
   isNewer,
@@ -94,6 +95,9 @@ function fieldsOf({ task, context, ...record }: TaskRecord): StoredTask['fields'
     untrusted: task.lineage?.untrusted && structuredClone(task.lineage.untrusted),
     defaults: task.defaults && indexOfLevel(task.defaults),
     assigned_to: task.assignedTo,
+    requires: task.requires,
+    release: task.release,
+    ran_on: record.ranOn,
     deadline_at: task.deadlineAt,
     reason: record.reason,
     deaths: deaths === 0 ? undefined : deaths,
@@ -339,7 +343,7 @@ export function readyTasks(model: TaskModel, limit: number): Answer<'readyTasks'
     for (const id of inOrder(model.ready[priority]).slice(0, limit - found.length)) {
       const record = model.tasks.get(id)!;
       const dispatched = isConfirmed(model.ready[priority].get(id)!);
-      const { capability, assignedTo } = record.task;
+      const { capability, assignedTo, requires, release: pinnedTo } = record.task;
       found.push({
         id,
         capability,
@@ -348,6 +352,8 @@ export function readyTasks(model: TaskModel, limit: number): Answer<'readyTasks'
         readyAt: record.readyAt ?? 0,
         ...(record.attempt > 0 && record.listedIn && { isStarted: true }),
         ...(assignedTo && { assignedTo }),
+        ...(requires && { requires: readTags(requires) }),
+        ...(pinnedTo && { pinnedTo }),
       });
     }
   }

@@ -74,6 +74,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     deadline_at: task.deadlineAt,
     assigned_to: task.assignedTo,
     least_connections: task.leastConnections,
+    requires: task.requires,
     limit: task.limit,
     locks: task.locks?.join('\n'),
     tenant: task.tenant,

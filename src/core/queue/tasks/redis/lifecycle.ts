@@ -12,6 +12,7 @@ import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import { unlessArchived } from '../../../ports/archive/refusal.js';
 import type { Purge, Reviewed } from '../../../ports/retention/contract.js';
+import { writeVersion } from '../../routes/names.js';
 import { answerFields, requestFields, requestList } from '../rules/approvals.js';
 import { validateAddition } from '../rules/graph.js';
 import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../rules/reserved-keys.js';
@@ -40,6 +41,8 @@ import type {
   Redrive,
   RedriveAnswer,
   ReleaseAnswer,
+  Repin,
+  RepinAnswer,
   SettleAnswer,
   Settlement,
   StoreNotice,
@@ -160,8 +163,8 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
     settle: batched(BATCH, settleBatch),
     release,
 
-    async countPicks({ agent, capabilities }: PickScope): ReturnType<TaskStore['countPicks']> {
-      return pickCounts(await call('countPicks', [agent, ...capabilities]));
+    async countPicks({ agent, holder = '', capabilities }: PickScope): ReturnType<TaskStore['countPicks']> {
+      return pickCounts(await call('countPicks', [agent, holder, ...capabilities]));
     },
 
     async pick({
@@ -239,6 +242,22 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return (await call('markUntrusted', [id, token, markJson(mark)])) === 1;
     },
 
+    async repin({ id, from = '', to = '', attempt }: Repin): Promise<RepinAnswer> {
+      const [outcome, ready = []] = (await call('repin', [id, from, to, attempt ?? ''])) as [
+        RepinAnswer['outcome'],
+        Reply?,
+      ];
+      return { outcome, ready: readyTasks(ready) };
+    },
+
+    async rejectInput(id: string, token: number): Promise<boolean> {
+      return (await call('rejectInput', [id, token])) === 1;
+    },
+
+    async requireVersion(id: string, token: number, version: string): Promise<boolean> {
+      return (await call('requireVersion', [id, token, writeVersion(version)])) === 1;
+    },
+
     async addToolError(id: string, token: number, line: string): Promise<boolean> {
       return (await call('addToolError', [id, token, line])) === 1;
     },
@@ -270,12 +289,13 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       return readyTasks(await call('wake', [id, target]));
     },
 
-    async observe({ id, token, keys: effectKeys = [], approvals }: Observation): Promise<Observed> {
+    async observe({ id, token, keys: effectKeys = [], approvals, pins }: Observation): Promise<Observed> {
       const requested = approvals === undefined ? '' : requestList(approvals);
       const args = [
         id,
         token ?? '',
         requested,
+        pins ? 1 : 0,
         effectKeys.length,
         ...effectKeys,
         ...requestFields(approvals ?? []).flat(),

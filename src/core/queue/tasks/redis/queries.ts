@@ -8,6 +8,7 @@ import { scanHash } from '../../../../base/redis/scan-members.js';
 import { runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
+import { readTags } from '../../routes/names.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { RUN, TASK } from '../keys.js';
 import {
@@ -467,13 +468,19 @@ export function taskQueries(connection: TaskConnection) {
           const entries = await redis.zrange(keys.ready(priority), 0, until, 'WITHSCORES');
           const ids = entries.filter((_, i) => i % 2 === 0);
           const pipeline = redis.pipeline();
-          const fields = [TASK.capability, TASK.ready_at, TASK.attempt, TASK.assigned_to, TASK.listed_in].map(
-            ({ stored }) => stored,
-          );
+          const fields = [
+            TASK.capability,
+            TASK.ready_at,
+            TASK.attempt,
+            TASK.assigned_to,
+            TASK.listed_in,
+            TASK.requires,
+            TASK.release,
+          ].map(({ stored }) => stored);
           for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
           const records = (await replies(pipeline)) as (string | null)[][];
           ids.forEach((id, i) => {
-            const [capability, readyAt, attempt, assignedTo, listedIn] = records[i]!;
+            const [capability, readyAt, attempt, assignedTo, listedIn, requires, pinnedTo] = records[i]!;
             // The task ended and was deleted between the two reads.
             if (typeof capability !== 'string') return;
             found.push({
@@ -484,6 +491,8 @@ export function taskQueries(connection: TaskConnection) {
               readyAt: Number(readyAt),
               ...(Number(attempt) > 0 && listedIn && { isStarted: true }),
               ...(assignedTo && { assignedTo }),
+              ...(requires && { requires: readTags(requires) }),
+              ...(pinnedTo && { pinnedTo }),
             });
           });
         }

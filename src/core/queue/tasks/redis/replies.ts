@@ -224,6 +224,8 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   if (reply === 'waits') return { outcome: 'accepted' };
   const ready = describe(task, context);
   if (task.hasMessage === true) ready.hasMessage = true;
+  if (reply === 'routed')
+    return { outcome: 'accepted', ready: { ...ready, assignedTo: undefined, leastConnections: true } };
   const [, holder, token, level] = reply.split(' ');
   if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token), level) };
   return { outcome: 'accepted', ready };

@@ -1,6 +1,7 @@
 // The Lua files that make up each script of the task store.
 import { type LuaModule, loadReader, loadScript } from '../../../../base/redis/script.js';
 import { TASK_LOCKS } from '../../locks/task-locks.js';
+import { ROUTES } from '../../routes/scripts.js';
 
 const FOLDER = 'core/queue/tasks/redis/lua';
 const LIMITS: LuaModule = {
@@ -26,6 +27,7 @@ const ORDER: LuaModule = { loads: 'load_order', files: [`${FOLDER}/order`] };
 const UPSTREAM: LuaModule = { loads: 'load_upstream', files: [`${FOLDER}/upstream`] };
 const GATES: LuaModule = { loads: 'load_gates', files: ['core/queue/admission/gates'] };
 const SUSPECTS: LuaModule = { loads: 'load_suspects', files: ['core/queue/admission/suspects'] };
+const PINS: LuaModule = { loads: 'load_pins', files: ['core/queue/releases/pins'] };
 const GRACE: LuaModule = { loads: 'load_grace', files: ['core/queue/admission/grace'] };
 const UNTRUSTED: LuaModule = { loads: 'load_untrusted', files: [`${FOLDER}/untrusted`] };
 const ARCHIVE_MARKS = 'core/ports/archive/marks';
@@ -38,7 +40,7 @@ export const DEBOUNCE: LuaModule = { loads: 'load_debounce', files: [`${FOLDER}/
 const WATERMARK = 'base/redis/watermark';
 
 /** Loaded after common.lua by scripts that make tasks ready or end them. */
-export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES, SUSPECTS, UPSTREAM, GRACE] as const;
+export const LIMITS_AND_LOCKS = [TASK_LOCKS, LIMITS, ORDER, GATES, SUSPECTS, UPSTREAM, GRACE, ROUTES, PINS] as const;
 /** Loaded by scripts that store or start tasks, which a cancelled tree prevents. */
 export const CANCEL_GATE = ['cancel-gate', { loads: 'load_cancel_marks', files: [`${FOLDER}/cancel-marks`] }] as const;
 /** Loaded by scripts that start tasks. */
@@ -84,6 +86,9 @@ export const scripts = {
   cancel: taskScript('cancel', OUTBOX, SUSPENDED, ...FINISHING),
   approve: taskScript('approve', OUTBOX, SUSPENDED, 'open-approvals'),
   setPriority: taskScript('set-priority'),
+  repin: taskScript('repin'),
+  rejectInput: taskScript('reject-input'),
+  requireVersion: taskScript('require-version'),
   progress: taskScript('progress'),
   addToolError: taskScript('add-tool-error'),
   markUntrusted: taskScript('mark-untrusted', UNTRUSTED),

@@ -11,6 +11,8 @@ export interface QueuedTask {
   /** An earlier attempt has run, and it is in a pick list. */
   readonly isStarted?: true | undefined;
   readonly assignedTo?: string | undefined;
+  readonly requires?: readonly string[] | undefined;
+  readonly pinnedTo?: string | undefined;
 }
 
 /**

@@ -64,7 +64,7 @@ const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) =>
   blocked_on_order: ({ order }) => (order === undefined ? {} : { hint: `muster task why ${order.head.id}` }),
   suspended: helpSuspended,
   limited: helpLimited,
-  no_agent_offers: () => ({ hint: 'muster agent list' }),
+  no_agent_offers: ({ task }) => ({ hint: task.pinned ? 'muster release list' : 'muster agent list' }),
   agents_draining({ agents, task }) {
     const draining = agents.find(
       (one) => one.draining && one.capabilities.some(({ name }) => name === task.capability),

@@ -55,6 +55,8 @@ export interface WhySnapshot {
   readonly open?: boolean;
   /** All registered agents, including those without the capability. */
   readonly agents: readonly AgentRecord[];
+  /** For a ready task: the agents of its capability that do not fit it. `agents` then leaves them out. */
+  readonly unfit?: readonly AgentRecord[];
   readonly paused: boolean;
   /** The known details of the pause. */
   readonly pause?: Pause;

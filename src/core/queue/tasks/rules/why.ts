@@ -37,6 +37,7 @@ import {
   type WhySnapshot,
 } from './why-snapshot.js';
 import { explainSuspect } from './why-suspect.js';
+import { explainUnfit } from './why-unfit.js';
 
 /** If a timer is this late, no manager has handled it. */
 const LATE_MS = 3000;
@@ -111,7 +112,7 @@ function explain(snapshot: StoredTaskSnapshot): Explained {
       return explainLimited(snapshot);
     case 'ready':
     case 'dispatched':
-      return explainSuspect(snapshot) ?? explainQueued(snapshot);
+      return explainUnfit(snapshot) ?? explainSuspect(snapshot) ?? explainQueued(snapshot);
     case 'running':
       return explainRunning(snapshot);
     default:

@@ -4,6 +4,8 @@
 import { toClass } from '../../../../base/priority.js';
 import type { CoreReader } from '../../../stores.js';
 import type { AgentRecord } from '../../registry/contract.js';
+import type { Ranked } from '../../releases/rules.js';
+import { fittingAgents, requirementsOf } from '../../routes/fitting.js';
 import type { Task } from '../contract.js';
 import { countAhead, type QueuedTask } from '../rules/ahead.js';
 import { canRun, expectedWaitMs, MIN_SAMPLES, type Pool, tasksAhead, totalOf } from '../rules/position.js';
@@ -23,6 +25,7 @@ const MAX_PAGES = 2;
 
 interface Surroundings {
   readonly agents: readonly AgentRecord[];
+  readonly releases: readonly Ranked[];
   readonly paused: { has(capability: string): boolean };
   readonly hasOpenBreaker: boolean;
   readonly nowMs: number;
@@ -31,11 +34,14 @@ interface Surroundings {
 export async function positionOf(
   { tasks }: CoreReader,
   task: Task,
-  { agents, paused, hasOpenBreaker, nowMs }: Surroundings,
+  { agents: all, releases, paused, hasOpenBreaker, nowMs }: Surroundings,
 ): Promise<Pick<WhySnapshot, 'ahead' | 'queue'>> {
   const found = await tasks.readyTasks(MAX_READY);
   const own = found.find(({ id }) => id === task.id) ?? queuedOf(task);
-  const ready = found.filter(({ capability }) => capability === task.capability || !paused.has(capability));
+  const { agents, competes } = rivalsOf(own, all, releases);
+  const ready = found.filter(
+    (other) => (other.capability === task.capability || !paused.has(other.capability)) && competes(other),
+  );
   // The classes are read in order, so those up to the task's own are complete if a later one was reached.
   const isLowerBound = found.length >= MAX_READY && found.at(-1)!.priority <= own.priority;
   const accepting = agents.filter((agent) => agent.status !== 'offline' && !agent.draining);
@@ -71,9 +77,28 @@ export async function positionOf(
   return { ahead: { byClass: countAhead(listed, own.id), atLeast: isLowerBound }, queue };
 }
 
+/** Leaves out the agents that do not fit the task, and the tasks that only other agents fit. */
+function rivalsOf(own: QueuedTask, all: readonly AgentRecord[], releases: readonly Ranked[]) {
+  const hasNeeds = (task: QueuedTask): boolean =>
+    (task.requires ?? task.pinnedTo) !== undefined || (releases.length > 0 && task.assignedTo === undefined);
+  const agents = hasNeeds(own) ? fittingAgents(own, all, releases) : all;
+  const byNeeds = new Map<string, boolean>();
+  const competes = (other: QueuedTask): boolean => {
+    if (other === own || !hasNeeds(other)) return true;
+    const needs = JSON.stringify([other.capability, other.requires, other.pinnedTo]);
+    if (!byNeeds.has(needs))
+      byNeeds.set(
+        needs,
+        fittingAgents(other, all, releases).some((agent) => agents.includes(agent)),
+      );
+    return byNeeds.get(needs)!;
+  };
+  return { agents, competes };
+}
+
 const queuedOf = (task: Task): QueuedTask => ({
   id: task.id,
-  capability: task.capability,
+  ...requirementsOf(task),
   priority: toClass(task.priority),
   dispatched: task.status === 'dispatched',
   readyAt: Date.parse(task.ready_at ?? task.submitted_at),

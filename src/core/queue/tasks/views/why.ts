@@ -7,6 +7,9 @@ import { approvalKeyOf } from '../../budgets/rules.js';
 import type { StoredBudget } from '../../budgets/store.js';
 import { awaitsSuperseded } from '../../dead-letters/superseded.js';
 import type { LockState } from '../../locks/store.js';
+import type { AgentRecord } from '../../registry/contract.js';
+import type { Ranked } from '../../releases/rules.js';
+import { fittingAgents, requirementsOf } from '../../routes/fitting.js';
 import { approvalBelow } from '../approvals/below.js';
 import { dataTermsOf, questionsOf } from '../approvals/questions.js';
 import { markOver } from '../cancellation/members.js';
@@ -92,13 +95,15 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     task.status === 'blocked' && task.risk !== undefined ? stores.risks.rule(task.capability) : undefined,
     questionOf(stores, task),
   ]);
-  const surroundings = { ...fleet, paused, hasOpenBreaker: breaker !== undefined };
+  const releases = waiting && fleet.agents.some(({ release }) => release) ? await stores.releases.all() : [];
+  const surroundings = { ...fleet, releases, paused, hasOpenBreaker: breaker !== undefined };
   const position = waiting ? await positionOf(stores, task, surroundings) : { ahead: NONE_AHEAD.ahead };
   const mark = task.status === 'completed' || task.status === 'dead' ? undefined : await markOver(stores.tasks, task);
   const budget = await budgetQuestionOf(stores, task, dependencies);
   const isExplained = mark !== undefined || budget.budgetAsk !== undefined;
   return {
     ...fleet,
+    ...(waiting && splitByFit(task, fleet.agents, releases)),
     id,
     task,
     path: (await tasksWithPaths(stores.tasks, [task]))[0]?.path,
@@ -120,6 +125,20 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
     ...budget,
   };
+}
+
+function splitByFit(
+  task: Task,
+  all: readonly AgentRecord[],
+  releases: readonly Ranked[],
+): Pick<WhySnapshot, 'agents' | 'unfit'> {
+  // Any release may run a task that is addressed to its agent.
+  if (task.assigned_to !== undefined && task.requires === undefined && !task.pinned) return { agents: all };
+  const fitting = new Set(fittingAgents(requirementsOf(task), all, releases));
+  const unfit = new Set(
+    all.filter((agent) => !fitting.has(agent) && agent.capabilities.some(({ name }) => name === task.capability)),
+  );
+  return { agents: all.filter((agent) => !unfit.has(agent)), unfit: [...unfit] };
 }
 
 /** The task is explained even while PostgreSQL is unavailable. A replay checks for itself. */

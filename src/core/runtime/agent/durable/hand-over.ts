@@ -16,11 +16,15 @@ async function mustHandOver({ stop, agent, capability, message, client }: Host):
   if (message.assigned_to !== undefined) return false;
   const { ports, emitter } = client.instance;
   try {
-    return (await ports.agents.all()).some(
+    const agents = await ports.agents.all();
+    const release = agents.find(({ agent_id: id }) => id === agent)?.release;
+    return agents.some(
       (other) =>
         other.agent_id !== agent &&
         other.status !== 'offline' &&
         !other.draining &&
+        (release === undefined || other.release === release) &&
+        (message.requires ?? []).every((tag) => other.tags.includes(tag)) &&
         other.capabilities.some(({ name }) => name === capability),
     );
   } catch (error) {

@@ -61,6 +61,7 @@ export interface Host {
     | 'limits'
     | 'parent'
     | 'priority'
+    | 'requires'
     | 'retry'
     | 'tenant'
   >;

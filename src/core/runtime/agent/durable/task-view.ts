@@ -36,7 +36,7 @@ export class TaskView {
     const { tasks, clock } = this.#instance.ports;
     return this.call(async () => {
       const sentAt = clock.monotonic();
-      const seen = await tasks.observe({ id, token, keys, approvals });
+      const seen = await tasks.observe({ id, token, keys, approvals, pins: true });
       if (seen.outcome !== 'seen') throw lose(this.#host);
       // The store read its clock between these two moments.
       this.#aheadMs = Math.min(seen.now - sentAt, Math.max(this.#aheadMs, seen.now - clock.monotonic()));

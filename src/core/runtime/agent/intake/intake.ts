@@ -4,6 +4,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { inBackground } from '../../../../base/async/service.js';
 import { toClass } from '../../../../base/priority.js';
+import type { Cancel } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { ExecutorDeps } from '../attempt/executor.js';
 import type { Offer } from '../capability.js';
@@ -18,6 +19,7 @@ import type { DrainMode } from './pace.js';
 import { PickSource } from './pick-source.js';
 import { QueueAccess } from './queue-access.js';
 import { QueueSource } from './queue-source.js';
+import { ReleaseWatch } from './release-watch.js';
 import { sourcesOf } from './round-robin.js';
 import { Scheduler } from './scheduler.js';
 import { TaskRunner } from './task-runner.js';
@@ -26,6 +28,7 @@ export interface IntakeOptions {
   readonly instance: CoreInstance;
   readonly agentId: string;
   readonly agentName: string;
+  readonly release: string | undefined;
   readonly offers: ReadonlyMap<string, Offer>;
   /** How many tasks may run concurrently, and how many of these slots are reserved for P0. */
   readonly capacity: number;
@@ -40,6 +43,8 @@ export interface IntakeOptions {
 export class Intake {
   readonly gates: OpenCapabilities;
   readonly runner: TaskRunner;
+  /** Unset for an agent without a release. */
+  readonly standing: ReleaseWatch | undefined;
   readonly #instance: CoreInstance;
   readonly #tasks = new LocalTasks();
   readonly #scheduler: Scheduler;
@@ -50,6 +55,7 @@ export class Intake {
   readonly #lent: LentSlots;
   /** A handler that lends its slot starts the next one, which must not inherit its locks, callbacks or other state. */
   readonly #inOwnContext = AsyncLocalStorage.snapshot();
+  #offPicks: Cancel | undefined;
   #isFilling = false;
   #isUpdateDue = false;
 
@@ -94,7 +100,21 @@ export class Intake {
     this.#scheduler = scheduler;
     this.#verifier = verifier;
     this.gates = gates;
-    this.runner = new TaskRunner({ instance, tasks, scheduler, verifier, gates, agentName, attempt, ackAfterMs });
+    const standing =
+      options.release === undefined ? undefined : new ReleaseWatch(instance, scheduler, options.release, capabilities);
+    this.standing = standing;
+    this.runner = new TaskRunner({
+      instance,
+      tasks,
+      scheduler,
+      verifier,
+      gates,
+      offers,
+      standing,
+      agentName,
+      attempt,
+      ackAfterMs,
+    });
     const hasPacks = config.MUSTER_PACK.length > 0;
     this.#queues = new QueueSource({
       queues,
@@ -194,6 +214,8 @@ export class Intake {
 
   /** Begins to read the queues. */
   async start(): Promise<void> {
+    this.#offPicks = this.#instance.outcomes.onPicks(() => void this.#picks.read());
+    if (this.standing !== undefined) await this.standing.start();
     await Promise.all([this.#picks.read(), this.#queues.start()]);
   }
 
@@ -224,7 +246,8 @@ export class Intake {
   async close(): Promise<void> {
     this.gates.stop();
     this.#verifier.close();
-    await Promise.all([this.stop(), this.#assigned.close()]);
+    this.#offPicks?.();
+    await Promise.all([this.stop(), this.#assigned.close(), this.standing?.stop()]);
   }
 
   /** Call it after the last attempt. `hasJoined`: the store may still list tasks for this agent, which are declined. */

@@ -1,5 +1,5 @@
 // Tells the scheduler how many tasks wait in the agent's pick lists (docs/internals/adr/0026). Each of them also has a
-// message, so a count that is late or fails only changes the order.
+// message, or gets one from a manager, so a count that is late or fails only changes the order.
 
 import { reportFailure } from '../../../../base/async/service.js';
 import type { CoreInstance } from '../../../instance.js';
@@ -38,7 +38,7 @@ export class PickSource {
     this.#readAt = ports.clock.monotonic();
     this.#freed = 0;
     try {
-      const scope = { agent: this.#agent, capabilities: this.#scheduler.grantable };
+      const scope = { agent: this.#agent, holder: this.#instance.id, capabilities: this.#scheduler.open };
       this.#scheduler.setPicks(await ports.tasks.countPicks(scope));
     } catch (error) {
       if (!this.#scheduler.isStopped) reportFailure(emitter, 'intake', error);

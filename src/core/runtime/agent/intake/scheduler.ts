@@ -69,6 +69,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   readonly #surplus: Work[] = [];
   readonly #paused = new Set<string>();
   #refused: readonly string[] = [];
+  #superseded: readonly string[] = [];
+  #open: readonly string[];
   #grantable: readonly string[];
   /** By class: whether the queues may hold messages that have not been fetched. */
   #backlog: readonly boolean[] = [false, false, false, false];
@@ -89,6 +91,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     this.#deps = deps;
     this.capacity = capacity;
     this.reserveP0 = reserveP0;
+    this.#open = deps.capabilities;
     this.#grantable = deps.capabilities;
     this.#pace = new Pace(clock, capacity, drain);
     this.prefetch = new Prefetch({ clock, capacity: capacity - reserveP0, onChange: () => this.emit('settings') });
@@ -124,7 +127,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   /** `capability`: undefined for the inbox. */
   accepts(capability: string | undefined): boolean {
-    return !this.#isStopped && (capability === undefined || !this.#paused.has(capability));
+    if (this.#isStopped || capability === undefined) return !this.#isStopped;
+    return !this.#paused.has(capability) && !this.#superseded.includes(capability);
   }
 
   /** The capabilities of which the store may grant tasks without a message. */
@@ -132,9 +136,14 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return this.#grantable;
   }
 
+  /** The capabilities whose pick lists count. An agent of an earlier release still picks the work pinned to it. */
+  get open(): readonly string[] {
+    return this.#open;
+  }
+
   /** Those of them that have tasks in pick lists. */
   get pickable(): readonly string[] {
-    return this.#own.picks.capabilities.filter((name) => this.#grantable.includes(name));
+    return this.#own.picks.capabilities.filter((name) => this.#open.includes(name));
   }
 
   setStopped(isStopped: boolean): void {
@@ -156,8 +165,17 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     this.#settingsChanged();
   }
 
+  /** The capabilities whose new work goes to another release. */
+  setSuperseded(capabilities: readonly string[]): void {
+    this.#superseded = capabilities;
+    this.#settingsChanged();
+  }
+
   #settingsChanged(): void {
-    this.#grantable = this.#deps.capabilities.filter((name) => this.accepts(name) && !this.#refused.includes(name));
+    const isOpen = (name: string): boolean =>
+      !this.#isStopped && !this.#paused.has(name) && !this.#refused.includes(name);
+    this.#open = this.#deps.capabilities.filter(isOpen);
+    this.#grantable = this.#open.filter((name) => this.accepts(name));
     this.#evict((work) => !this.accepts(work.capability));
     if (this.#isStopped) {
       this.#surplus.push(...this.#own.evict(() => true));
@@ -203,7 +221,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   }
 
   #checkContention(): void {
-    if (this.#buffered > 0 || this.#own.size > 0 || this.#backlog.includes(true)) this.emit('contended');
+    if (this.#buffered > 0 || !this.#own.isEmpty || this.#backlog.includes(true)) this.emit('contended');
   }
 
   /** Call it instead of taskEnded() for work that had no task. */

@@ -5,6 +5,7 @@ import { inBackground, repeat, reportFailure, type Service } from '../../../../b
 import type { Delivery } from '../../../../base/bus/port.js';
 import { exchangeName } from '../../../../base/bus/topology.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
+import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { toClass } from '../../../../base/priority.js';
 import { sleep } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
@@ -19,17 +20,21 @@ import {
   readTask,
   type TaskToClaim,
 } from '../../../queue/tasks/attempts/claim.js';
+import { isLeftToOtherRelease } from '../../../queue/tasks/attempts/other-release.js';
 import { dispatchReleased } from '../../../queue/tasks/attempts/settle.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
 import type { PickKind } from '../../../queue/tasks/rules/pick-lists.js';
 import { type ProcessPlace, processSpan } from '../../../spans.js';
+import { WORKFLOW_TAG } from '../../workflows/rules.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { type GatedOffer, OfferedTask } from '../attempt/offered-task.js';
+import type { Offer } from '../capability.js';
 import type { ClaimVerifier } from './claim-verifier.js';
 import { decline } from './decline.js';
 import { type LocalTasks, Work } from './local-tasks.js';
 import { lostClaims } from './lost-claims.js';
 import type { OpenCapabilities } from './open-capabilities.js';
+import type { ReleaseWatch } from './release-watch.js';
 import type { Scheduler } from './scheduler.js';
 import type { Slot } from './slots.js';
 
@@ -42,6 +47,8 @@ export interface TaskRunnerDeps {
   readonly scheduler: Scheduler;
   readonly verifier: ClaimVerifier;
   readonly gates: OpenCapabilities;
+  readonly offers: ReadonlyMap<string, Offer>;
+  readonly standing: ReleaseWatch | undefined;
   /** Shown in traces. */
   readonly agentName: string;
   readonly attempt: ExecutorDeps;
@@ -83,7 +90,7 @@ export class TaskRunner {
    * rejects.
    */
   async run(first: Work, slot: Slot): Promise<void> {
-    const { instance, tasks, scheduler, gates } = this.#deps;
+    const { instance, tasks, scheduler, gates, standing } = this.#deps;
     let work: Work | undefined = first;
     let successor: Work | undefined;
     try {
@@ -95,6 +102,8 @@ export class TaskRunner {
         if (forgotten !== undefined) await this.#end(forgotten);
         // A cancellation or the loss of the lease can overtake the response that grants the task.
         if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
+        if (standing !== undefined && (await this.#leavesToOtherRelease(work.task!)))
+          return inBackground(instance.emitter, 'decline', decline(instance, work.task!.grant, work.delivery));
         const offer = await gates.offer(work);
         if (gates.leavesToOthers(work))
           return inBackground(instance.emitter, 'decline', decline(instance, work.task!.grant, work.delivery));
@@ -120,6 +129,21 @@ export class TaskRunner {
     } finally {
       if (work !== undefined) tasks.remove(work);
       if (successor !== undefined) tasks.remove(successor);
+    }
+  }
+
+  /** If a store is unavailable, the task is declined too, so that it cannot die of an input that was not checked. */
+  async #leavesToOtherRelease(task: ClaimedTask): Promise<boolean> {
+    const { instance, offers } = this.#deps;
+    const { accepts, record } = offers.get(task.message.capability) ?? {};
+    if (accepts === undefined) return false;
+    try {
+      return await isLeftToOtherRelease(instance, task, { accepts, isWorkflow: record!.tags.includes(WORKFLOW_TAG) });
+    } catch (error) {
+      // The attempt reports any other error, such as an input that is missing.
+      if (!isStoreOutage(error)) return false;
+      await reportAndWait(instance.ports.clock, instance.emitter, 'check an input', error);
+      return true;
     }
   }
 
@@ -439,6 +463,11 @@ class WorkClaimer implements Claimer {
   async onDraining(): Promise<void> {
     const { scheduler, instance } = this.#deps;
     if (!scheduler.isStopped) await sleep(instance.ports.clock, RETRY_DELAY_MS);
+  }
+
+  async onUnfit(): Promise<void> {
+    const { standing, instance } = this.#deps;
+    await standing?.check().catch((error) => reportFailure(instance.emitter, 'release', error));
   }
 
   onSpare(): void {

@@ -1,5 +1,6 @@
 // Runs one attempt at a workflow, or at the task that undoes its steps.
 import { Memoized } from '../../../../base/async/memoized.js';
+import { inBackground } from '../../../../base/async/service.js';
 import { undoneBy } from '../../../queue/tasks/rules/of-workflow.js';
 import { VersionUnavailable } from '../../workflows/errors.js';
 import { FIRST_VERSION, versionOf } from '../../workflows/rules.js';
@@ -20,7 +21,7 @@ import type { Versions, WorkflowCode } from './workflow.js';
 const REDELIVERY_DELAY_MS = 1000;
 
 export async function runTask(versions: Versions, input: unknown, attempt: Attempt): Promise<unknown> {
-  const codeOf = (history: History): WorkflowCode => codeFor(versions, history, attempt);
+  const codeOf = (history: History): WorkflowCode => codeFor(versions, history, attempt, (code) => code.accepts(input));
   const undone = undoneBy(input);
   if (undone !== undefined) return undoSteps(undone, attempt.steps.host, undoCode(attempt, codeOf));
 
@@ -87,11 +88,15 @@ export function announceWorkflow({ id, capability, agent, attempt, client, untru
     client.instance.emitter.emit('workflow.started', { workflow: id, workflow_type: capability, agent });
 }
 
-/** The version that continues a history. `versions`: the current one first. Throws VERSION_UNAVAILABLE. */
+/**
+ * The version that continues a history, or else the first that accepts the input. `versions`: the current one first.
+ * Throws VERSION_UNAVAILABLE.
+ */
 export function codeFor<Code extends { readonly version: string }>(
   versions: readonly Code[],
   { workflow, progress }: History,
-  { agent, capability }: Host,
+  { id, token, agent, capability, client }: Host,
+  accepts: (code: Code) => boolean = () => true,
 ): Code {
   // Format 1 records no version. The steps of a handler that handed the task over have times, and belong to no version.
   const hasBegun = (): boolean =>
@@ -99,8 +104,14 @@ export function codeFor<Code extends { readonly version: string }>(
     workflow.fork === undefined &&
     (progress.begun.size + Object.keys(workflow.doing).length > 0 ||
       [...progress.steps.values()].some(({ at }) => at === undefined));
-  const version = versionOf(workflow, capability) ?? (hasBegun() ? FIRST_VERSION : versions[0]!.version);
+  const forNewWork = (): string => ((versions.length > 1 && versions.find(accepts)) || versions[0]!).version;
+  const version = versionOf(workflow, capability) ?? (hasBegun() ? FIRST_VERSION : forNewWork());
   const code = versions.find((each) => each.version === version);
+  // Otherwise the store assumes the agent's only version, and the next attempt goes to an agent that has it.
+  if (code === undefined || versions.length > 1) {
+    const { emitter, ports } = client.instance;
+    inBackground(emitter, 'record a version', ports.tasks.requireVersion(id, token, version));
+  }
   if (code !== undefined) return code;
   throw VersionUnavailable(capability, version, agent, { details: { retry_after_ms: REDELIVERY_DELAY_MS } });
 }

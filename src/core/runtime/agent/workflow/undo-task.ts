@@ -37,9 +37,9 @@ export async function submitUndoTask(attempt: Host, history: History): Promise<v
 
 async function submit({ id, capability, client, signal, message }: Host, key: string): Promise<void> {
   const priority = toPriority(message.priority);
-  // It calls the same services as the workflow, so it counts towards the same limits.
-  const { retry, limits } = message;
-  const options = { after: [id], onFailure: 'continue', key, step: 'undo', priority, retry, limits } as const;
+  // It calls the same services as the workflow, so it needs the same tags, and counts towards the same limits.
+  const { retry, limits, requires } = message;
+  const options = { after: [id], onFailure: 'continue', key, step: 'undo', priority, retry, limits, requires } as const;
   try {
     await throughOutages(client.instance, signal, () => client.submit(capability, { $undo: id }, options));
   } catch (error) {

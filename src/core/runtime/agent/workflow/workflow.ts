@@ -25,7 +25,10 @@ export type Workflow<In, Out, Handled = In, Returned = Out, Chunk = unknown> = C
 export interface WorkflowOptions {
   /** The version of this code. A workflow runs to its end on the version that started it. Default: '1'. */
   readonly version?: string;
-  /** Earlier versions, which finish the workflows that they started. Each is a workflow() with the same name. */
+  /**
+   * Earlier versions, which finish the workflows that they started, and start those whose input only they accept. Each
+   * is a workflow() with the same name.
+   */
   readonly previous?: readonly Offer[];
   /** The error classes that steps throw and the workflow catches, so that `instanceof` works on every agent. */
   readonly errors?: readonly ErrorClass[];
@@ -48,6 +51,7 @@ export interface WorkflowCode {
   /** undefined: the task's level of defaults decides. */
   readonly isStrict: boolean | undefined;
   readonly renewsKeys: boolean | undefined;
+  accepts(input: unknown): boolean;
   /** Validates the input, runs the code, and validates its result. */
   run(input: unknown, flow: Flow): Promise<unknown>;
 }
@@ -77,6 +81,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
     errors: new ErrorClasses(options.errors),
     isStrict: validate(z.boolean().optional(), options.strict, `The option 'strict' of workflow '${name}'`),
     renewsKeys: validate(z.boolean().optional(), options.renewKeys, `The option 'renewKeys' of workflow '${name}'`),
+    accepts: (input) => offer.accepts?.(input) ?? true,
     run(input, flow) {
       flows.set(flow.context, flow);
       return offer.invoke(input, flow.context);
@@ -105,6 +110,7 @@ export function workflow<In = unknown, Out = unknown, Handled = In, Returned = O
       tags: [...new Set([...offer.record.tags, WORKFLOW_TAG])],
       workflow_versions: versions.map(({ version }) => version),
     },
+    accepts: (input: unknown) => versions.some((version) => version.accepts(input)),
     invoke,
   } as Workflow<In, Out, Handled, Returned, Chunk>;
 }

@@ -1,6 +1,6 @@
 // Defines the commands `muster schedule ...`.
 import type { Command } from 'commander';
-import { withAction } from '../../program/command.js';
+import { collect, withAction } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
 
 export function registerSchedules(program: Command): void {
@@ -31,6 +31,7 @@ export function registerSchedules(program: Command): void {
         .option('--timeout <duration>', 'timeout per attempt, such as 60s')
         .option('--max-attempts <count>', 'maximum attempts per task (default: 3)')
         .option('--agent <id>', 'run the tasks only on this agent')
+        .option('--requires <tag>', 'run the tasks only on agents with this tag; may be repeated', collect)
         .option('--replace', 'replace an existing schedule of this name, keeping its counters'),
       'each task',
     ),

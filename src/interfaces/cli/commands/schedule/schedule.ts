@@ -27,6 +27,7 @@ import {
   readPriority,
   readTenant,
 } from '../../input/option-values.js';
+import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
@@ -78,6 +79,7 @@ function readSchedule(name: string, options: Options): ScheduleSpec {
       ...(timeout === undefined ? {} : { constraints: { timeout: readDuration(timeout, '--timeout') / 1000 } }),
       ...(attempts === undefined ? {} : { retry: { max_attempts: readCount(attempts, '--max-attempts', 100) } }),
       ...(agent === undefined ? {} : { assigned_to: readName(agent, '--agent') }),
+      ...readRequires(options),
       order_key: text(options, 'orderKey'),
       ...ownedBy(readTenant(text(options, 'tenant'))),
       ...readRootOptions(options),
@@ -151,6 +153,7 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
     ['budget', task.budget && `${costText(task.budget)} per task${task.on_budget_spent === 'ask' ? ', then ask' : ''}`],
     ['labels', task.labels && labelsText(task.labels)],
     ['order key', task.order_key],
+    ['requires', task.requires?.join(', ')],
     ['overlap', schedule.overlap ?? 'skip'],
     ['catch-up', catchUp === 'all' ? `all, at most ${limit}` : catchUp],
     ['jitter', schedule.jitter_ms === undefined ? undefined : formatDuration(schedule.jitter_ms)],

@@ -35,6 +35,7 @@ export function registerSubmit(program: Command): void {
     .option('--max-rate-limited <count>', 'rate-limit responses that cost no attempt (default: 50)')
     .option('--pause-limit <key>', 'the limit to pause after a rate-limit response')
     .option('--agent <id>', 'run the task only on this agent')
+    .option('--requires <tag>', 'run the task only on an agent with this tag; may be repeated', collect)
     .option(
       '--limit <key>',
       "a limit to apply, with a weight as openai=1200; may be repeated; see 'muster limit set'",

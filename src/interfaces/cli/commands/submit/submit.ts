@@ -20,6 +20,7 @@ import {
   readTaskId,
   readTenant,
 } from '../../input/option-values.js';
+import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { readUnique } from '../../input/unique-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
@@ -143,6 +144,7 @@ function readOptions(options: Options): SubmitOptions {
     ...(deadline === undefined ? {} : deadlineOf(deadline)),
     ...(delay === undefined ? {} : { delayMs: readDuration(delay, '--delay') }),
     ...(agent === undefined ? {} : { assignedTo: readName(agent, '--agent') }),
+    ...readRequires(options),
     ...retryOf(options),
     ...(options.leastConnections === true ? { route: 'least-connections' as const } : {}),
     ...(options.approval === true ? { requiresApproval: true } : {}),

@@ -233,6 +233,8 @@ function taskText(task: ShownTask): string[] {
     ['parent', task.parent && `${task.parent}${task.detached ? ' (detached)' : ''}`],
     ['root', task.root],
     ['assigned to', task.assigned_to],
+    ['requires', task.requires?.join(', ')],
+    ['release', task.pinned ? `${task.release} (pinned)` : task.release],
     ['agent', task.agent],
     ['waiting for', task.waiting_for.length === 0 ? undefined : task.waiting_for.join(', ')],
     ['after', task.after.length === 0 ? undefined : task.after.map((edge) => edge.task).join(', ')],

@@ -39,6 +39,7 @@ export function registerTriggers(program: Command): void {
         .option('-i, --input <json>', 'the input of the task: JSON, @file, or - for stdin (default: {}, or the event)')
         .option('-p, --priority <class>', 'P0 (most urgent) to P3, critical to low, or 1-10 (default: P2)')
         .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
+        .option('--requires <tag>', 'run the tasks only on agents with this tag; may be repeated', collect)
         .option('--lock <name>', 'a lock that the task needs; may hold templates and be repeated', collect)
         .option('--limit <key>', 'a limit to apply; may hold templates and be repeated', collect)
         .option('--unique <key>', 'start nothing while an unfinished task has this key; may hold templates')

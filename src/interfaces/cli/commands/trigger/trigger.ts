@@ -9,6 +9,7 @@ import { allTriggers, findTrigger, tryTrigger } from '../../../../modules/automa
 import { checked, perform } from '../../../operations/operation.js';
 import { setTrigger, testTrigger } from '../../../operations/triggers.js';
 import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
+import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { readUnique } from '../../input/unique-options.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
@@ -42,6 +43,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     capability: capability === undefined ? undefined : readName(capability, '--capability'),
     parameters: hasEvents && input === undefined ? undefined : readInput(input),
     ...(priority !== undefined && { priority: readPriority(priority) }),
+    ...readRequires(options),
     order_key: text(options, 'orderKey'),
     tenant: text(options, 'tenant'),
     locks: options.lock,

@@ -26,11 +26,12 @@ end
 
 -- Makes a new task wait if it lacks room at its limits, or its locks. Its record is ARGV[first..last].
 -- -> whether it waits
-local function must_wait(id, limit, tenant, locks, first, last)
+local function must_wait(id, limit, tenant, locks, first, last, release)
   -- The record starts with the capability.
   local is_declared = declaration_of(ARGV[first + 1], tenant ~= '' and tenant)
   if limit == '' and locks == '' and not is_declared then return false end
   local task = to_task({ unpack(ARGV, first, last) })
+  task.release = release
   if limit == '' and not is_declared then return not task_locks().take_or_wait(id, task) end
   if is_declared then
     limits().apply_declared(id, task)
@@ -68,7 +69,8 @@ local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 --   merge_digest: set if the id becomes an alias in a merge. The script must then include merges.lua
 -- Record: field, value, field, value ..., stored verbatim
 -- -> one of the following, and the index in ARGV after the task:
---   "ready" | "waits" | "running <instance of the assigned agent> <token>[ <level of defaults>]": stored
+--   "ready" | "routed": ready, see routes.lua | "waits" |
+--     "running <instance of the assigned agent> <token>[ <level of defaults>]": stored
 --   {"duplicate"}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}
@@ -121,6 +123,9 @@ local function accept(i, watermark, lineage)
   end
   local is_behind = order_key ~= '' and order().join(id, order_key, lineage)
   local gated = has_gates() and to_task({ TASK.ready_at, NOW, unpack(ARGV, first, following - 1) })
+  local record = has_releases() and to_task({ unpack(ARGV, first, following - 1) })
+  if record then pins().inherit(id, record) end
+  if record and gated then gated.release = record.release end
   local state
   if approval ~= '' or is_behind then
     state = 'blocked'
@@ -130,13 +135,15 @@ local function accept(i, watermark, lineage)
     redis.call('ZADD', TIMERS, not_before, id)
   elseif gated and gates().withholds(id, gated) then
     state = 'ready'
-  elseif must_wait(id, limit, tenant, locks, first, following - 1) then
+  elseif must_wait(id, limit, tenant, locks, first, following - 1, record and record.release or nil) then
     state = 'limited'
   else
     if gated then gates().publish(id, gated) end
-    if direct ~= '' then
+    local is_routed = record and route_for(id, record)
+    if direct ~= '' and not is_routed then
       local task = { capability = direct, priority = class, limit = limit ~= '' and limit, tenant = tenant ~= '' and tenant,
         timeout = timeout ~= '' and timeout, deadline_at = deadline ~= '' and deadline }
+      if record then task.release, task.root, task.order_key = record.release, record.root, record.order_key end
       local unsaved = { TASK.submitted_at, NOW, unpack(ARGV, first, following - 1) }
       for i = first, following - 1, 2 do
         if ARGV[i] == TASK.defaults then task.defaults = ARGV[i + 1] end
@@ -146,15 +153,17 @@ local function accept(i, watermark, lineage)
         return 'running ' .. holder .. ' ' .. task.token .. (task.defaults and ' ' .. task.defaults or ''), following
       end
     else
+      local agent
       for n = first, following - 1, 2 do
-        if ARGV[n] == TASK.assigned_to then enlist(id, { assigned_to = ARGV[n + 1], priority = class }, now, false) end
+        if ARGV[n] == TASK.assigned_to then agent = ARGV[n + 1] elseif ARGV[n] == TASK.requires then is_routed = true end
       end
+      if agent then enlist(id, { assigned_to = agent, priority = class }, now, false, is_routed) end
     end
     -- The caller already has the task's data, so the reply omits it.
     collect(into_sorted_sets, ready_key(class), digits(now + DISPATCH_MS), id)
     redis.call('HSET', key, TASK.state, 'ready', TASK.submitted_at, NOW, TASK.ready_at, NOW,
       unpack(ARGV, first, following - 1))
-    return 'ready', following
+    return is_routed and 'routed' or 'ready', following
   end
   redis.call('HSET', key, TASK.state, state, TASK.submitted_at, NOW, unpack(ARGV, first, following - 1))
   if approval ~= '' and not is_behind then ask_for_approval(id, now) end

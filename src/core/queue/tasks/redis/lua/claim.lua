@@ -13,7 +13,7 @@
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
---   {"obsolete", state | "picked"}: the message is stale
+--   {"obsolete", state | "picked" | "unfit"}: the message is stale, or the task gets another
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
@@ -61,36 +61,7 @@ end
 -- managers reclaim its tasks immediately.
 local leased = {}
 local batch = { held = {}, not_ready = {} }
-
--- Starts a ready task, or makes it wait for what it lacks. -> the grant | nil
-local function start(id, task, holder, level)
-  -- The first grant proved that the caller may write this holder's set.
-  local grant, obstacle = try_start(id, task, holder, level, leased[holder] and batch)
-  if obstacle == 'outdated' then
-    if task.limit then limits().give_back(id, task) end
-    limits().apply_declared(id, task)
-    grant, obstacle = try_start(id, task, holder, level)
-  end
-  if grant or obstacle == 'ended' then return grant end
-  if obstacle == 'gate' then
-    return gates().withhold(id, task, gates().blocking_start(id, task) or task.withheld_by or SUSPECTS)
-  end
-  if obstacle == 'locks' and task_locks().take_or_wait(id, task)
-    or task.limit and limits().step_back(id, task) then
-    grant = try_start(id, task, holder, level)
-    return grant
-  end
-  if task.withheld_by then gates().forget(id, task) end
-  task.state = 'limited'
-  redis.call('HSET', key_of('task', id), TASK.state, 'limited')
-  redis.call('ZREM', ready_key(task.priority), id)
-  -- An eager agent runs the task although its lock has lapsed, so its turn must bring no other message.
-  if has_started[task] then redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1) end
-  if task.reserved_agent then
-    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
-    redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
-  end
-end
+local ready = {}
 
 -- A message can also start a task that is not stored as ready. Treats such a task as ready.
 -- -> whether it is such a task
@@ -149,12 +120,15 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
   local has_timer = task.state == 'retrying' or task.state == 'scheduled'
   local is_ready = task.state == 'ready' or not is_late(task.deadline_at) and not is_stopped(id, task)
     and make_claimable(id, task, redelivered, attempt, copy)
-  local grant = is_ready and start(id, task, holder, level)
+  local grant, obstacle
+  -- The first grant proved that the caller may write this holder's set.
+  if is_ready then grant, obstacle = start_or_wait(id, task, holder, level, ready, leased[holder] and batch) end
   -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
   if is_ready and has_timer then redis.call('ZREM', PREFIX .. ':timers', id) end
   -- An agent that asks starts from its request, not from a message, so no redelivery ends its attempt.
   if nonce ~= '' then attempt, copy = grant and string.match(grant, '^%d+') or '', nonce end
   if not grant then
+    if obstacle == 'unfit' then return { 'obsolete', obstacle } end
     if task.state ~= 'running' then return { 'obsolete', task.state } end
     return { 'held', task.holder, is_second_copy(task, holder, attempt, copy) and 1 or 0 }
   end
@@ -175,7 +149,6 @@ end
 local answers = {}
 write_after(function()
   for i = 4, #ARGV, 9 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 8)) end
-  local ready = {}
   admit_freed(BUDGET, ready)
   if #ready > 0 then answers[#answers] = { 'released', answers[#answers], ready } end
 end, function()

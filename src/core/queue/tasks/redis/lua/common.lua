@@ -140,32 +140,9 @@ local function notify_watchers(id, owner, watched, json)
   end
 end
 
--- The reply form of a ready task, parsed by `readyTask` in replies.ts. `record` is not sent; it saves the script a
--- second read.
-local function describe(id, task)
-  local attempt = (tonumber(task.attempt) or 0) + 1
-  -- A redrive or a change of priority makes a message obsolete.
-  local has_message = tonumber(task.queued_for) == attempt and not task.deaths and not task.submitted_priority
-  return {
-    id,
-    task.capability,
-    tonumber(task.priority),
-    attempt,
-    redis.call('GET', key_of('body', id)) or '',
-    task.traceparent or '',
-    task.root or '',
-    tonumber(task.hops) or 0,
-    task.assigned_to or '',
-    task.least_connections or '',
-    tonumber(task.deaths) or 0,
-    has_message and 1 or 0,
-    record = task,
-  }
-end
-
 -- Lazy modules (scripts.ts). Redis recreates all functions of a script on each call, which costs more than handling one
 -- task, so rarely needed functions are created on first use.
-local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents
+local load_limits, load_task_locks, load_suspended, load_wait_cycles, load_free_agents, load_routes, load_pins
 local load_order, load_debounce, load_merges, load_untrusted, load_gates, load_upstream, load_grace, load_suspects
 local loaded = {}
 local function module(load)
@@ -179,17 +156,61 @@ local function free_agents() return module(load_free_agents) end
 local function order() return module(load_order) end
 local function gates() return module(load_gates) end
 local function suspects() return module(load_suspects) end
+local function routes() return module(load_routes) end
+local function pins() return module(load_pins) end
+
+-- `has_gates`: a capability is paused or a breaker is open. Otherwise no gate can be closed. An installation that has
+-- neither those nor releases finds that out with one command.
+local is_plain, gate_keys, release_keys
+local function may_have_gates_or_releases()
+  if is_plain == nil then
+    is_plain = redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers', PREFIX .. ':waiters:#releases') == 0
+  end
+  return not is_plain
+end
+local function has_gates()
+  gate_keys = gate_keys or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers') or 0
+  return gate_keys > 0
+end
+local function has_releases()
+  release_keys = release_keys or may_have_gates_or_releases() and redis.call('EXISTS', PREFIX .. ':waiters:#releases') or 0
+  return release_keys > 0
+end
+
+-- Whether some agent of the task's capability may be unfit for it: see routes/routes.lua.
+local function has_needs(task) return task.requires or task.version or has_releases() end
+local function route_for(id, task) return has_needs(task) and routes().route_of(id, task) end
+local function is_fit(id, task, instance) return not has_needs(task) or routes().fits(instance, routes().needs_of(id, task)) end
+
+-- The reply form of a ready task, parsed by `readyTask` in replies.ts. `record` is not sent; it saves the script a
+-- second read.
+local function describe(id, task)
+  local attempt = (tonumber(task.attempt) or 0) + 1
+  -- A redrive or a change of priority makes a message obsolete.
+  local has_message = tonumber(task.queued_for) == attempt and not task.deaths and not task.submitted_priority
+  local is_routed = route_for(id, task)
+  return {
+    id,
+    task.capability,
+    tonumber(task.priority),
+    attempt,
+    redis.call('GET', key_of('body', id)) or '',
+    task.traceparent or '',
+    task.root or '',
+    tonumber(task.hops) or 0,
+    not is_routed and task.assigned_to or '',
+    is_routed and '1' or task.least_connections or '',
+    tonumber(task.deaths) or 0,
+    has_message and 1 or 0,
+    record = task,
+    is_routed = is_routed,
+  }
+end
+
 
 -- A task that has lost this many agents may be crashing them, and waits at this gate: see admission/suspects.lua.
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
 local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
-
--- Whether any capability is paused or any breaker is open. Otherwise no gate can be closed.
-local gate_keys
-local function has_gates()
-  gate_keys = gate_keys or redis.call('EXISTS', PREFIX .. ':paused', PREFIX .. ':open-breakers')
-  return gate_keys > 0
-end
 
 -- Makes up to `budget` tasks ready that were waiting for the limit slots or locks released by this call.
 -- -> the remaining budget
@@ -257,10 +278,19 @@ local function unlist(id, task)
   task.listed_in = nil
 end
 
--- Lists a started or addressed task that is due at `due_at`.
-local function enlist(id, task, due_at, is_started)
+local function is_route(list) return list and string.find(list, '?', 1, true) end
+
+local function release_reservation(id, task)
+  if not task.reserved_agent then return end
+  redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
+  redis.call('HDEL', key_of('task', id), TASK.reserved_agent)
+  task.reserved_agent = nil
+end
+
+-- Lists a started or addressed task that is due at `due_at`. A task with a route is listed by reserve.lua instead.
+local function enlist(id, task, due_at, is_started, is_routed)
   if task.listed_in then unlist(id, task) end
-  if not is_started and not task.assigned_to then return end
+  if is_routed or not is_started and not task.assigned_to then return end
   task.listed_in = pick_list_of(task)
   redis.call('ZADD', pick_list(task.listed_in), digits(pick_band(task.priority, is_started) + due_at), id)
   redis.call('HSET', key_of('task', id), TASK.listed_in, task.listed_in)
@@ -288,7 +318,7 @@ local function place_ready(id, task, ready)
   if assign_directly and assign_directly(described) then return end
   -- A dead letter that is replayed counts as new work.
   local is_new = task.state == 'dead' or task.state == 'blocked' or task.state == 'scheduled'
-  enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0)
+  enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0, described.is_routed)
   task.state = 'ready'
   redis.call('HSET', key_of('task', id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
   redis.call('ZADD', ready_key(task.priority), digits(now + DISPATCH_MS), id)

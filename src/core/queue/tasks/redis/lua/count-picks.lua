@@ -1,9 +1,10 @@
 -- Counts the tasks in the pick lists of an agent (rules/pick-lists.ts).
 --
--- ARGV[4..]: agent, capabilities
+-- ARGV[4..]: agent, its instance | '', capabilities
 -- Reply: {} if the lists are empty | {started tasks by class}, {addressed tasks by class}, {capabilities with tasks}
-local keys = { pick_list('@' .. ARGV[4]) }
-for i = 5, #ARGV do keys[#keys + 1] = pick_list(ARGV[i]) end
+local own, holder, ROUTES = pick_list('@' .. ARGV[4]), ARGV[5], PREFIX .. ':waiters:#routes'
+local keys = { own, ROUTES }
+for i = 6, #ARGV do keys[#keys + 1] = pick_list(ARGV[i]) end
 if redis.call('EXISTS', unpack(keys)) == 0 then return {} end
 
 local function count(key, class, is_started)
@@ -11,14 +12,32 @@ local function count(key, class, is_started)
   return redis.call('ZCOUNT', key, digits(band), digits(band + now))
 end
 
-local started, addressed, capabilities = { 0, 0, 0, 0 }, { 0, 0, 0, 0 }, {}
-for i, key in ipairs(keys) do
+local started, addressed = { 0, 0, 0, 0 }, { 0, 0, 0, 0 }
+-- `has_new`: the list also has tasks that have not started. -> whether it has a task
+local function add(key, has_new)
   local total = 0
-  for class = 0, redis.call('EXISTS', key) == 1 and 3 or -1 do
-    local found = count(key, class, true)
-    started[class + 1], total = started[class + 1] + found, total + found
-    if i == 1 then addressed[class + 1] = found + count(key, class, false) end
+  for class = 0, 3 do
+    local old, new = count(key, class, true), has_new and count(key, class, false) or 0
+    started[class + 1], total = started[class + 1] + old, total + old + new
+    addressed[class + 1] = addressed[class + 1] + new + (key == own and old or 0)
   end
-  if i > 1 and total > 0 then capabilities[#capabilities + 1] = ARGV[i + 3] end
+  return total > 0
+end
+
+if redis.call('EXISTS', own) == 1 then add(own, true) end
+local offered, has_tasks, capabilities = {}, {}, {}
+for i = 6, #ARGV do
+  local capability = ARGV[i]
+  offered[capability] = true
+  has_tasks[capability] = redis.call('EXISTS', pick_list(capability)) == 1
+    and not (has_releases() and routes().is_superseded(holder, capability)) and add(pick_list(capability))
+end
+if redis.call('EXISTS', ROUTES) == 1 then
+  for _, route in ipairs(routes().routes_for(holder, offered)) do
+    if add(pick_list(route), true) then has_tasks[string.match(route, '^[^?]*')] = true end
+  end
+end
+for i = 6, #ARGV do
+  if has_tasks[ARGV[i]] then capabilities[#capabilities + 1] = ARGV[i] end
 end
 return { started, addressed, capabilities }

@@ -6,6 +6,26 @@
 --   {ready task, 1 if the broker has confirmed a message | 0, how many times a manager since found the task unclaimed}
 local max = tonumber(ARGV[4])
 local found = {}
+
+-- Makes the first task of each route's list due (routes/waiting.lua), and those before it that have another route by now.
+local ROUTES, ROUTE_CHECK_MS, ROUTES_PER_CALL = PREFIX .. ':waiters:#routes', 500, 50
+for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT', 0, ROUTES_PER_CALL)) do
+  local is_found = false
+  for _, id in ipairs(redis.call('ZRANGE', pick_list(route), 0, BUDGET - 1)) do
+    local task = read_task(id)
+    local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
+    if is_waiting then redis.call('ZADD', ready_key(task.priority), 'XX', NOW, id) end
+    is_found = is_waiting and route_for(id, task) == route
+    if is_found then break end
+    if task.listed_in == route then unlist(id, task) else redis.call('ZREM', pick_list(route), id) end
+  end
+  if redis.call('EXISTS', pick_list(route)) == 0 then
+    redis.call('ZREM', ROUTES, route)
+  else
+    redis.call('ZADD', ROUTES, digits(now + (is_found and ROUTE_CHECK_MS or 0)), route)
+  end
+end
+
 for class = 0, 3 do
   local index = ready_key(class)
   local entries = redis.call('ZRANGEBYSCORE', index, '-inf', now, 'WITHSCORES', 'LIMIT', 0, max - #found)
@@ -19,6 +39,7 @@ for class = 0, 3 do
     elseif not has_gates() or gates().publish(id, task) then
       -- Keep the fraction of the score, which encodes the confirm and the check count (rules/outbox.ts).
       local fraction = score % 1
+      if is_route(task.listed_in) and route_for(id, task) ~= task.listed_in then unlist(id, task) end
       local is_confirmed = fraction > 0
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
       found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, is_confirmed and (fraction - 0.5) * 2048 or 0 }

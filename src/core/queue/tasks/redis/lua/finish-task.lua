@@ -63,6 +63,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
     -- A reopened task waits for the same dependencies and approval.
     if not can_reopen(state, reason) then redis.call('UNLINK', PREFIX .. ':open:' .. name) end
   end
+  if task.release then pins().ended(id, task.release) end
   if task.listed_in then unlist(id, task) end
   if task.state == 'suspended' then suspended().forget_waiting(id) end
   if task.approval then stop_asking(id, task.approval) end

@@ -1,5 +1,6 @@
 -- Grants an agent the first task of a class in its pick lists (rules/pick-lists.ts), ahead of the task's message. That
 -- message is then spare, and claim.lua drops it. A task that cannot start leaves its list, and waits for its message.
+-- The tasks in the list of a route have no message.
 --
 -- ARGV[4..]:
 --   holder: the agent's instance
@@ -7,8 +8,8 @@
 --   kind: "started" | "addressed"
 --   class
 --   agent
---   capabilities whose tasks are skipped in the agent's own list, separated by spaces
---   capabilities, for "started"
+--   capabilities whose tasks are skipped unless they have a route, separated by spaces
+--   capabilities
 -- Reply: {} | {ready task, grant, {tasks that are now ready, because the start made room}}
 local holder, level, kind, class, agent, failing = unpack(ARGV, 4, 9)
 -- The maximum number of outdated entries that one call removes, and of failing ones that it skips.
@@ -16,7 +17,18 @@ local MAX_SKIPPED = 100
 local SPARE_MS = 30 * 86400000
 if is_draining(holder) then return {} end
 
-local names = { '@' .. agent, unpack(ARGV, 10) }
+local function is_failing(capability) return string.find(' ' .. failing .. ' ', ' ' .. capability .. ' ', 1, true) end
+
+local names, offered = { '@' .. agent }, {}
+for i = 10, #ARGV do
+  offered[ARGV[i]] = true
+  if kind == 'started' and not is_failing(ARGV[i]) and not (has_releases() and routes().is_superseded(holder, ARGV[i])) then
+    names[#names + 1] = ARGV[i]
+  end
+end
+if ARGV[10] and redis.call('EXISTS', PREFIX .. ':waiters:#routes') == 1 then
+  for _, route in ipairs(routes().routes_for(holder, offered)) do names[#names + 1] = route end
+end
 
 -- -> the id and the score | nil
 local function first_in(name, band)
@@ -25,9 +37,7 @@ local function first_in(name, band)
     skips and MAX_SKIPPED or 1)
   for i = 1, #found, 2 do
     local capability = skips and redis.call('HGET', key_of('task', found[i]), TASK.capability)
-    if not capability or not string.find(' ' .. failing .. ' ', ' ' .. capability .. ' ', 1, true) then
-      return found[i], found[i + 1]
-    end
+    if not capability or not is_failing(capability) then return found[i], found[i + 1] end
   end
 end
 
@@ -72,8 +82,14 @@ local function start(id, task)
   if is_retry then redis.call('ZREM', PREFIX .. ':timers', id) end
   -- A routed task has no message until it has a slot.
   if task.assigned_to or not task.least_connections or task.reserved_agent then record_spare(id, task) end
-  -- As in claim.lua: without a lease, no manager would reclaim the task.
-  redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
+  return grant
+end
+
+-- A manager dispatches the task if it is still ready afterwards.
+local function start_routed(id, task, route)
+  if task.state ~= 'ready' or task.listed_in ~= route then return nil end
+  local grant = start_or_wait(id, task, holder, level, {})
+  if not grant and task.state == 'ready' and not task.withheld_by then redis.call('ZADD', ready_key(task.priority), NOW, id) end
   return grant
 end
 
@@ -83,9 +99,12 @@ for _ = 1, MAX_SKIPPED do
   if not id and kind == 'addressed' then id, list = first_listed(false) end
   if not id then break end
   local task = read_task(id)
-  local grant = is_pickable(task, list) and start(id, task)
+  local grant
+  if is_route(list) then grant = start_routed(id, task, list) else grant = is_pickable(task, list) and start(id, task) end
   if task.listed_in == list then unlist(id, task) else redis.call('ZREM', pick_list(list), id) end
   if grant then
+    -- As in claim.lua: without a lease, no manager would reclaim the task.
+    redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
     answer = { describe(id, task), grant, {} }
     admit_freed(BUDGET, answer[3])
     break

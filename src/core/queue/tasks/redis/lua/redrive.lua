@@ -75,7 +75,14 @@ local function reopen(ended, in_run, deadline, root)
   if marks then marks.exempt(root, ended) end
   local ended_key = key_of('task', ended)
   redis.call('UNLINK', key_of('outcome', ended))
-  redis.call('HDEL', ended_key, TASK.reason, TASK.finished_at, TASK.error)
+  redis.call('HDEL', ended_key, TASK.reason, TASK.finished_at, TASK.error, TASK.rejected_by)
+  local pin = HMGET(ended_key, TASK.release, TASK.capability)
+  -- An unused release may have been removed since.
+  if pin.release and routes().has_offered(pin.release, pin.capability) then
+    pins().reopened(ended, pin.release)
+  elseif pin.release then
+    pins().set(ended, pin, nil)
+  end
   redis.call('ZREM', PREFIX .. ':releasing', ended)
   if deadline then
     -- An expired deadline is removed, because it would end the task again immediately.

@@ -65,6 +65,7 @@ for _, id in ipairs(ids) do
       end_task(id, 'dead', 'agents_lost', nil, err, parents)
       ended[#ended + 1] = { id, task.capability, 'dead', 'agents_lost' }
     else
+      if not task.version then pins().keep_version(id, task) end
       drop_timeout(id, task.timeout, task.deadline_at)
       if task.owns_tickets then task_locks().end_attempt(id, task) end
       if task.limit then redis.call('HSET', key, TASK.rescued_at, NOW) end

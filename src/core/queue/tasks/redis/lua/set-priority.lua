@@ -44,10 +44,7 @@ elseif state == 'ready' then
   redis.call('ZREM', ready_key(previous), id)
   redis.pcall('ZREM', PREFIX .. ':unplaced:p' .. previous .. ':' .. task.capability, id)
   redis.pcall('HINCRBY', PREFIX .. ':leftovers', task.capability, 1)
-  if task.reserved_agent then
-    redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id)
-    redis.call('HDEL', key, TASK.reserved_agent)
-  end
+  release_reservation(id, task)
   store_class()
   -- A task that becomes less urgent must let the tasks that wait at its limits go first.
   if not task.limit or limits().invite_again(id, task, tonumber(class) > tonumber(previous)) then

@@ -45,7 +45,8 @@ local function delay(id, ms)
   local due_at = now + ms
   redis.call('HSET', key, TASK.state, 'retrying')
   local task = read_task(id)
-  if ms > LADDER_TOP_MS or task.least_connections or task.limit or task.locks or is_bus_only(task.holder) then
+  if ms > LADDER_TOP_MS or task.least_connections or task.limit or task.locks or is_bus_only(task.holder)
+    or route_for(id, task) then
     redis.call('HDEL', key, TASK.due_at)
     redis.call('ZADD', PREFIX .. ':timers', due_at, id)
     return nil
@@ -169,6 +170,10 @@ local function settle(i)
     else
       redis.call('SREM', PREFIX .. ':held:' .. task.holder, id)
       drop_timeout(id, task.timeout, task.deadline_at)
+      if verdict ~= 'decline' and unstarted == '' then
+        if not task.version then pins().keep_version(id, task) end
+        if verdict == 'suspend' and has_releases() then pins().to_holder(id) end
+      end
       if task.locks or task.owns_tickets then
         task_locks().end_attempt(id, task, verdict == 'suspend' and cjson.decode(output).keeps_locks)
       end

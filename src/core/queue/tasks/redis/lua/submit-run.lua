@@ -235,6 +235,7 @@ while ARGV[i] do
     if mode ~= 'append' and redis.call('EXISTS', key_in_run('task', key)) == 1 then discard(id) end
     redis.call('HSET', key_in_run('task', key), unpack(record, 1, size))
     redis.call('SET', key_in_run('body', key), body)
+    if has_releases() then pins().inherit(id, to_task({ unpack(record, 1, size) })) end
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', PREFIX .. ':deadlines', deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1)

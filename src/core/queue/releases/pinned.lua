@@ -1,0 +1,14 @@
+-- Reads a page of the unfinished tasks of a release. Removes the entries of tasks that were deleted before they ended, or
+-- that an earlier version has ended.
+--
+-- ARGV[3..]: release, cursor, the size of a page
+-- Reply: next cursor, {ids}, the number of all its tasks
+local release, cursor, size = unpack(ARGV, 3, 5)
+local key, ids = PREFIX .. ':waiters:#pinned:' .. release, {}
+local page = redis.call('SSCAN', key, cursor, 'COUNT', size)
+for _, id in ipairs(page[2]) do
+  local run, name = string.match(id, '^([^.]*)%.?(.*)$')
+  local task = HMGET(PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name), TASK.release, TASK.finished_at)
+  if task.release == release and not task.finished_at then ids[#ids + 1] = id else redis.pcall('SREM', key, id) end
+end
+return { page[1], ids, redis.call('SCARD', key) }

@@ -1,0 +1,45 @@
+-- Pins tasks to releases. A lazy module of the task scripts, used as pins(); tasks/memory/pins.ts is its model.
+local function pinned_key(release) return PREFIX .. ':waiters:#pinned:' .. release end
+
+-- `release`: nil unpins the task.
+local function set(id, task, release)
+  local key = key_of('task', id)
+  if task.release then redis.call('SREM', pinned_key(task.release), id) end
+  task.release = release
+  if not release then return redis.call('HDEL', key, TASK.release) end
+  redis.call('HSET', key, TASK.release, release)
+  if not task.finished_at then redis.call('SADD', pinned_key(release), id) end
+end
+
+-- Pins a running task to the release of its agent.
+local function to_holder(id)
+  local task = HMGET(key_of('task', id), TASK.holder, TASK.release)
+  local release = routes().traits_of(task.holder).release
+  if release and release ~= task.release then set(id, task, release) end
+end
+
+-- Pins a new task to the release of its parent.
+local function inherit(id, task)
+  if not task.parent or task.detached or task.assigned_to then return end
+  local release = redis.call('HGET', key_of('task', task.parent), TASK.release)
+  if release and routes().has_offered(release, task.capability) then set(id, task, release) end
+end
+
+-- Call it when an attempt ends but its task does not. A workflow has begun on its agent's current version, unless the
+-- agent has said otherwise.
+local function keep_version(id, task)
+  local versions = routes().traits_of(task.holder).versions
+  local _, at = string.find(versions, ',' .. task.capability .. '=', 1, true)
+  if not at then return end
+  task.version = string.match(versions, '^[^,]+', at + 1)
+  redis.call('HSET', key_of('task', id), TASK.version, task.version)
+end
+
+return {
+  set = set,
+  to_holder = to_holder,
+  inherit = inherit,
+  keep_version = keep_version,
+  ended = function(id, release) redis.call('SREM', pinned_key(release), id) end,
+  reopened = function(id, release) redis.call('SADD', pinned_key(release), id) end,
+}

@@ -1,0 +1,18 @@
+#!lua flags=allow-oom
+-- Deletes the record of a release, unless it has an agent or an unfinished task.
+--
+-- ARGV[3]: name
+-- Reply: 1 | 0
+local name = ARGV[3]
+if redis.call('EXISTS', PREFIX .. ':waiters:#pinned:' .. name) == 1 then return 0 end
+local traits = redis.call('HGETALL', TRAITS)
+for i = 1, #traits, 2 do
+  if not redis.call('ZSCORE', INSTANCES, traits[i]) then
+    -- A manager of an earlier version has forgotten the instance.
+    forget_traits(traits[i])
+  elseif string.match(traits[i + 1], '^%S+') == name then
+    return 0
+  end
+end
+redis.call('DEL', PREFIX .. ':waiters:#release:' .. name)
+return redis.call('HDEL', RELEASES, name)

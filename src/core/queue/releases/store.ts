@@ -1,0 +1,40 @@
+// The store of releases. The registry creates a release when its first agent joins, and the task store pins tasks to it.
+
+export interface ReleaseRecord {
+  readonly name: string;
+  /** When its first agent joined, or it was first promoted, in ms. */
+  readonly firstSeenAt: number;
+  /** The newest release has the highest rank. */
+  readonly rank: number;
+  /** Its share of new work while it is the newest. 100: all. 1 to 99: it is a canary. 0: it is held or rolled back. */
+  readonly percent: number;
+  /** All that its agents have ever offered, sorted. */
+  readonly capabilities: readonly string[];
+  /** What the last promotion has stored with it. */
+  readonly note?: string;
+}
+
+/** Ready tasks with the same needs that wait for a free slot at a fitting agent. */
+export interface WaitingRoute {
+  readonly capability: string;
+  readonly requires: readonly string[];
+  /** The release that they are pinned to, or the canary that they were drawn for. */
+  readonly release: string | undefined;
+  readonly count: number;
+}
+
+export interface ReleaseStore {
+  /** Newest first. */
+  all(): Promise<readonly ReleaseRecord[]>;
+  /** Sets a release's share of new work. Unless that is 0, it becomes the newest. It need not have an agent yet. */
+  promote(name: string, percent: number, note?: string): Promise<void>;
+  /** Deletes a release. Resolves to false if it has an agent or an unfinished task, or is unknown. */
+  remove(name: string): Promise<boolean>;
+  /** A page of the unfinished tasks that are pinned to a release. A task may be listed twice. */
+  pinned(name: string, cursor?: string): Promise<{ readonly ids: readonly string[]; readonly next?: string }>;
+  /** The number of such tasks, for each release. */
+  countPinned(names: readonly string[]): Promise<readonly number[]>;
+  /** Those of the capabilities whose new work goes to another release than that of this agent. */
+  superseded(instance: string, capabilities: readonly string[]): Promise<readonly string[]>;
+  waitingRoutes(): Promise<readonly WaitingRoute[]>;
+}

@@ -1,0 +1,55 @@
+// Finds the agents that fit a task from their records, for explanations. rules.ts has the rules that the stores enforce.
+import type { AgentRecord } from '../registry/contract.js';
+import { type Ranked, releaseOf, standingOf } from '../releases/rules.js';
+
+export interface Requirements {
+  readonly capability: string;
+  readonly requires?: readonly string[] | undefined;
+  /** The release that the task is pinned to. */
+  readonly pinnedTo?: string | undefined;
+}
+
+const offers = ({ capabilities }: AgentRecord, capability: string): boolean =>
+  capabilities.some(({ name }) => name === capability);
+
+/** The agents that offer the capability, and that the task may go to. They need not be ready. */
+export function fittingAgents(
+  { capability, requires = [], pinnedTo }: Requirements,
+  agents: readonly AgentRecord[],
+  releases: readonly Ranked[],
+): AgentRecord[] {
+  const tagged = agents.filter(
+    (agent) => offers(agent, capability) && requires.every((tag) => agent.tags.includes(tag)),
+  );
+  if (pinnedTo !== undefined) return tagged.filter((agent) => releaseOf(agent) === pinnedTo);
+  const { current, canary } = standingOf(capability, tagged, releases);
+  if (current === undefined && canary === undefined) return tagged;
+  return tagged.filter((agent) => [undefined, current].includes(releaseOf(agent)));
+}
+
+/** The tags that no agent of the capability has. Empty if each is on some agent, although none may have all. */
+export const missingTags = (
+  { capability, requires = [], pinnedTo }: Requirements,
+  agents: readonly AgentRecord[],
+): string[] =>
+  requires.filter(
+    (tag) =>
+      !agents.some(
+        (agent) =>
+          offers(agent, capability) && (pinnedTo ?? agent.release) === agent.release && agent.tags.includes(tag),
+      ),
+  );
+
+export const requirementsOf = ({
+  capability,
+  requires,
+  release,
+  pinned,
+}: Omit<Requirements, 'pinnedTo'> & {
+  readonly release?: string | undefined;
+  readonly pinned?: boolean | undefined;
+}): Requirements => ({
+  capability,
+  requires,
+  pinnedTo: pinned ? release : undefined,
+});

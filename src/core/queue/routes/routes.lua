@@ -1,0 +1,208 @@
+-- Decides which agents may run a task (docs/internals/adr/0027). A lazy module of the task and registry scripts, used as
+-- routes(). rules.ts has the same rules, and explains them.
+--
+-- traits: { release | false, versions: ',ship=2,ship=1,', tags: ',eu,gpu,' }
+-- needs: { capability, tags, release, is_drawn, version, rejected_by, agent }; unset ones are false or nil
+local TRAITS, RELEASES = PREFIX .. ':waiters:#traits', PREFIX .. ':waiters:#releases'
+
+local function parse_traits(text)
+  local release, versions, tags, instance = string.match(text, '^(%S+) (%S+) (%S+) ?(%S*)$')
+  return { release = release ~= '-' and release, versions = versions, tags = tags, instance = instance }
+end
+
+local traits_by_instance = {}
+local function traits_of(instance)
+  traits_by_instance[instance] = traits_by_instance[instance] or parse_traits(redis.call('HGET', TRAITS, instance) or '- , ,')
+  return traits_by_instance[instance]
+end
+
+local function parse_release(name, text)
+  local seen, rank, percent = string.match(text or '0 0 100', '^(%d+) (%d+) (%d+)')
+  return { name = name, first_seen_at = tonumber(seen), rank = tonumber(rank), percent = tonumber(percent) }
+end
+
+local releases = {}
+local function release_of(name)
+  releases[name] = releases[name] or parse_release(name, redis.call('HGET', RELEASES, name))
+  return releases[name]
+end
+
+local function has_offered(release, capability)
+  return redis.call('SISMEMBER', PREFIX .. ':waiters:#release:' .. release, capability) == 1
+end
+
+local function includes(list, item) return string.find(list, ',' .. item .. ',', 1, true) ~= nil end
+
+-- The distinct traits of the ready agents of a capability. Without `by_tags`, traits that differ only in their tags count
+-- as one. It reads one agent per kind, unless that agent is not ready.
+local kinds_by_query = {}
+local function ready_kinds(capability, by_tags)
+  local query = capability .. (by_tags and '?' or '')
+  if kinds_by_query[query] then return kinds_by_query[query] end
+  local key, kinds, from = PREFIX .. ':waiters:#kinds:' .. capability, {}, '-'
+  while true do
+    local entry = redis.call('ZRANGEBYLEX', key, from, '+', 'LIMIT', 0, 1)[1]
+    if not entry then break end
+    local kind = parse_traits(entry)
+    local agent = redis.call('HGET', PREFIX .. ':owners', kind.instance)
+    from = '(' .. entry
+    if not agent then
+      -- A manager of an earlier version has removed the agent. A script that only reads leaves the entry.
+      redis.pcall('ZREM', key, entry)
+    elseif (tonumber(redis.call('ZSCORE', PREFIX .. ':instances', kind.instance)) or 0) > now
+      and redis.call('SISMEMBER', PREFIX .. ':draining', agent) == 0 then
+      kinds[#kinds + 1] = kind
+      from = '(' .. string.match(entry, by_tags and '^%S+ %S+ %S+ ' or '^%S+ %S+ ') .. '\255'
+    end
+  end
+  kinds_by_query[query] = kinds
+  return kinds
+end
+
+local function has_tags(traits, needs)
+  for tag in string.gmatch(needs.tags or '', '[^,]+') do
+    if not includes(traits.tags, tag) then return false end
+  end
+  return true
+end
+
+local function has_version(traits, needs) return includes(traits.versions, needs.capability .. '=' .. needs.version) end
+local function has_rejected(release, needs) return release and includes(needs.rejected_by or '', release) end
+
+local function is_version_offered(needs)
+  for _, kind in ipairs(ready_kinds(needs.capability, needs.tags)) do
+    if has_tags(kind, needs) and has_version(kind, needs) then return true end
+  end
+  return false
+end
+
+local function is_candidate(traits, needs)
+  return has_tags(traits, needs) and not has_rejected(traits.release, needs)
+    and (not needs.version or has_version(traits, needs) or not is_version_offered(needs))
+end
+
+local function newer(best, release) return best and best.rank > release.rank and best or release end
+
+-- -> { current: name | nil, canary: a release | nil, is_served: some ready agent is a candidate }
+local function standing_of(needs)
+  if needs.standing then return needs.standing end
+  local full, partial, has_unreleased
+  for _, kind in ipairs(ready_kinds(needs.capability, needs.tags)) do
+    if is_candidate(kind, needs) then
+      local release = kind.release and release_of(kind.release)
+      if not release then has_unreleased = true
+      elseif release.percent == 100 then full = newer(full, release)
+      else partial = newer(partial, release) end
+    end
+  end
+  local current = full or not has_unreleased and partial
+  needs.standing = { current = current and current.name, is_served = full or partial or has_unreleased,
+    canary = partial and partial ~= current and newer(full, partial) == partial and partial }
+  return needs.standing
+end
+
+local new_work = {}
+local function needs_of_new_work(capability)
+  new_work[capability] = new_work[capability] or { capability = capability }
+  return new_work[capability]
+end
+
+local function draw(canary, key) return tonumber(string.sub(redis.sha1hex(canary .. ' ' .. key), 1, 6), 16) % 100 end
+
+local function needs_of(id, task)
+  local capability = task.capability
+  local needs = (task.requires or task.release or task.version or task.rejected_by or task.assigned_to)
+    and { capability = capability, tags = task.requires, agent = task.assigned_to } or needs_of_new_work(capability)
+  if task.release and has_offered(task.release, capability) then
+    needs.release = task.release
+  elseif not needs.agent then
+    if task.version or task.rejected_by then needs.version, needs.rejected_by = task.version, task.rejected_by end
+    local canary = not needs.version and standing_of(needs).canary
+    if canary and draw(canary.name, task.order_key or task.root or string.match(id, '^[^.]*')) < canary.percent then
+      return { capability = capability, tags = needs.tags, release = canary.name, is_drawn = true }
+    end
+  end
+  return needs
+end
+
+local function traits_fit(traits, needs)
+  if needs.release then return traits.release == needs.release and has_tags(traits, needs) end
+  if not is_candidate(traits, needs) then return false end
+  if not traits.release or needs.agent then return true end
+  local standing = standing_of(needs)
+  return traits.release == standing.current or not standing.is_served
+end
+
+local function is_meant(instance, agent)
+  return redis.call('HGET', PREFIX .. ':owners', instance) == agent or string.match(instance, '^http:(.*)%-%w+$') == agent
+end
+
+local function has_own_route(needs) return needs.tags or needs.release end
+
+local function fits(instance, needs)
+  return traits_fit(traits_of(instance), needs) and not (needs.agent and has_own_route(needs) and not is_meant(instance, needs.agent))
+end
+
+local function is_shared(needs)
+  if needs.tags or needs.agent then return not has_own_route(needs) end
+  if not (needs.release or needs.version or needs.rejected_by) then return true end
+  local current, is_read = standing_of(needs_of_new_work(needs.capability)).current, false
+  for _, kind in ipairs(ready_kinds(needs.capability)) do
+    if not kind.release or kind.release == current then
+      if not traits_fit(kind, needs) then return false end
+      is_read = true
+    end
+  end
+  return is_read or not needs.release
+end
+
+-- -> the name of the task's route | false: it takes its usual queue
+local function route_of(id, task)
+  local needs = needs_of(id, task)
+  return not is_shared(needs) and needs.capability .. '?' .. table.concat({ needs.tags or '',
+    (needs.is_drawn and '~' or '') .. (needs.release or ''), needs.version or '', needs.rejected_by or '', needs.agent or '' }, ';')
+end
+
+local function needs_of_route(route)
+  local function given(text) return text ~= '' and text end
+  local capability, tags, release, version, rejected_by, agent = string.match(route, '^([^?]*)%?([^;]*);~?([^;]*);([^;]*);([^;]*);(.*)$')
+  return { capability = capability, tags = given(tags), release = given(release), version = given(version),
+    rejected_by = given(rejected_by), agent = given(agent) }
+end
+
+-- The routes with waiting tasks that an agent may take. `capabilities`: a set.
+local function routes_for(instance, capabilities)
+  local found = {}
+  for _, route in ipairs(redis.call('ZRANGE', PREFIX .. ':waiters:#routes', 0, -1)) do
+    if capabilities[string.match(route, '^[^?]*')] and fits(instance, needs_of_route(route)) then found[#found + 1] = route end
+  end
+  table.sort(found)
+  return found
+end
+
+-- Whether another release gets the new work of a capability, so that this agent must not read its queues.
+local function is_superseded(instance, capability) return not fits(instance, needs_of_new_work(capability)) end
+
+-- The newest release that had been deployed when a task was accepted, unless it has rejected the task. -> name | nil
+local function accepting_release(task)
+  local stored, best = redis.call('HGETALL', RELEASES), nil
+  for i = 1, #stored, 2 do
+    local release = parse_release(stored[i], stored[i + 1])
+    if release.first_seen_at <= tonumber(task.submitted_at) and has_offered(release.name, task.capability) then
+      best = newer(best, release)
+    end
+  end
+  return best and not has_rejected(best.name, task) and best.name or nil
+end
+
+return {
+  traits_of = traits_of,
+  has_offered = has_offered,
+  needs_of = needs_of,
+  standing_of = standing_of,
+  fits = fits,
+  route_of = route_of,
+  routes_for = routes_for,
+  is_superseded = is_superseded,
+  accepting_release = accepting_release,
+}

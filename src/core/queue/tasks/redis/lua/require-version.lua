@@ -1,0 +1,9 @@
+-- Records the version of the code that a running workflow needs.
+--
+-- ARGV[4..]: id, token, version
+-- Reply: 1 | 0: the token is stale
+local id, token, version = unpack(ARGV, 4, 6)
+local task = HMGET(key_of('task', id), TASK.state, TASK.token)
+if task.state ~= 'running' or task.token ~= token then return 0 end
+redis.call('HSET', key_of('task', id), TASK.version, version)
+return 1
