@@ -1,8 +1,9 @@
-// Follows docs/start/production.md and docs/guides/changes.md: the project of `muster init` goes into production, and a
-// change is deployed while a workflow of the old code waits. The test's servers and ports replace those of the pages.
+// Follows docs/start/production.md, docs/guides/changes.md and releases.md: the project of `muster init` goes into
+// production, and changes are deployed while workflows of the old code wait. The test's servers and ports replace those of the pages.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../src/interfaces/local/ports.js';
+import { eventually } from '../support/eventually.js';
 import { root } from '../support/muster-program.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { createProject, Reader, read, type Terminal } from '../support/reader.js';
@@ -22,7 +23,9 @@ describeWithPostgres('the last pages of the reading path', () => {
     const project = await createProject();
     const [api, first, second] = await freePorts([undefined, undefined, undefined]);
     const ports: Record<string, number | undefined> = { 8009: api, 9101: first, 9102: second };
-    const pages = (read(root, 'docs/start/production.md') + read(root, 'docs/guides/changes.md'))
+    const pages = ['start/production', 'guides/changes', 'guides/releases']
+      .map((page) => read(root, `docs/${page}.md`))
+      .join('')
       .replace(/\b(8009|9101|9102)\b/g, (port) => String(ports[port]))
       .replace(/^(AMQP_URL|REDIS_URL|MUSTER_POSTGRES_URL)=.*/gm, (_, name: 'AMQP_URL') => `${name}=${w.settings[name]}`)
       .replaceAll('git commit', `git ${AUTHOR} commit`)
@@ -66,6 +69,28 @@ describeWithPostgres('the last pages of the reading path', () => {
       { name: 'review' },
       { name: 'send reply', agent: idOf(newAgent) },
     ]);
-    expect(reader.blocks.map(({ language }) => language)).toEqual(['js']);
-  }, 240_000);
+    reader.next('js');
+
+    // Three incompatible releases, of which the first two each leave a ticket waiting.
+    await reader.run();
+    const agents: Terminal[] = [];
+    const waiting: string[] = [];
+    for (const isLast of [false, false, true]) {
+      reader.edit('src/tickets.ts');
+      await newAgent.interrupt();
+      agents.push(await reader.serve());
+      await reader.run(enter + reader.next());
+      if (isLast) break;
+      const suspended = () => w.client.instance.ports.tasks.list({ states: ['suspended'], limit: 10 });
+      const tasks = await eventually(suspended, ({ length }) => length > waiting.length);
+      waiting.push(tasks.find((task) => !waiting.includes(task.id))!.id);
+    }
+    expect(read(project, 'src/tickets.ts')).not.toMatch(/patched|previous/);
+    await reader.expectOutput(await reader.run(enter + reader.next()));
+    for (const ticket of waiting) await w.client.approve(ticket);
+    for (const ticket of waiting) expect(await w.client.result(ticket)).toMatchObject({ sent: true });
+    const mailed = () => agents.map(({ output }) => output().match(/(?<=Mail to )\w+/g) ?? []);
+    expect(await eventually(mailed, (all) => all.flat().length === 4)).toEqual([['fay'], ['ida', 'gus'], ['hal']]);
+    expect(reader.blocks).toEqual([]);
+  }, 400_000);
 });

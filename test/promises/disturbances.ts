@@ -183,6 +183,15 @@ export const DISTURBANCES = {
       trial.timeline.meanwhile(down);
     }),
   },
+
+  /** Release 2 starts beside release 1, whose work it could not continue. No operator helps. */
+  incompatible: {
+    moments: IN_PROGRESS,
+    prepare(trial, moment, onStrike) {
+      trial.supervisor.setup = { ...trial.supervisor.setup, releaseName: 'r1' };
+      strike(() => trial.deployBeside())(trial, moment, onStrike);
+    },
+  },
 } satisfies Record<string, Disturbance>;
 
 export type DisturbanceName = keyof typeof DISTURBANCES;

@@ -24,6 +24,7 @@ const UNFINISHED_WORK = [
 const plans = [
   ...witnesses(),
   ...UNFINISHED_WORK.map(parsePlan),
+  ...['workflow incompatible@approval redis-lost@approved', 'http incompatible@approval'].map(parsePlan),
   // Every disturbance with one way. The full run also has every way undisturbed.
   ...WAY_NAMES.flatMap((way, i) => {
     const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);

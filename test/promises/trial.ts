@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Chance } from 'muster/testing';
-import { WITHIN_MS } from '../support/eventually.js';
+import { eventually, WITHIN_MS } from '../support/eventually.js';
 import { type DisturbanceName, disturbance } from './disturbances.js';
 import { openInMemory } from './installation/in-memory.js';
 import type { Installation } from './installation/installation.js';
@@ -89,6 +89,19 @@ export class Trial {
       this.evidence.push({ kind: 'cancellation', customer, wasIdle });
   }
 
+  /** Starts release 2 beside release 1, and resolves once it is the newest. */
+  async deployBeside(): Promise<void> {
+    const { installation, supervisor } = this;
+    const setup = { ...supervisor.setup, release: 2, releaseName: 'r2' } as const;
+    supervisor.beside = new Supervisor(installation, this.#plan.way, setup);
+    await supervisor.beside.ensureRunning();
+    if (this.#way.coordinator !== undefined) await this.#startCoordinator(setup);
+    await eventually(
+      () => installation.client.instance.ports.releases.all().catch(() => []),
+      (releases) => releases.some(({ name }) => name === 'r2'),
+    );
+  }
+
   async #setUp(): Promise<void> {
     const { way, disturbances } = this.#plan;
     const order = () => ({ account: String(this.chance.from(1e9, 3e9)), usd: this.chance.from(20, 900) });
@@ -133,11 +146,8 @@ export class Trial {
       this.evidence.push({ kind: 'charge', customer, tokens: await this.operator.chargedTokens(customer) });
   }
 
-  async #startCoordinator(): Promise<void> {
-    const coordinator = await this.#way.coordinator?.(
-      await this.installation.connect('coordinator'),
-      this.supervisor.setup,
-    );
+  async #startCoordinator(setup = this.supervisor.setup): Promise<void> {
+    const coordinator = await this.#way.coordinator?.(await this.installation.connect('coordinator'), setup);
     this.#cleanups.push(() => coordinator?.stop());
   }
 

@@ -14,6 +14,7 @@ export interface AmqpAgentOptions {
   readonly capability: { readonly name: string; readonly [field: string]: unknown };
   /** false: the agent is eager, like the examples of release 0.2. */
   readonly asks: boolean;
+  readonly tags?: readonly string[];
   readonly prefetch?: number;
   readonly defaults?: string;
   /** Resolves to the fields of the final report, or to their JSON text without braces. */
@@ -41,6 +42,7 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     agent_name: `Agent ${id}`,
     capabilities: [capability],
     asks_to_start: asks || undefined,
+    tags: options.tags,
     defaults: options.defaults,
   };
   const replyTo = `reply.${randomUUID()}`;

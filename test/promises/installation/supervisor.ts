@@ -10,6 +10,8 @@ export class Supervisor {
   readonly #start: () => Promise<AgentProcess>;
   #current: Promise<AgentProcess> | undefined;
   #stopped: Promise<void> | undefined;
+  /** Runs a later release beside this one. It is stopped and killed with it. */
+  beside: Supervisor | undefined;
 
   constructor(installation: Installation, way: WayName, setup: Setup) {
     const { agent } = WAYS[way]();
@@ -27,16 +29,17 @@ export class Supervisor {
     this.#current ??= this.#start();
     const agent = await this.#current;
     if (this.#stopped === undefined) agent.assertRunning?.();
+    await this.beside?.ensureRunning();
   }
 
-  stop(): Promise<void> {
-    return this.#stopped ?? this.#end((agent) => agent.stop());
+  async stop(): Promise<void> {
+    await Promise.all([this.#stopped ?? this.#end((agent) => agent.stop()), this.beside?.stop()]);
   }
 
   /** An agent in this process cannot be killed, and is stopped instead. */
-  kill(): Promise<void> {
+  async kill(): Promise<void> {
     const stopped = this.#stopped;
-    return this.#end((agent) => agent.kill?.() ?? stopped ?? agent.stop());
+    await Promise.all([this.#end((agent) => agent.kill?.() ?? stopped ?? agent.stop()), this.beside?.kill()]);
   }
 
   async #end(how: (agent: AgentProcess) => Promise<unknown>): Promise<void> {

@@ -5,7 +5,7 @@
 import { capability, workflow } from 'muster';
 import { systemClock } from '../../../src/base/time/clock.js';
 import { startAmqpAgent } from '../../support/amqp-agent.js';
-import { callBank, callModelWithin, RETRY, runLoop, type Ticket } from './desk.js';
+import { agentId, callBank, callModelWithin, RETRY, runLoop, type Ticket } from './desk.js';
 import { offering, type Way } from './way.js';
 
 export const amqpAgent: Way = {
@@ -28,7 +28,7 @@ export const amqpAgent: Way = {
       bus: instance.ports.bus,
       clock: systemClock,
       prefix: instance.config.MUSTER_PREFIX,
-      id: 'clerk',
+      id: agentId(setup),
       capability: { name: 'bank' },
       asks: true,
       work({ id, parameters }) {

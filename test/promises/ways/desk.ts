@@ -8,8 +8,13 @@ export interface Setup {
   readonly api: string;
   /** Release 2 rewords the instructions, and renumbers the accounts. */
   readonly release: 1 | 2;
+  /** The release that the agent states, if any. */
+  readonly releaseName?: 'r1' | 'r2';
   readonly modelTimeoutMs: number;
 }
+
+/** Both releases run at the same time. */
+export const agentId = ({ releaseName }: Setup, id = 'clerk'): string => (releaseName === 'r2' ? `${id}-2` : id);
 
 export type Ticket = {
   readonly request: string;

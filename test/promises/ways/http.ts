@@ -1,7 +1,7 @@
 // A handler in an agent that has only an HTTP client (docs/integrations/http-agents.md and http-workflows.md).
 import { randomUUID } from 'node:crypto';
 import { callApi } from '../installation/api.js';
-import { callBank, callModelWithin, runLoop, type Setup, type Ticket } from './desk.js';
+import { agentId, callBank, callModelWithin, runLoop, type Setup, type Ticket } from './desk.js';
 import type { Way } from './way.js';
 
 interface Claimed {
@@ -15,7 +15,11 @@ const ENDED = ['SUSPENDED', 'LEASE_LOST', 'AGENT_NOT_FOUND', 'AGENT_REPLACED', '
 
 async function attempt(setup: Setup, instance: string, { id, token, parameters }: Claimed): Promise<void> {
   async function call(action: string, body: object) {
-    const response = await callApi(`${setup.api}/agents/clerk/tasks/${id}/${action}`, { instance, token, ...body });
+    const response = await callApi(`${setup.api}/agents/${agentId(setup)}/tasks/${id}/${action}`, {
+      instance,
+      token,
+      ...body,
+    });
     if (response?.ended) throw Object.assign(new Error(response.ended), { code: 'SUSPENDED' });
     return response;
   }
@@ -69,16 +73,23 @@ async function attempt(setup: Setup, instance: string, { id, token, parameters }
 
 export const httpAgent: Way = {
   async agent(_, setup) {
-    const card = { agent_id: 'clerk', agent_name: 'clerk', defaults: '0.3', capabilities: [{ name: 'desk' }] };
+    const id = agentId(setup);
+    const card = {
+      agent_id: id,
+      agent_name: id,
+      release: setup.releaseName,
+      defaults: '0.3',
+      capabilities: [{ name: 'desk' }],
+    };
     const register = async (): Promise<string> => (await callApi(`${setup.api}/register`, card)).instance;
     const running = new Map<Claimed, Promise<void>>();
     let instance = await register();
     let isStopping = false;
 
     async function claim(max: number): Promise<Claimed[]> {
-      const holding = [...running.keys()].map(({ id }) => id);
+      const holding = [...running.keys()].map((task) => task.id);
       try {
-        return (await callApi(`${setup.api}/agents/clerk/claim`, { instance, holding, max, wait_seconds: max })).tasks;
+        return (await callApi(`${setup.api}/agents/${id}/claim`, { instance, holding, max, wait_seconds: max })).tasks;
       } catch (error) {
         if (Object(error).code !== 'AGENT_NOT_FOUND') throw error;
         instance = await register();
@@ -96,7 +107,7 @@ export const httpAgent: Way = {
             );
       await Promise.all(running.values());
       await claim(0);
-      await callApi(`${setup.api}/agents/clerk`, {}, { method: 'DELETE' });
+      await callApi(`${setup.api}/agents/${id}`, {}, { method: 'DELETE' });
     }
 
     const served = serve();

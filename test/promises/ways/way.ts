@@ -1,7 +1,7 @@
 // What a way of running work supplies to the suite. Its agent offers the capability `desk`.
 import { agent, type Client, type Offer } from 'muster';
 import type { Customer, Report, Subject } from '../judges/evidence.js';
-import type { Setup } from './desk.js';
+import { agentId, type Setup } from './desk.js';
 
 export interface Request {
   readonly customer: Customer;
@@ -43,4 +43,4 @@ export interface Way {
 export const offering =
   (offers: (setup: Setup) => Offer[], id = 'clerk'): StartAgent =>
   (client, setup) =>
-    agent(id, offers(setup), { concurrency: 8 }).start(client);
+    agent(agentId(setup, id), offers(setup), { concurrency: 8, release: setup.releaseName }).start(client);

@@ -256,6 +256,15 @@ async def second_version() -> str:
     return "second"
 
 
+async def ship_anywhere(sku: str) -> str:
+    return f"{sku} anywhere"
+
+
+@agent.workflow("ship-to", version="2", previous={"1": ship_anywhere})
+async def ship_to(sku: str, country: str) -> str:
+    return f"{sku} to {country}"
+
+
 if IS_CHANGED:
     agent.workflow("versioned", version="2", previous={"1": first_version})(second_version)
 else:

@@ -134,6 +134,11 @@ it.each([
   });
 });
 
+it('a new workflow starts on the first version that accepts its input', async () => {
+  expect(await client.result(await client.submit('ship-to', { sku: 'a' }), LIMIT)).toBe('a anywhere');
+  expect(await client.result(await client.submit('ship-to', { sku: 'a', country: 'NO' }), LIMIT)).toBe('a to NO');
+});
+
 it('running workflows continue on changed code, or on their own version', async () => {
   const [edited, retyped, versioned, extended] = await Promise.all(
     ['edited', 'retyped', 'versioned', 'extended'].map((name) => client.submit(name)),

@@ -11,15 +11,17 @@ local function set(id, task, release)
   if not task.finished_at then redis.call('SADD', pinned_key(release), id) end
 end
 
--- Pins a running task to the release of its agent.
+-- Pins a running task to the release of its agent. -> that release | false
 local function to_holder(id)
   local task = HMGET(key_of('task', id), TASK.holder, TASK.release)
   local release = routes().traits_of(task.holder).release
   if release and release ~= task.release then set(id, task, release) end
+  return release
 end
 
--- Pins a new task to the release of its parent.
+-- Pins a new task to the release of its parent. A task that is recovered has its release already.
 local function inherit(id, task)
+  if task.release then return set(id, task, task.release) end
   if not task.parent or task.detached or task.assigned_to then return end
   local release = redis.call('HGET', key_of('task', task.parent), TASK.release)
   if release and routes().has_offered(release, task.capability) then set(id, task, release) end

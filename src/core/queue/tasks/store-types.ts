@@ -30,7 +30,7 @@ export interface NewTask {
   readonly leastConnections?: boolean;
   /** A result of writeTags(). */
   readonly requires?: string;
-  /** Only the store sets these three: see Needs in routes/names.ts. */
+  /** Only the store and a recovery set these three: see Needs in routes/names.ts. */
   readonly release?: string | undefined;
   readonly version?: string;
   readonly rejectedBy?: string | undefined;
@@ -489,6 +489,8 @@ export interface ObservedTask {
   readonly submittedAt: number;
   /** wake() was called since the last observation with a token. */
   readonly isWoken: boolean;
+  /** With `pins`: the release that the task is pinned to. */
+  readonly release?: string;
   /** `lost_attempts` is above 0. */
   readonly hasLostAgents?: true;
   /** The JSON value of each requested key. */

@@ -52,6 +52,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   tenant: json('tn', 'for a workflow without a task: JSON of the tenant of the work that created it'),
   untrusted: json('ut', 'JSON of the mark, if untrusted work has written to its state or timeline'),
   defaults: json('df', 'JSON of the level of defaults of its task, unless that is 0.2'),
+  release: json('rs', 'JSON of the release that its task was pinned to in its latest attempt'),
   fork: json('fk', 'JSON; the workflow and the step from which it was forked'),
   started_at: time('t0', 'ms when it started'),
   updated_at: time('t1', 'ms of its last change'),

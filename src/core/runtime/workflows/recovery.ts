@@ -139,7 +139,7 @@ export async function completeRecovery(instance: CoreInstance, history: StoredWo
 
 /** For a task that has ended. It keeps its tenant and its place in its tree, by which it is found and authorized. */
 function withoutConditions(task: NewTask): NewTask {
-  const { id, capability, priority, body, maxAttempts, defaults, tenant, lineage } = task;
+  const { id, capability, priority, body, maxAttempts, defaults, tenant, lineage, requires, release } = task;
   return {
     id,
     capability,
@@ -149,6 +149,8 @@ function withoutConditions(task: NewTask): NewTask {
     defaults,
     tenant,
     lineage,
+    ...(requires && { requires }),
+    ...(release && { release }),
     dependencies: [],
     requiresApproval: false,
   };
@@ -162,6 +164,7 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
     ...prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, NO_LIMITS),
     body,
     ...(isHidden !== true && { defaults: history.defaults ?? BASE_LEVEL }),
+    ...(history.release !== undefined && { release: history.release }),
   };
   if (ended !== undefined) return withoutConditions({ ...task, requiresApproval });
   const hasStarted = isHidden !== true;
@@ -215,6 +218,7 @@ async function storeUndoTask(instance: CoreInstance, workflow: Task, history: St
     priority,
     parameters: { $undo: workflow.id },
     limits: message.limits,
+    requires: message.requires,
     defaults: workflow.defaults,
     workflow_type: labels.workflow_type,
     ...lineage,

@@ -199,6 +199,7 @@ const DETAIL_FIELDS = {
   untrusted: 'untrusted',
   tenant: 'tenant',
   defaults: 'defaults',
+  release: 'release',
   fork: 'fork',
 } as const satisfies Record<keyof Details, keyof typeof WORKFLOW>;
 

@@ -53,6 +53,8 @@ export interface Details {
   readonly tenant?: string;
   /** A copy of its task's level of defaults, unless that is 0.2. */
   readonly defaults?: DefaultsLevel;
+  /** A copy of the release that its task was pinned to in its latest attempt. */
+  readonly release?: string;
   /** It began as a copy of the workflow `of`, up to position `to`. `request`: a digest of the request for it. */
   readonly fork?: { readonly of: string; readonly to: number; readonly name?: string; readonly request: string };
 }
@@ -72,6 +74,7 @@ export const DETAILS = [
   'untrusted',
   'tenant',
   'defaults',
+  'release',
   'fork',
 ] as const;
 

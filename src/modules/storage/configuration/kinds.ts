@@ -36,6 +36,7 @@ export const KINDS = {
   'limit-pause': { keys: ['limit', 'limits'], script: script('limit-pause', TASKS, ...LIMITS_AND_LOCKS) },
   pause: { keys: ['paused', 'pauses'], script: script('pause', TASKS) },
   breaker: { keys: ['breakers', 'openBreakers'], script: script('breaker', 'core/queue/breakers/common') },
+  release: { keys: ['releases', 'releaseCapabilities'], script: script('release', TASKS) },
 } as const satisfies Record<Kind, KindDeclaration>;
 
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];

@@ -13,7 +13,8 @@ export type Kind =
   | 'limit'
   | 'limit-pause'
   | 'pause'
-  | 'breaker';
+  | 'breaker'
+  | 'release';
 
 /** What managers and the recovery call. The stores of the features call the rest: see stores.ts. */
 export interface ConfigurationStore {

@@ -15,7 +15,7 @@ const settingOf = (stored: StoredTrigger | StoredRule | undefined): string =>
 
 export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stores {
   const configuration = new Configuration({ ...deps, onRestored: stores.copyGates });
-  const { agents, breakers, limits, notifications, risks, routing, schedules, tenants, triggers } = stores;
+  const { agents, breakers, limits, notifications, releases, risks, routing, schedules, tenants, triggers } = stores;
   const change = configuration.change.bind(configuration);
   return {
     ...stores,
@@ -39,6 +39,10 @@ export function withConfiguration(stores: Stores, deps: ConfigurationDeps): Stor
         const swap = () => notifications.swap(name, from, to, marks);
         return settingOf(from) === settingOf(to) ? swap() : change('notification', name, swap, isTrue);
       },
+    }),
+    releases: overlay(releases, {
+      promote: (name, ...rest) => change('release', name, () => releases.promote(name, ...rest)),
+      remove: (name) => change('release', name, () => releases.remove(name), isTrue),
     }),
     risks: overlay(risks, {
       async change(step) {

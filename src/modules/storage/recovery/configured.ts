@@ -48,6 +48,7 @@ export function withConfiguredReads(stores: Stores, recovery: Coordinator, repor
     breakers: after(ifPossible, stores.breakers, 'list'),
     limits: after(ifPossible, stores.limits, 'find', 'list'),
     notifications: after(ifPossible, stores.notifications, 'find', 'list'),
+    releases: after(ifPossible, stores.releases, 'all'),
     risks: after(ifPossible, stores.risks, 'rule', 'rules'),
     routing: after(ifPossible, stores.routing, 'modes'),
     tenants: after(ifPossible, stores.tenants, 'find', 'list'),

@@ -57,6 +57,7 @@ const ROWS: Record<string, Row> = {
     starts: ['ann 1 1'],
   },
   assigned_to: { tasks: () => [[{ assignedTo: 'bob' }, { assigned_to: 'bob' }]], starts: ['bob 0 1'] },
+  requires: { tasks: () => [same({ requires: ['bob'] })], starts: ['bob 0 1'] },
   route: { tasks: () => [same({ route: 'least-connections' })], starts: ['ann 0 1'] },
   'limits and tenant': {
     tasks: () => [...thrice(same({ limits: ['api'], tenant: 'big' })), same({ limits: ['api'], tenant: 'small' })],
@@ -113,7 +114,7 @@ async function observe(row: Row, way: 'submitted' | 'published') {
       else await sleep(clock, 4000);
       return input;
     });
-    agents.push(await world.until(agent(name, offer, { concurrency: 1 }).start(client)));
+    agents.push(await world.until(agent(name, offer, { concurrency: 1, tags: [name] }).start(client)));
     await world.until(client.submit('work', 'busy', { assignedTo: name }));
   }
   await world.until(client.limits.set('api', { concurrency: 1 }));

@@ -114,6 +114,11 @@ export const DRIVERS: Readonly<Record<Kind, Driver>> = {
     remove: (by, name) => portsOf(by).agents.setPaused(name, false),
     read: async (by, name) => numberOf((await portsOf(by).agents.pauses()).get(name)?.reason),
   },
+  release: {
+    set: (by, name, value) => portsOf(by).releases.promote(name, 10, String(value)),
+    remove: (by, name) => portsOf(by).releases.remove(name),
+    read: async (by, name) => numberOf((await portsOf(by).releases.all()).find((one) => one.name === name)?.note),
+  },
   breaker: {
     set: (by, name, value) =>
       portsOf(by).breakers.open(name, {

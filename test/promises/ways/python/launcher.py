@@ -29,7 +29,8 @@ def serve(way, connection):
         os._exit(1)
 
     threading.Thread(target=exit_when_closed, daemon=True).start()
-    agent = Agent("clerk", url=setup["api"])
+    release = setup.get("releaseName")
+    agent = Agent("clerk-2" if release == "r2" else "clerk", url=setup["api"], release=release)
     way.offer(agent, setup)
     agent.run()
 

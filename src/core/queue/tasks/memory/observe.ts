@@ -12,10 +12,11 @@ export function observe(model: TaskModel, { id, token, keys = [], approvals, pin
   const record = accepted(model, id);
   if (record === undefined) return { outcome: 'unknown' };
   const isWoken = record.wake === 'due';
+  let release: string | undefined;
   if (token !== undefined) {
     if (record.state !== 'running' || record.token !== token) return { outcome: 'stale' };
     record.wake = token;
-    if (pins) pinToHolder(model, record);
+    if (pins) release = pinToHolder(model, record);
     if (approvals?.length === 0) {
       record.effects?.delete(REQUESTED);
       delete record.asksSince;
@@ -37,6 +38,7 @@ export function observe(model: TaskModel, { id, token, keys = [], approvals, pin
     attempt: record.attempt,
     submittedAt: record.submittedAt,
     isWoken,
+    ...(release !== undefined && { release }),
     ...(record.lost > 0 && { hasLostAgents: true }),
     values: keys.map((key) => record.effects?.get(key)),
   };

@@ -22,13 +22,15 @@ function running(model: TaskModel, { id, token }: OfAttempt): TaskRecord | undef
   return record?.state === 'running' && record.token === token ? record : undefined;
 }
 
-export function pinToHolder(model: TaskModel, record: TaskRecord): void {
+export function pinToHolder(model: TaskModel, record: TaskRecord): string | undefined {
   const { release } = fleetOf(model).traitsOf(record.holder!);
   if (release !== undefined) record.task = { ...record.task, release };
+  return release;
 }
 
 export function inheritPin(model: TaskModel, record: TaskRecord): void {
   const { lineage = {}, assignedTo, capability } = record.task;
+  if (record.task.release !== undefined) return;
   if (lineage.parent === undefined || lineage.detached === true || assignedTo !== undefined) return;
   const release = model.tasks.get(lineage.parent)?.task.release;
   if (release !== undefined && hasOffered(fleetOf(model), release, capability))

@@ -75,6 +75,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     assigned_to: task.assignedTo,
     least_connections: task.leastConnections,
     requires: task.requires,
+    release: task.release,
     limit: task.limit,
     locks: task.locks?.join('\n'),
     tenant: task.tenant,

@@ -270,9 +270,9 @@ export function approvalAnswered(reply: Reply): ApprovalAnswered {
 
 /** The reply of observe.lua. */
 export function observed(reply: Reply): Observed {
-  const [outcome, now, state, capability, attempt, submittedAt, woken, values, lost] = reply as [
+  const [outcome, now, state, capability, attempt, submittedAt, woken, values, lost, release] = reply as [
     ...[outcome: Observed['outcome'], now: string, state: ObservedTask['state'], capability: string],
-    ...[attempt: number, submittedAt: string, woken: number, values: string[], lost: number],
+    ...[attempt: number, submittedAt: string, woken: number, values: string[], lost: number, release: string],
   ];
   if (outcome !== 'seen') return { outcome };
   return {
@@ -283,6 +283,7 @@ export function observed(reply: Reply): Observed {
     attempt,
     submittedAt: Number(submittedAt),
     isWoken: woken === 1,
+    ...(release !== '' && { release }),
     ...(lost > 0 && { hasLostAgents: true }),
     values: values.map((value) => (value === '' ? undefined : value)),
   };

@@ -80,12 +80,17 @@ export class History {
     const { id, token, capability, signal, client } = host;
     const { instance } = client;
     const creates = { type: capability, hasTask: true, ifExists: 'write', isHidden: !isWorkflow } as const;
-    const level = levelField(host.defaults);
+    // For a recovery of the task.
+    const set = { ...levelField(host.defaults), ...(task.release !== undefined && { release: task.release }) };
     let wasDead = false;
     let batch = firstBatch(host);
     const fence = () => (host.turn === undefined ? { token } : { token, batch: ++batch });
     const opened = await throughDatabaseOutages(host, signal, async () => {
-      const taken = await writeOwn(instance, id, task, { creates, ...fence(), ...(level.defaults && { set: level }) });
+      const taken = await writeOwn(instance, id, task, {
+        creates,
+        ...fence(),
+        ...((set.defaults ?? set.release) && { set }),
+      });
       if (taken.outcome !== 'written' || taken.workflow.status === 'running') return taken;
       wasDead = taken.workflow.status === 'failed';
       if (!isCancelledByCaller(taken.workflow))

@@ -10,17 +10,19 @@
 --   the number of keys to read, then these keys
 --   with `requested`: pairs of a key and its JSON ('' deletes it), for the question, risk and schema of each approval
 -- Its reply: {"unknown"} | {"stale"}
---   | {"seen", now, state, capability, attempt, submitted_at, 1 if it was woken | 0, {values | ''}, lost_attempts}
+--   | {"seen", now, state, capability, attempt, submitted_at, 1 if it was woken | 0, {values | ''}, lost_attempts,
+--     the release that `pins` has pinned it to | ''}
 return each_call(function(given)
   local id, token, requested, is_pinning, count = unpack(given, 1, 5)
   local key, effects = key_of('task', id), key_of('once', id)
   local task = HMGET(key, TASK.state, TASK.token, TASK.capability, TASK.attempt, TASK.submitted_at, TASK.wake, TASK.approval,
     TASK.lost_attempts)
   if not task.state or is_open(id) then return { 'unknown' } end
+  local release
   if token ~= '' then
     if task.state ~= 'running' or task.token ~= token then return { 'stale' } end
     if task.wake ~= token then redis.call('HSET', key, TASK.wake, token) end
-    if is_pinning == '1' and has_releases() then pins().to_holder(id) end
+    if is_pinning == '1' and has_releases() then release = pins().to_holder(id) end
   end
   local last_key = 5 + tonumber(count)
   if token ~= '' and requested == '[]' then
@@ -38,5 +40,5 @@ return each_call(function(given)
   local values = {}
   for i = 6, last_key do values[#values + 1] = redis.call('HGET', effects, given[i]) or '' end
   return { 'seen', NOW, task.state, task.capability, tonumber(task.attempt) or 0, task.submitted_at,
-    task.wake == 'due' and 1 or 0, values, tonumber(task.lost_attempts) or 0 }
+    task.wake == 'due' and 1 or 0, values, tonumber(task.lost_attempts) or 0, release or '' }
 end)
