@@ -31,6 +31,7 @@ const REDIS = {
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
+    'releases releaseCapabilities pinned traits kinds routes',
   ),
   ofTheInstallation: words(
     'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
