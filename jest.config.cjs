@@ -9,6 +9,8 @@ const EXTENDED = [
   // Chaos, and the bugs that are injected to test the random tests.
   'chaos/(chaos|cluster).test.ts',
   '.*/mutants.test.ts',
+  // The application's database: killed processes, its libraries, and PgBouncer.
+  'modules/database/(killed|libraries).live.test.ts',
   // Packaging and deployment.
   'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
   'deploy/',

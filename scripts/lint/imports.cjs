@@ -33,6 +33,7 @@ const LAYERS = [
   'integrations/chat/conversations',
   ...below('modules/tenancy', 'server-users exposure tenants/erased.ts'),
   ...below('modules/automation', 'triggers autonomy'),
+  'modules/database',
   ...below('modules/views', 'overview search approvals'),
   'modules/automation/notifications',
   ...below('modules/views', 'executions details'),

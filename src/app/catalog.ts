@@ -72,6 +72,7 @@ import { threadKeys } from '../modules/collaboration/threads/keys.js';
 import * as voteErrors from '../modules/collaboration/votes/errors.js';
 import { voteEvents } from '../modules/collaboration/votes/events.js';
 import { voteKeys } from '../modules/collaboration/votes/keys.js';
+import type * as outboxMetrics from '../modules/database/outbox/metrics.js';
 import { archiveEvents } from '../modules/storage/archive/events.js';
 import { archiveKeys } from '../modules/storage/archive/keys.js';
 import { configurationKeys } from '../modules/storage/configuration/keys.js';
@@ -227,6 +228,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('../core/runtime/workflows/metrics.js'),
     require('../integrations/langgraph/graphs/metrics.js'),
     require('../modules/automation/triggers/metrics.js'),
+    require('../modules/database/outbox/metrics.js'),
     require('../core/queue/costs/metrics.js'),
     require('../core/queue/budgets/metrics.js'),
     require('../integrations/ai/models/metrics.js'),
@@ -253,4 +255,5 @@ export interface GaugeSources
     subscriptionMetrics.SubscriptionSources,
     autonomyMetrics.AutonomySources,
     triggerMetrics.TriggerSources,
+    outboxMetrics.OutboxSources,
     generalMetrics.GeneralSources {}

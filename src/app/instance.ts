@@ -51,6 +51,11 @@ function connectModules(ports: Ports, instance: () => Instance): Modules {
         require('../modules/collaboration/handoffs/client.js') as typeof import('../modules/collaboration/handoffs/client.js');
       return new Handoffs(instance(), instance().id).closeExpired(task);
     },
+    async replayOutboxRow(body) {
+      const { deliverRow, readRow } =
+        require('../modules/database/outbox/deliver.js') as typeof import('../modules/database/outbox/deliver.js');
+      return deliverRow(instance(), readRow(body));
+    },
     async isTenantLimited(tenant) {
       const { limitOfTenant } =
         require('../modules/tenancy/tenants/read.js') as typeof import('../modules/tenancy/tenants/read.js');

@@ -9,6 +9,7 @@ import { checkJson } from '../../base/json/encode.js';
 import { splitTaskId } from '../../base/names.js';
 import { listLimit, listTenant } from '../../base/paging.js';
 import type { Participant } from '../../base/participant.js';
+import type { BeginTransaction, Database, TransactionOf } from '../../base/postgres/application.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { currentTraceparent, isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -62,11 +63,12 @@ import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/c
 import { findGuard } from '../../core/queue/tasks/untrusted/guard.js';
 import { forOperators, requireOwnWork, requireTrusted } from '../../core/queue/tasks/untrusted/operator-actions.js';
 import { chainText } from '../../core/queue/tasks/untrusted/rules.js';
-import { duringCurrentWork } from '../../core/queue/tasks/untrusted/work.js';
+import { currentWork, duringCurrentWork } from '../../core/queue/tasks/untrusted/work.js';
 import { listApprovals } from '../../core/queue/tasks/views/approvals.js';
 import type { WaitingApproval } from '../../core/queue/tasks/views/contract.js';
 import { findTasks, type LabelFilter, type TaskListOptions, toPageFilter } from '../../core/queue/tasks/views/list.js';
 import { type ReadyForWork, readyForWork } from '../../core/queue/tasks/views/ready.js';
+import type { Stored } from '../../core/runtime/agent/durable/values.js';
 import type { Artifacts } from '../../core/runtime/artifacts/client.js';
 import type { Workflows } from '../../core/runtime/workflows/client.js';
 import { approveSpan, requestSpan, submitSpan, submittedRun } from '../../core/spans.js';
@@ -79,6 +81,8 @@ import type { Handoffs } from '../../modules/collaboration/handoffs/client.js';
 import type { Sessions } from '../../modules/collaboration/sessions/client.js';
 import type { Threads } from '../../modules/collaboration/threads/client.js';
 import type { Votes } from '../../modules/collaboration/votes/client.js';
+import { onceRelayed } from '../../modules/database/outbox/pending.js';
+import type { OutboxOptions } from '../../modules/database/outbox/write.js';
 import type { Tenants } from '../../modules/tenancy/tenants/client.js';
 import type { Instance } from '../instance.js';
 import { waitWith } from './wait-options.js';
@@ -91,6 +95,9 @@ const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
 /** Loaded lazily, since most processes serve no browsers. */
 const webStreams = () =>
   require('../../core/queue/output/web/serve.js') as typeof import('../../core/queue/output/web/serve.js');
+
+const outbox = () =>
+  require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
 
 /** Submits and manages work. Get one from connect(), or use `context.client` in a handler. See docs/guides/tasks.md. */
 export class Client {
@@ -380,19 +387,19 @@ export class Client {
   async submit<In, Out, H, R, Chunk = unknown>(
     capability: CapabilityContract<In, Out, H, R, Chunk>,
     input: In,
-    options?: SubmitOptions,
+    options?: SubmitOptions & OutboxOptions,
   ): Promise<TaskHandle<Out, Chunk>>;
-  async submit(capability: string, input?: unknown, options?: SubmitOptions): Promise<TaskHandle>;
+  async submit(capability: string, input?: unknown, options?: SubmitOptions & OutboxOptions): Promise<TaskHandle>;
   async submit(
     capability: string | { name: string },
     input?: unknown,
-    options: SubmitOptions = {},
+    options: SubmitOptions & OutboxOptions = {},
   ): Promise<TaskHandle> {
     this.#checkOpen();
     const named = typeof capability === 'string' ? { name: capability } : capability;
     checkInput(named, input);
     this.#instance.backup?.types.markDefinition(named);
-    const { idempotencyKey, after, parent } = options;
+    const { idempotencyKey, after, parent, transaction } = options;
     const spec = toSpec(named.name, input, options);
     const { step } = this.#calls;
     spec.step ??= step;
@@ -405,10 +412,14 @@ export class Client {
         hasBudget: (spec.budget ?? after?.[0]) !== undefined,
       });
       const how = { idempotencyKey, after: after?.map(String), parent, ...carried };
-      const task = await submitTask(this.#instance, spec, this.#origin, how);
+      const task = await (transaction === undefined
+        ? submitTask(this.#instance, spec, this.#origin, how)
+        : outbox().submitInTransaction(this.#instance, transaction, spec, options, this.#origin, carried));
       if (!task.deduplicated) this.marks.recordStarted([task.id]);
       return task;
     };
+    // A transaction may roll back, so its call must not be recorded.
+    if (transaction !== undefined) return withOutputTypes(await submit(), named);
     if (idempotencyKey === undefined || spec.unique?.debounce_ms === undefined || step !== undefined)
       return withOutputTypes(await submit(), named);
     // A handler may run again after the surviving task and its aliases were deleted, and would then submit its old
@@ -472,8 +483,9 @@ export class Client {
   async outcome(task: TaskHandle | string, options?: WaitOptions | AbortSignal): Promise<TaskOutcome> {
     this.#checkOpen();
     const id = String(task);
+    const { outcomes, ports } = this.#instance;
     const outcome = await waitWith(this.#instance, id, options, (signal) =>
-      this.#await(id, (until) => this.#instance.outcomes.wait(id, until), signal),
+      this.#await(id, (until) => onceRelayed(ports.clock, task, () => outcomes.wait(id, until), until), signal),
     );
     if (outcome.untrusted !== undefined) await this.marks.read(markOfResult(outcome));
     return outcomeOf(task, outcome);
@@ -845,15 +857,45 @@ export class Client {
    * Publishes an event to a topic, such as 'build.finished', or to one declared with topic(). Resolves once RabbitMQ has
    * confirmed it, even if there are no subscribers. After CONFIRM_TIMEOUT it is unknown whether it was published.
    */
-  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>): Promise<void>;
-  publish(topic: string, data: unknown): Promise<void>;
-  async publish(topic: string | Topic, data: unknown): Promise<void> {
+  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>, options?: OutboxOptions): Promise<void>;
+  publish(topic: string, data: unknown, options?: OutboxOptions): Promise<void>;
+  async publish(topic: string | Topic, data: unknown, options?: OutboxOptions): Promise<void> {
     this.#checkOpen();
+    // Array methods pass an index here.
+    if (typeof options === 'object') checkOptions('publish', options, { transaction: true });
     if (typeof topic === 'object') checkData(topic, data);
     const { mark: untrusted, tenant } = this.marks;
     const { root, traceparent } = this.#origin ?? {};
     const name = typeof topic === 'object' ? topic.name : topic;
-    await this.#instance.topics.publish(name, data, { root, tenant, untrusted, traceparent });
+    const from = { root, tenant, untrusted, traceparent };
+    if (options?.transaction === undefined) await this.#instance.topics.publish(name, data, from);
+    else await outbox().publishInTransaction(this.#instance, options.transaction, name, data, from);
+  }
+
+  /**
+   * Runs `work` in a transaction of the application's PostgreSQL database, and stores its result there under `key`. Once
+   * that has committed, calls with the same key resolve to the result without running `work`. If `work` throws, nothing
+   * is written. After STORE_UNAVAILABLE, repeat the call. See docs/guides/database.md.
+   */
+  transaction<Db extends Database, T>(
+    database: Db,
+    key: string,
+    work: (transaction: TransactionOf<Db>) => T | PromiseLike<T>,
+  ): Promise<Stored<T>>;
+  transaction<Tx, T>(
+    begin: BeginTransaction<Tx>,
+    key: string,
+    work: (transaction: Tx) => T | PromiseLike<T>,
+  ): Promise<Stored<T>>;
+  async transaction(
+    database: object,
+    key: string,
+    work: (transaction: never) => unknown,
+  ): Promise<unknown> {
+    const { runOnce } =
+      require('../../modules/database/transactions/run.js') as typeof import('../../modules/database/transactions/run.js');
+    const task = this.#origin?.parent ?? currentWork()?.tasks[0];
+    return runOnce(this.#instance.config, database, { key, tenant: this.marks.tenant, task }, work);
   }
 
   /**

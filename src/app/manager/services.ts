@@ -36,6 +36,7 @@ import { topicListener } from '../../modules/automation/triggers/topic-listener.
 import { triggerWatcher } from '../../modules/automation/triggers/watcher.js';
 import { threadArchiver } from '../../modules/collaboration/threads/archiver.js';
 import { voteCloser } from '../../modules/collaboration/votes/closer.js';
+import { databaseServices } from '../../modules/database/services.js';
 import { archiveServices } from '../../modules/storage/archive/archiver.js';
 import { configurationKeeper } from '../../modules/storage/configuration/keeper.js';
 import { partitionExtender } from '../../modules/storage/partitions/extender.js';
@@ -98,6 +99,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ingest(instance),
     gateway(instance, settling),
     registryJournal(instance),
+    ...databaseServices(instance),
     ...partitionExtender(instance),
     ...(instance.ports.redis === undefined ? [] : [serverWatch(instance)]),
     ...(MUSTER_TOPOLOGY === 'create' ? [agentQueues(instance), unusedQueues(instance)] : []),

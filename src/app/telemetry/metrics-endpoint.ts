@@ -7,6 +7,7 @@ import type { SlotReading } from '../../base/telemetry/metrics.js';
 import { countLimited } from '../../core/queue/limits/backlog.js';
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
+import { readOutbox } from '../../modules/database/outbox/state.js';
 import { countUnpublished } from '../../modules/views/overview/load.js';
 import type { GaugeSources } from '../catalog.js';
 import type { Instance } from '../instance.js';
@@ -123,6 +124,9 @@ export async function metricsOf(
           limits: () => ports.limits.list(),
           autonomy: async () => readAutonomy(ports.autonomy, ports.clock.now(), 2),
           ...(ports.storageUse !== undefined && { storage: ports.storageUse }),
+          ...(instance.config.MUSTER_OUTBOX_URL !== undefined && {
+            outbox: async () => (await readOutbox(instance.config)).state,
+          }),
           memory: () => ports.overviews.memory(),
           problems: () => instance.failedChecks,
           activeLocks: () => ports.locks.count(),

@@ -59,6 +59,14 @@ const capabilities = z
 const BLOBS_URL =
   /^(file:\/\/\/([^?#%]|%(?!2[Ff])[\dA-Fa-f]{2})+|s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/(?!\.\.?(\/|$))[\w.-]+)*\/?)$/;
 
+const postgresUrl = z
+  .string()
+  .regex(/^postgres(ql)?:\/\//, 'must begin with postgres:// or postgresql://')
+  .superRefine((url, context) => {
+    const address = parsePostgresUrl(url);
+    if (typeof address === 'string') context.addIssue({ code: 'custom', message: address });
+  });
+
 /** Every setting: its variable, meaning and default. docs/reference/settings.md is checked against this. */
 export const settings = z.object({
   AMQP_URL: z
@@ -89,18 +97,15 @@ export const settings = z.object({
     description:
       'true: without AMQP_URL and REDIS_URL, fail instead of running in memory. Set it in production. It does not affect `memory: true` or `muster/testing`.',
   }),
-  MUSTER_POSTGRES_URL: z
-    .string()
-    .regex(/^postgres(ql)?:\/\//, 'must begin with postgres:// or postgresql://')
-    .superRefine((url, context) => {
-      const address = parsePostgresUrl(url);
-      if (typeof address === 'string') context.addIssue({ code: 'custom', message: address });
-    })
-    .optional()
-    .meta({
-      description:
-        'PostgreSQL URL for workflow and graph state, the archive of finished work, the journal, and a copy of the configuration. Default: only Redis is used.',
-    }),
+  MUSTER_POSTGRES_URL: postgresUrl.optional().meta({
+    description:
+      'PostgreSQL URL for workflow and graph state, the archive of finished work, the journal, and a copy of the configuration. Default: only Redis is used.',
+  }),
+  MUSTER_OUTBOX_URL: postgresUrl.optional().meta({
+    description:
+      "URL of the application's PostgreSQL database. Managers relay its outbox and clean up after its transactions, and `muster status` shows the lag. Default: none.",
+  }),
+  MUSTER_OUTBOX_POLL_MS: number(25, 1, 60_000).meta({ description: 'How often a manager checks an idle outbox.' }),
   MUSTER_BLOBS: z
     .string()
     .refine((url) => BLOBS_URL.test(url), 'must be file:///absolute/directory or s3://bucket/prefix')
@@ -611,12 +616,14 @@ export function loadConfig(
     refusePlaintext(name, config[name] ?? '', config);
   if (config.MUSTER_OIDC_CLIENT_ID !== undefined) checkSignIn(config);
   if (config.MUSTER_BLOBS?.startsWith('s3:')) checkS3(config);
-  const plain = config.MUSTER_INSECURE === 'allow' ? undefined : plaintextPostgres(config.MUSTER_POSTGRES_URL ?? '');
-  if (plain !== undefined)
-    throw InvalidConfig(
-      `MUSTER_POSTGRES_URL connects to '${plain}' without TLS; add ?sslmode=verify-full ` +
-        '(docs/operations/security.md), or set MUSTER_INSECURE=allow on an isolated network',
-    );
+  for (const name of ['MUSTER_POSTGRES_URL', 'MUSTER_OUTBOX_URL'] as const) {
+    const plain = config.MUSTER_INSECURE === 'allow' ? undefined : plaintextPostgres(config[name] ?? '');
+    if (plain !== undefined)
+      throw InvalidConfig(
+        `${name} connects to '${plain}' without TLS; add ?sslmode=verify-full ` +
+          '(docs/operations/security.md), or set MUSTER_INSECURE=allow on an isolated network',
+      );
+  }
   const source = file !== undefined ? 'file' : config.AMQP_URL === undefined ? 'none' : 'environment';
   const keepsAnswers = merged.MUSTER_STREAM_RETENTION_MS === undefined;
   return Object.freeze({ ...config, source, file, defaultsFrom: chosen?.from, keepsAnswers });

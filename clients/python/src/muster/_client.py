@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 import time
-from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from . import _settings
+from . import _outbox, _settings
 from ._attempt import Attempt, current_attempt
 from ._blocking import Blocking, LoopThread, blocking
+from ._database import Transaction
 from ._json import present
 from ._limits import Limits, SyncLimits
 from ._messaging import Messaging
@@ -22,6 +24,7 @@ from ._schema import schema_of
 from ._stream import Chunk, Reset, read_stream
 from ._threads import SyncThreads
 from ._time import Duration, seconds
+from ._transactions import KeyedTransaction
 from ._transport import Transport, idempotent, segment
 from ._untrusted import MarkedTransport, current_work
 from ._votes import SyncVotes
@@ -34,6 +37,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _MAX_WAIT = 30
+_MAX_RELAY_WAIT = 30
+"""Twice the default lease, so that another manager can take over the outbox from a lost one."""
 
 
 class AsyncClient(Messaging, Operating):
@@ -84,11 +89,32 @@ class AsyncClient(Messaging, Operating):
         input: object = None,
         *,
         idempotency_key: str | None = None,
+        transaction: Transaction | None = None,
         **options: Unpack[TaskOptions],
     ) -> str:
-        """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task."""
-        created = await self._create("/api/v1/tasks", task_body(capability, input, options), idempotency_key)
-        return str(created["id"])
+        """Submits a task and returns its id. Submissions with the same `idempotency_key` create one task.
+
+        `transaction` is a connection or cursor of psycopg. The call then only writes a row to the outbox, and takes
+        effect if and when the transaction commits. See docs/guides/database.md.
+        """
+        body = task_body(capability, input, options)
+        if transaction is None:
+            return str((await self._create("/api/v1/tasks", body, idempotency_key))["id"])
+        row = _outbox.task_row(self._transport, self._parent, body, idempotency_key)
+        await _outbox.insert(transaction, row)
+        return row.id
+
+    @overload
+    async def transaction(self, database: Any, key: str, function: Callable[..., Awaitable[T]], /, *args: Any) -> T: ...
+    @overload
+    async def transaction(self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
+    async def transaction(self, database: Any, key: str, function: Callable[..., Any], /, *args: Any) -> Any:
+        """Calls `function(connection, *args)` in a transaction, and stores its result there under `key`.
+
+        Once that has committed, calls with the same key return the result without calling the function. `database` is a
+        pool of psycopg, or a function that opens a connection. A `def` runs in a thread.
+        """
+        return await KeyedTransaction(self._transport, database, key, function, args).run()
 
     async def submit_many(
         self,
@@ -144,6 +170,8 @@ class AsyncClient(Messaging, Operating):
         headers = {"muster-submitter": attempt.id} if attempt is not None and task in attempt.submitted else {}
         path = _task(task, "/result")
         async with self._waiting_for(task):
+            if isinstance(task, _outbox.PendingTask):
+                await self._until_relayed(task, until)
             while True:
                 wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)
                 outcome = await self._call("GET", path, query={"wait": wait}, headers=headers, wait=wait)
@@ -151,6 +179,18 @@ class AsyncClient(Messaging, Operating):
                     return schema_of(returns).parse(output_of(outcome), f"The result of task '{task}'")
                 if time.monotonic() >= until:
                     raise WaitTimeout(f"Task '{task}' is still {outcome['status']}. Next: muster task why {task}")
+
+    async def _until_relayed(self, task: str, until: float) -> None:
+        give_up, delay = time.monotonic() + _MAX_RELAY_WAIT, 0.01
+        problem = f"Task '{task}' has not arrived from the outbox. Next: check that its transaction has committed."
+        while True:
+            with suppress(TaskNotFound):
+                await self.task(task)
+                return
+            if time.monotonic() >= min(until, give_up):
+                raise WaitTimeout(problem) if until < give_up else TaskNotFound(problem)
+            await asyncio.sleep(delay)
+            delay = min(1.5 * delay, 0.25)
 
     async def call(self, capability: str, input: object = None, **options: Unpack[TaskOptions]) -> Any:
         """Submits a task and waits for its result."""
@@ -261,7 +301,34 @@ class Client(Blocking[AsyncClient]):
             self._thread.close()
             self._thread = None
 
-    submit = blocking(AsyncClient.submit)
+    def submit(
+        self,
+        capability: str,
+        input: object = None,
+        *,
+        idempotency_key: str | None = None,
+        transaction: Transaction | None = None,
+        **options: Unpack[TaskOptions],
+    ) -> str:
+        """See AsyncClient.submit()."""
+        inner = self._inner
+        if transaction is None:
+            return self._wait(inner.submit(capability, input, idempotency_key=idempotency_key, **options))
+        row = _outbox.task_row(inner._transport, inner._parent, task_body(capability, input, options), idempotency_key)
+        _outbox.insert_blocking(transaction, row)
+        return row.id
+
+    def publish(self, topic: str, data: object = None, *, transaction: Transaction | None = None) -> None:
+        """See AsyncClient.publish()."""
+        if transaction is None:
+            return self._wait(self._inner.publish(topic, data))
+        _outbox.insert_blocking(transaction, self._inner._event_row(topic, data))
+
+    def transaction(self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T:
+        """See AsyncClient.transaction(). The function runs in the calling thread."""
+        result: T = KeyedTransaction(self._inner._transport, database, key, function, args).run_blocking()
+        return result
+
     submit_many = blocking(AsyncClient.submit_many)
     submit_run = blocking(AsyncClient.submit_run)
     start_workflow = blocking(AsyncClient.start_workflow)
@@ -280,7 +347,6 @@ class Client(Blocking[AsyncClient]):
     request = blocking(AsyncClient.request)
     gather = blocking(AsyncClient.gather)
     broadcast = blocking(AsyncClient.broadcast)
-    publish = blocking(AsyncClient.publish)
 
     @property
     def workflows(self) -> SyncWorkflows:

@@ -16,6 +16,7 @@ from ._signature import Signature
 from ._step_code import Code, idempotency_key, reader
 from ._steps import Json, Steps
 from ._time import Duration, milliseconds
+from ._transactions import as_step
 from ._undo import Compensation
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, snapshot, task_command, undo_of
 from .errors import InvalidInput, MusterError, WaitTimeout
@@ -90,6 +91,45 @@ class Flow:
         command = present(kind="step", name=self._unique(name), retry=retry and retry.to_json())
         completion = await self._steps.begin(command, code, undo_of(name, undo, code.read))
         return self._steps.watch(name, code.read(self._steps.output_of(completion)))
+
+    @overload
+    async def transaction(
+        self,
+        name: str,
+        database: Any,
+        function: Callable[..., Awaitable[T]],
+        /,
+        *args: Any,
+        retry: Retry | None = None,
+        undo: Callable[[T], object] | None = None,
+    ) -> T: ...
+    @overload
+    async def transaction(
+        self,
+        name: str,
+        database: Any,
+        function: Callable[..., T],
+        /,
+        *args: Any,
+        retry: Retry | None = None,
+        undo: Callable[[T], object] | None = None,
+    ) -> T: ...
+    async def transaction(
+        self,
+        name: str,
+        database: Any,
+        function: Callable[..., Any],
+        /,
+        *args: Any,
+        retry: Retry | None = None,
+        undo: Callable[[Any], object] | None = None,
+    ) -> Any:
+        """A step that writes to the application's PostgreSQL database exactly once.
+
+        It calls `function(connection, *args)` in a transaction, which also stores the result. See Client.transaction().
+        """
+        code = as_step(self.context.client._transport, database, function)
+        return await self.step(name, code, *args, retry=retry, undo=undo)
 
     async def task(
         self,

@@ -6,7 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from . import _outbox
 from ._attempt import Attempt
+from ._database import Transaction
 from ._json import present
 from ._options import Retry
 from ._schema import schema_of
@@ -101,13 +103,19 @@ class Messaging:
         """Sends a request to all running agents that offer the action, without waiting for them."""
         await self._ask("", present(target="*", action=action, parameters=input, exclude=exclude), 50)
 
-    async def publish(self, topic: str, data: object = None) -> None:
+    async def publish(self, topic: str, data: object = None, *, transaction: Transaction | None = None) -> None:
         """Publishes an event, such as "build.finished", and returns once RabbitMQ has confirmed it.
 
-        After a lost response, it may be published twice.
+        After a lost response, it may be published twice. With `transaction`, see submit().
         """
+        if transaction is not None:
+            return await _outbox.insert(transaction, self._event_row(topic, data))
         path = f"/api/v1/topics/{segment(topic)}/events"
         await self._call("POST", path, present(data=data, parent=self._parent))
+
+    def _event_row(self, topic: str, data: object) -> _outbox.Row:
+        root = self._attempt.task.get("root") if self._attempt is not None and self._parent else None
+        return _outbox.event_row(self._transport, root, topic, data)
 
     async def _ask(self, path: str, body: Mapping[str, Any], timeout: Duration) -> Any:
         wait = seconds(timeout)

@@ -156,13 +156,25 @@ class MarkedTransport:
         """The work that the client was made for, and the work that is running."""
         return [work for work in dict.fromkeys((self._own, current_work.get())) if work is not None]
 
-    async def call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
-        """Like Transport.call()."""
-        if self._own is None and method != "GET":
-            stated = body if isinstance(body, Mapping) else {}
+    @property
+    def mark(self) -> Mark | None:
+        return next(filter(None, (work.outgoing_mark for work in self.callers)), None)
+
+    @property
+    def work_headers(self) -> Mapping[str, str]:
+        return ambient_headers() if self._own is None else self._own.headers
+
+    def check(self, path: str, stated: Mapping[str, Any]) -> None:
+        """Raises if this write would escape the tenant or the budget of the running work."""
+        if self._own is None:
             if not _names_tenant(stated):
                 _refuse_if_late()
             _require_tree_budget(path, stated)
+
+    async def call(self, method: str, path: str, body: object = None, **options: Any) -> Any:
+        """Like Transport.call()."""
+        if method != "GET":
+            self.check(path, body if isinstance(body, Mapping) else {})
         response = await self.send(
             method, path, None if body is None else dumps(body, keeps_order=keeps_order()), **options
         )
@@ -174,12 +186,11 @@ class MarkedTransport:
 
     async def send(self, method: str, path: str, content: Content | None = None, **options: Any) -> httpx.Response:
         """Like Transport.send()."""
-        if callers := self.callers:
-            mark = next(filter(None, (work.outgoing_mark for work in callers)), None)
+        if self.callers:
             options["headers"] = {
                 **(options.get("headers") or {}),
-                **(ambient_headers() if self._own is None else self._own.headers),
-                "muster-chain": _chain_of(mark),
+                **self.work_headers,
+                "muster-chain": _chain_of(self.mark),
             }
         try:
             response = await self._transport.send(method, path, content, **options)

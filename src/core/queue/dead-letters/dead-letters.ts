@@ -68,6 +68,7 @@ export class DeadLetters {
       ...deps,
       schedules,
       turns: ports.turns,
+      replayOutboxRow: instance.modules.replayOutboxRow,
       watchEventEnds: () => watchEventEnds(instance),
     });
   }

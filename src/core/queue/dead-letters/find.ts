@@ -36,6 +36,7 @@ export interface LetterDeps {
   readonly outcomes: Outcomes;
   /** Handles replayed reports of bus-only agents. */
   readonly reports: Reports;
+  readonly replayOutboxRow: CoreInstance['modules']['replayOutboxRow'];
   /** For the canary of a replay. */
   readonly watchEventEnds: () => Promise<EventEnds>;
   readonly prefix: string;

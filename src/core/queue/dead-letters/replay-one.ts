@@ -272,6 +272,10 @@ async function resend(
       );
       return { outcome: 'done', task: accepted.run };
     }
+    case 'outbox': {
+      const task = await deps.replayOutboxRow(body.toString());
+      return task === undefined ? { outcome: 'done' } : { outcome: 'done', task };
+    }
     case 'subscription':
       return redeliver(deps, letter, message, original && subscriptionOf(original, letter.queue), to);
     case 'result':

@@ -18,6 +18,8 @@ import { RESERVED_NAMES } from './rules.js';
 export interface TopicEvent {
   /** The topic, such as 'build.finished', or 'task.completed' of Muster's own events. */
   readonly event: string;
+  /** Set if it came through the outbox, which may publish it again with the same id. */
+  readonly id?: string;
   /** When it was published, ISO 8601. */
   readonly at: string;
   /** The process that published it. */
@@ -59,6 +61,12 @@ export function checkTopic(topic: string): void {
   if (RESERVED_NAMES.includes(topic)) throw InvalidInput('The topic', `'${topic}' is reserved for the event feed`);
 }
 
+/** The same for a topic to which a program publishes. `eventNames`: Muster's own events. */
+export function checkOwnTopic(topic: string, eventNames: readonly string[]): void {
+  checkTopic(topic);
+  if (eventNames.includes(topic)) throw InvalidInput('The topic', `'${topic}' is one of Muster's own events`);
+}
+
 /** The bus has one buffer for all unconfirmed messages, and a burst of events must leave room for tasks and replies. */
 const MAX_UNCONFIRMED = { maxItems: 500, maxBytes: 16 * 1024 * 1024 };
 const MAX_WAITING = { maxItems: Number.POSITIVE_INFINITY, maxBytes: 64 * 1024 * 1024 };
@@ -76,7 +84,9 @@ interface Publication {
   readonly reject: (error: unknown) => void;
 }
 
-export type EventOrigin = Pick<TopicEvent, 'root' | 'tenant' | 'by' | 'untrusted'> & { readonly traceparent?: string };
+export type EventOrigin = Pick<TopicEvent, 'id' | 'root' | 'tenant' | 'by' | 'untrusted'> & {
+  readonly traceparent?: string;
+};
 
 export class TopicPublisher {
   readonly #instance: CoreInstance;
@@ -93,15 +103,14 @@ export class TopicPublisher {
   /** Rejects with INVALID_INPUT, PAYLOAD_TOO_LARGE, or an error of Bus.publish. Having no subscriber is not an error. */
   async publish(topic: string, data: unknown, { traceparent: parent, ...about }: EventOrigin = {}): Promise<void> {
     const { ports, config, id, modules } = this.#instance;
-    checkTopic(topic);
-    if (modules.eventNames.includes(topic)) throw InvalidInput('The topic', `'${topic}' is one of Muster's own events`);
+    checkOwnTopic(topic, modules.eventNames);
     const event = { event: topic, at: new Date(ports.clock.now()).toISOString(), source: id, ...about, data };
     const body = encodeBody(event, 'The event');
     if (body.length > config.MUSTER_MAX_PAYLOAD)
       throw PayloadTooLarge('The event', body.length, config.MUSTER_MAX_PAYLOAD);
     const exchange = exchangeName(config.MUSTER_PREFIX, 'event');
     const number = ++this.#number;
-    const messageId = `${id}-${(number - FIRST_NUMBER).toString(36)}-${ports.names.name(8)}`;
+    const messageId = about.id ?? `${id}-${(number - FIRST_NUMBER).toString(36)}-${ports.names.name(8)}`;
     await publishSpan({ id: messageId, topic, exchange }, parent, (traceparent) =>
       this.send({
         exchange,

@@ -168,7 +168,9 @@ export interface SubmitOptions {
   readonly detached?: boolean;
 }
 
-const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
+const SUBMIT_OPTIONS: NamesOf<SubmitOptions & { readonly transaction?: unknown }> = {
+  // Client.submit() handles it.
+  transaction: true,
   priority: true,
   after: true,
   dependencies: true,

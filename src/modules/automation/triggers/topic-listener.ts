@@ -139,9 +139,14 @@ class Consumer {
     if (OF_DELIVERIES.includes(type)) return undefined;
     const stored = await triggers.find(this.#name);
     if (stored === undefined || !hasEvents(stored) || !message.queue.endsWith(`.${stored.queue}`)) return undefined;
-    const id = digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
-    const about = { id, type, receipts: { keys: [id], keepMs: RECEIPT_MS } } as const;
     const read = readJson(message.body);
+    // Each publication of a row of the outbox has its own time and number, but the id in its body stays the same.
+    const given: unknown = message.appId === 'muster' && 'value' in read ? Object(read.value).id : undefined;
+    const id =
+      given !== undefined && given === message.messageId
+        ? digestOf([type, message.messageId])
+        : digestOf([type, message.messageId, message.headers[EVENT_NUMBER], hash('sha256', message.body)]);
+    const about = { id, type, receipts: { keys: [id], keepMs: RECEIPT_MS } } as const;
     if ('problem' in read) {
       // The mark of its publisher cannot be read either.
       const content = { event: undefined, text: message.body.toString(), untrusted: untrustedFrom(`topic:${type}`) };

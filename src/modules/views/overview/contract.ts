@@ -1,6 +1,7 @@
 // The schema of the overview: what needs attention, and how busy the fleet is.
 import { z } from 'zod';
 import { subscriptionState } from '../../../core/queue/subscriptions/contract.js';
+import { outboxState } from '../../database/outbox/contract.js';
 
 /** The kinds of problems that need attention. */
 export const NEED_KINDS = [
@@ -114,5 +115,6 @@ export const overview = z.strictObject({
     .array(subscriptionState)
     .optional()
     .meta({ description: 'Up to 200 durable subscriptions. Absent if there are none.' }),
+  outbox: outboxState.optional().meta({ description: 'Up to 15 s old. Absent without MUSTER_OUTBOX_URL.' }),
 });
 export type Overview = z.infer<typeof overview>;

@@ -7,7 +7,9 @@ import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { pausesWork, type RecoveryState, STAGES } from '../../../core/ports/recovery/contract.js';
 import { formatProblems } from '../../../core/queue/formats/rules.js';
+import { readOutbox } from '../../database/outbox/state.js';
 import { archiveProblems } from './archive.js';
+import { outboxProblems } from './outbox.js';
 import { postgresProblems } from './postgres.js';
 import type { ServerProblem } from './server-rules.js';
 import { serverProblems } from './servers.js';
@@ -16,10 +18,18 @@ import { serverProblems } from './servers.js';
 const RECENT_MS = 3_600_000;
 
 /** The problems that take connections to other servers to find, so that a frequent caller may cache them. */
-export async function probeServers(stores: Stores, config: Config): Promise<ServerProblem[]> {
+export async function probeServers(
+  stores: Stores,
+  config: Config,
+  outbox = readOutbox(config),
+): Promise<ServerProblem[]> {
   const { database, overviews } = stores;
   return (
-    await Promise.all([postgresProblems(database?.postgres, database), serverProblems(overviews, config)])
+    await Promise.all([
+      postgresProblems(database?.postgres, database),
+      serverProblems(overviews, config),
+      outbox.then(outboxProblems),
+    ])
   ).flat();
 }
 

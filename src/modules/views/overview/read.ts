@@ -8,6 +8,8 @@ import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.j
 import { withPaths } from '../../../core/queue/tasks/tree-view/paths.js';
 import { isWatched } from '../../automation/triggers/rules.js';
 import { pendingActions } from '../../collaboration/sessions/pending.js';
+import type { OutboxState } from '../../database/outbox/contract.js';
+import { readOutbox } from '../../database/outbox/state.js';
 import { MINUTE_MS } from '../throughput/store.js';
 import { Failures } from './failures.js';
 import { keyLabelsOf } from './key-labels.js';
@@ -33,11 +35,15 @@ export class FleetReader {
   readonly #failures = new Failures();
   readonly #ready = new ReadyCount();
   #servers: { readonly atMs: number; readonly problems: readonly ServerProblem[] } | undefined;
+  #outbox: OutboxState | undefined;
 
   async #serverProblems(stores: StoreReader): Promise<readonly ServerProblem[]> {
     const atMs = systemClock.monotonic();
-    if (this.#servers === undefined || atMs - this.#servers.atMs > SERVERS_MS)
-      this.#servers = { atMs, problems: await probeServers(stores, stores.config) };
+    if (this.#servers === undefined || atMs - this.#servers.atMs > SERVERS_MS) {
+      const outbox = readOutbox(stores.config);
+      this.#servers = { atMs, problems: await probeServers(stores, stores.config, outbox) };
+      this.#outbox = (await outbox).state;
+    }
     return this.#servers.problems;
   }
 
@@ -125,6 +131,7 @@ export class FleetReader {
       stopped: triggers.filter(isWatched).filter(({ stoppedAt }) => stoppedAt !== undefined),
       notificationRules,
       subscriptions,
+      outbox: this.#outbox,
       minutes,
     };
   }

@@ -116,6 +116,7 @@ export interface Fleet {
   readonly stopped: readonly WatchedTrigger[];
   readonly notificationRules: readonly StoredRule[];
   readonly subscriptions?: readonly SubscriptionState[];
+  readonly outbox?: Overview['outbox'];
   /** The throughput of the last MINUTES minutes, by capability. */
   readonly minutes: readonly ReadonlyMap<string, Counts>[];
 }
@@ -158,6 +159,7 @@ export function overviewOf(fleet: Fleet): Overview {
     capabilities,
     idle,
     ...(fleet.subscriptions?.length ? { subscriptions: [...fleet.subscriptions] } : {}),
+    ...(fleet.outbox !== undefined && { outbox: fleet.outbox }),
   };
 }
 

@@ -111,6 +111,7 @@ export function planLetter(seen: PlanInput): Planned {
     !isRunByManagers(letter.capability) &&
     letter.source !== 'subscription' &&
     letter.source !== 'submit' &&
+    letter.source !== 'outbox' &&
     letter.source !== 'result'
       ? [`no online agent offers '${letter.capability}', so the task will wait`]
       : []),

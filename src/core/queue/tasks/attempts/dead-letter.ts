@@ -38,16 +38,8 @@ export async function deadLetterMalformed(
     delivery.reject();
     return;
   }
-  const { code, message: text } = errorRecord(error);
-  const letter = letterOf(deps, message, source, {
-    'x-muster-reason': 'malformed',
-    'x-muster-error-code': cut(code, CODE_BYTES),
-    'x-muster-error-message': cut(text, 2000),
-    'x-muster-exchange': message.exchange,
-    'x-muster-key': message.routingKey,
-  });
   try {
-    await deps.bus.publish(letter);
+    await deps.bus.publish(malformedLetter(deps, message, source, error));
   } catch (thrown) {
     // RabbitMQ refused the copy (too large, for example), but it can still dead-letter the original.
     if ((thrown as { code?: unknown }).code !== 'MESSAGE_REFUSED') throw thrown;
@@ -59,8 +51,22 @@ export async function deadLetterMalformed(
 
 type LetterDeps = Omit<DeadLetterMalformedDeps, 'bus' | 'maxPayload'>;
 
+type Received = Omit<IncomingMessage, 'queue' | 'redelivered'>;
+
+/** The dead letter for a message that has caused this error. */
+export function malformedLetter(deps: LetterDeps, message: Received, source: string, error: unknown) {
+  const { code, message: text } = errorRecord(error);
+  return letterOf(deps, message, source, {
+    'x-muster-reason': 'malformed',
+    'x-muster-error-code': cut(code, CODE_BYTES),
+    'x-muster-error-message': cut(text, 2000),
+    'x-muster-exchange': message.exchange,
+    'x-muster-key': message.routingKey,
+  });
+}
+
 /** The dead letter for a message that is no task. */
-function letterOf(deps: LetterDeps, message: IncomingMessage, source: string, about: Headers) {
+function letterOf(deps: LetterDeps, message: Received, source: string, about: Headers) {
   return {
     exchange: exchangeName(deps.prefix, 'dlx'),
     routingKey: malformedKey(source),

@@ -1,6 +1,7 @@
 // The `flow` object that workflow code receives. Its steps are recorded by name.
 import type { z } from 'zod';
 import type { RetryPolicy } from '../../../../base/async/retry.js';
+import type { BeginTransaction, Database, TransactionOf } from '../../../../base/postgres/application.js';
 import type { Vote, VoteOptions } from '../../../ports/votes/contract.js';
 import type { CapabilityContract } from '../../../queue/tasks/capability-contract.js';
 import type { StateData } from '../../workflows/contract.js';
@@ -80,6 +81,22 @@ export interface Flow {
   step<T>(
     name: string,
     act: (idempotencyKey: string) => T | Promise<T>,
+    options?: CodeStepOptions<Stored<T>>,
+  ): Promise<Stored<T>>;
+  /**
+   * A step that writes to the application's PostgreSQL database exactly once: `work` runs in a transaction, which also
+   * stores its result. See docs/guides/database.md.
+   */
+  transaction<Db extends Database, T>(
+    name: string,
+    database: Db,
+    work: (transaction: TransactionOf<Db>) => T | PromiseLike<T>,
+    options?: CodeStepOptions<Stored<T>>,
+  ): Promise<Stored<T>>;
+  transaction<Tx, T>(
+    name: string,
+    begin: BeginTransaction<Tx>,
+    work: (transaction: Tx) => T | PromiseLike<T>,
     options?: CodeStepOptions<Stored<T>>,
   ): Promise<Stored<T>>;
   /**

@@ -86,6 +86,17 @@ export class RunningFlow implements Flow {
     return this.#begin(() => ({ ...this.#codeStep(name, act, options), checksum: () => checksumOf(act) }));
   };
 
+  readonly transaction = ((
+    name: string,
+    database: never,
+    work: () => unknown,
+    options: CodeStepOptions<unknown> = {},
+  ) => {
+    checkOptions('flow.transaction', options, { undo: true, retry: true });
+    const act = (key: string) => this.context.client.transaction(database, key, work);
+    return this.#begin(() => ({ ...this.#codeStep(name, act, options), checksum: () => checksumOf(work) }));
+  }) as Flow['transaction'];
+
   /** step() for Muster's own libraries, which choose names that are unique in the history. */
   code<T>(
     name: string,

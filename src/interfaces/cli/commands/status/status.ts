@@ -23,6 +23,7 @@ function linesOf(seen: Overview): string[] {
   return [
     total === 0 ? 'Nothing needs attention.' : `${count(total, 'item')} ${total === 1 ? 'needs' : 'need'} attention.`,
     fleetLine(seen),
+    ...outboxLines(seen),
     ...needs.flatMap((need) => ['', ...needLines(need, Date.parse(seen.at))]),
     ...(left === 0 ? [] : ['', `${left} more are not shown.`]),
     ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities)]),
@@ -30,6 +31,12 @@ function linesOf(seen: Overview): string[] {
     ...(seen.subscriptions === undefined ? [] : ['', ...subscriptionTable(seen.subscriptions)]),
     ...defaultsLines(seen),
   ];
+}
+
+function outboxLines({ outbox }: Overview): string[] {
+  if (outbox === undefined) return [];
+  if (outbox.rows === 0) return ['The outbox is empty.'];
+  return [`The outbox has ${count(outbox.rows, 'row')}, and its lag is ${formatDuration(outbox.lag_ms)}.`];
 }
 
 function defaultsLines({ agents_without_level: agents }: Overview): string[] {

@@ -1,0 +1,127 @@
+// Runs statements on the connections of an application, which belong to its own library: pg, Drizzle or Prisma. The
+// libraries are recognized by their public methods, so Muster imports none of them.
+
+import { InvalidInput } from '../errors/errors.js';
+import { propertyOf } from '../errors/record.js';
+
+interface PgClient {
+  query(text: string, values: (string | null)[]): PromiseLike<unknown>;
+}
+interface DrizzleTransaction {
+  execute(query: string): PromiseLike<unknown>;
+  rollback(): unknown;
+}
+interface PrismaTransaction {
+  $queryRawUnsafe(text: string, ...values: (string | null)[]): PromiseLike<unknown>;
+}
+
+/**
+ * An open PostgreSQL transaction: a client of pg, the `tx` of Drizzle or Prisma, or any object whose
+ * `query(text, values)` resolves to the rows or to `{ rows }`.
+ */
+export type Transaction = PgClient | DrizzleTransaction | PrismaTransaction;
+
+/** Calls `work` in a new transaction. Commits if it resolves, and rolls back if it rejects. */
+export type BeginTransaction<Tx> = (work: (transaction: Tx) => Promise<unknown>) => PromiseLike<unknown>;
+
+interface PgPool {
+  readonly totalCount: number;
+  connect(): Promise<PgClient & { release(destroy?: boolean): void }>;
+}
+
+/** What opens transactions: a Pool of pg, a Drizzle database or a PrismaClient. */
+export type Database =
+  | PgPool
+  | { transaction(work: never): PromiseLike<unknown> }
+  | { $transaction(work: never): PromiseLike<unknown> };
+
+/** The type of the transactions of a database. */
+export type TransactionOf<Db> = Db extends { $transaction(work: (transaction: infer Tx) => never): unknown }
+  ? Tx
+  : Db extends { transaction(work: (transaction: infer Tx) => never): unknown }
+    ? Tx
+    : Db extends { connect(callback: (error: never, client: infer Tx, done: never) => void): void }
+      ? NonNullable<Tx>
+      : never;
+
+/** All values are text, the one type that every library passes on unchanged. Cast them in the statement. */
+export type Statement = (text: string, values: readonly (string | null)[]) => Promise<Record<string, unknown>[]>;
+
+const has = (value: unknown, method: string): boolean => typeof propertyOf(value, method) === 'function';
+const isPool = (value: unknown): value is PgPool =>
+  has(value, 'connect') && typeof propertyOf(value, 'totalCount') === 'number';
+
+/** Throws INVALID_INPUT, also for a pool or database: it would commit the statement whatever the caller does next. */
+export function statementsIn(transaction: Transaction): Statement {
+  if (has(transaction, '$queryRawUnsafe') && !has(transaction, '$connect'))
+    return async (text, values) => rowsOf(await (transaction as PrismaTransaction).$queryRawUnsafe(text, ...values));
+  if (has(transaction, 'execute') && has(transaction, 'rollback'))
+    return async (text, values) => rowsOf(await (transaction as DrizzleTransaction).execute(inlined(text, values)));
+  if (has(transaction, 'query') && !isPool(transaction))
+    return async (text, values) => rowsOf(await (transaction as PgClient).query(text, [...values]));
+  throw InvalidInput(
+    'The transaction',
+    "it must be a client of pg after BEGIN, or the 'tx' that Drizzle or Prisma passes to your function, not the pool or the database",
+  );
+}
+
+const rowsOf = (result: unknown): Record<string, unknown>[] =>
+  Array.isArray(result) ? result : ((propertyOf(result, 'rows') ?? []) as Record<string, unknown>[]);
+
+/** Drizzle binds values only in its own `sql` objects. Base64 has no character that could end a literal. */
+const inlined = (text: string, values: readonly (string | null)[]): string =>
+  text.replace(/\$(\d+)/g, (_, number: string) => {
+    const value = values[Number(number) - 1] ?? null;
+    return value === null
+      ? 'NULL'
+      : `convert_from(decode('${Buffer.from(value).toString('base64')}', 'base64'), 'UTF8')`;
+  });
+
+/** Throws INVALID_INPUT, also for an open transaction, whose commit the caller could not observe. */
+export function transactionsOf(database: object): BeginTransaction<Transaction> {
+  type Begin = BeginTransaction<Transaction>;
+  if (has(database, '$transaction') && has(database, '$connect'))
+    return (work) => (database as { $transaction: Begin }).$transaction(work);
+  if (has(database, 'transaction') && has(database, 'execute') && !has(database, 'rollback'))
+    return (work) => (database as { transaction: Begin }).transaction(work);
+  if (isPool(database)) return (work) => inPool(database, work);
+  if (typeof database === 'function') return database as Begin;
+  throw InvalidInput(
+    'The database',
+    'it must be a Pool of pg, a Drizzle database, a PrismaClient, or a function that runs its argument in a new transaction',
+  );
+}
+
+async function inPool(pool: PgPool, work: (client: PgClient) => Promise<unknown>): Promise<void> {
+  const client = (await pool.connect()) as Awaited<ReturnType<PgPool['connect']>> & NodeJS.EventEmitter;
+  let isBroken = false;
+  // The next statement rejects too. Without a listener, a lost connection would terminate the process.
+  const onBroken = (): void => {
+    isBroken = true;
+  };
+  client.on('error', onBroken);
+  try {
+    await client.query('BEGIN', []);
+    await work(client);
+    await client.query('COMMIT', []);
+  } catch (error) {
+    // Closing the connection also rolls back.
+    await client.query('ROLLBACK', []).then(undefined, onBroken);
+    throw error;
+  } finally {
+    client.release(isBroken);
+    if (!isBroken) client.off('error', onBroken);
+  }
+}
+
+/** Where the libraries keep the SQLSTATE of an error. */
+const STATE_PATHS = [
+  ['code'],
+  ['cause', 'code'],
+  ['meta', 'code'],
+  ['meta', 'driverAdapterError', 'cause', 'originalCode'],
+];
+
+/** Whether the error of any of the libraries has one of these SQLSTATEs. */
+export const hasState = (error: unknown, states: readonly unknown[]): boolean =>
+  STATE_PATHS.some((path) => states.includes(path.reduce(propertyOf, error)));

@@ -1,0 +1,47 @@
+// The schemas of a row of the outbox, which is also the body of its dead letter, and of the outbox's state.
+
+import { z } from 'zod';
+import { defaultsLevel } from '../../../base/defaults.js';
+import { limitKey, runId, taskId } from '../../../base/names.js';
+import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
+import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
+
+/** What the writer passes on to the work. Unknown fields are refused, since one might restrict the work. */
+const origin = z.strictObject({
+  // An invalid trace context must not cost the task.
+  traceparent: taskMessage.shape.traceparent.catch(undefined),
+  tenant: limitKey.optional(),
+  untrusted: untrusted.optional(),
+  parent: taskId.optional(),
+  payer: taskId.optional(),
+  root: runId.optional(),
+  defaults: defaultsLevel.optional(),
+});
+export type RowOrigin = z.infer<typeof origin>;
+
+const options = singleTaskSpec.omit({ capability: true, parameters: true, order_key: true, after: true });
+
+/** The submission validates `capability`, `parameters` and `order_key`. */
+export const outboxRow = z
+  .strictObject({
+    id: runId,
+    capability: z.string().nullish(),
+    topic: z.string().nullish(),
+    parameters: z.unknown().optional(),
+    order_key: z.string().nullish(),
+    options: options.nullish(),
+    origin: origin.nullish(),
+  })
+  .refine(({ capability, topic }) => (typeof capability === 'string') !== (typeof topic === 'string'), {
+    error: "set either 'capability' or 'topic'",
+  })
+  .refine(({ topic, order_key, options }) => typeof topic !== 'string' || (order_key ?? options ?? null) === null, {
+    error: "an event has no 'order_key' or 'options'",
+  });
+export type OutboxRow = z.infer<typeof outboxRow>;
+
+export const outboxState = z.strictObject({
+  rows: z.int().meta({ description: 'The committed rows that wait for the relay, counted up to 100,000.' }),
+  lag_ms: z.int().meta({ description: 'The age of the first of them, or 0.' }),
+});
+export type OutboxState = z.infer<typeof outboxState>;

@@ -1,0 +1,18 @@
+// Errors of the outbox. They are variants of other codes, so the catalog does not list them.
+
+import { defineError } from '../../../base/errors/muster-error.js';
+import { IdempotencyConflict, TaskNotFound } from '../../../core/queue/tasks/errors.js';
+
+export const TaskNotRelayed = defineError(
+  TaskNotFound.code,
+  TaskNotFound.traits,
+  (id: string, seconds: number) =>
+    `Task '${id}' has not arrived from the outbox within ${seconds} s. Check that its transaction has committed. 'muster status' shows whether its row is waiting or has become a dead letter.`,
+);
+
+export const MayHaveRun = defineError(
+  IdempotencyConflict.code,
+  IdempotencyConflict.traits,
+  (id: string) =>
+    `Task '${id}' may have run already: its relay was interrupted so long ago that its record would have expired. Replay this dead letter if it has not run.`,
+);

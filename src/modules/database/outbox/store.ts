@@ -1,0 +1,128 @@
+// The relay's statements on the outbox.
+//
+// Invariant: one batch is claimed at a time, and it has the first committed rows that nothing blocks. There is no
+// cursor, so a row that commits after later ones is in the next batch. A claim is a lease in the rows: no transaction
+// stays open during a submission, and nothing depends on a session.
+
+import type { Tables } from '../../../base/postgres/tables.js';
+import type { OutboxState } from './contract.js';
+
+const MAX_ROWS = 250;
+/** The first row of a batch may be larger. */
+const MAX_BATCH_BYTES = 16 * 1024 * 1024;
+const MAX_COUNTED = 100_000;
+const NOW = 'statement_timestamp()';
+
+export interface ClaimedRow {
+  readonly seq: string;
+  /** The columns that its writer sets, as JSON. null if they exceed the claim's `maxBytes`. */
+  readonly body: string | null;
+  readonly bytes: number;
+  readonly createdAt: Date;
+  /** The time since an earlier claim that may have delivered the row. null if there was none. */
+  readonly unsureMs: number | null;
+}
+
+/** What happens to a claimed row. */
+export type Verdict =
+  /** It was delivered, or has become a dead letter. */
+  | { readonly kind: 'delete' }
+  /** It was not tried. */
+  | { readonly kind: 'release' }
+  /** It is tried again later, and until then the rows of these lanes wait. `isUnsure`: it may have been delivered. */
+  | { readonly kind: 'defer'; readonly blocks: readonly string[]; readonly isUnsure: boolean }
+  /** It is invalid and too large for a dead letter, so it stays until an operator acts. */
+  | { readonly kind: 'park' };
+
+/** The lanes of rows, as the statement that selects them spells them. */
+export const LANES = {
+  events: 'events',
+  ofKey: (orderKey: string): string => `key ${orderKey}`,
+  ofCapability: (capability: string): string => `capability ${capability}`,
+};
+
+export class OutboxStore {
+  readonly #tables: Tables;
+  readonly #table: string;
+  /** The rows that can be claimed, without the list of columns. */
+  readonly #claimable: string;
+
+  constructor(tables: Tables) {
+    this.#tables = tables;
+    const table = `${tables.schema}.outbox`;
+    this.#table = table;
+    const blocked = `SELECT lane FROM ${table}, unnest(blocks) AS lane WHERE retry_at > ${NOW} AND lane IS NOT NULL`;
+    this.#claimable = `FROM ${table}
+      WHERE NOT EXISTS (SELECT FROM ${table} WHERE claimed_until > ${NOW})
+        AND (retry_at IS NULL OR retry_at <= ${NOW})
+        AND coalesce('key ' || order_key, '') NOT IN (${blocked})
+        AND coalesce('capability ' || capability, 'events') NOT IN (${blocked})
+      ORDER BY seq`;
+  }
+
+  /** Only reads, so that an idle relay writes nothing to the application's database. */
+  async hasWork(): Promise<boolean> {
+    return (await this.#tables.query(`SELECT seq ${this.#claimable} LIMIT 1`)).length > 0;
+  }
+
+  /** `claim`: a new name. Resolves to the rows in their order, or to none while another claim lasts. */
+  claim(claim: string, leaseMs: number, maxBytes: number): Promise<ClaimedRow[]> {
+    return this.#tables.transaction(async (query) => {
+      const [lock] = await query('SELECT pg_try_advisory_xact_lock(hashtextextended($1, 0)) AS taken', [this.#table]);
+      if (lock?.taken !== true) return [];
+      return query<ClaimedRow>(
+        `WITH batch AS (
+           SELECT seq, unsure_since, sum(bytes) OVER (ORDER BY seq) - bytes AS bytes_before
+           FROM (SELECT seq, bytes, unsure_since ${this.#claimable} LIMIT ${MAX_ROWS}) AS first_rows
+         ), claimed AS (
+           UPDATE ${this.#table} AS own
+           SET claimed_by = $1, claimed_until = ${NOW} + $2 * interval '1 ms', retry_at = NULL, blocks = NULL,
+             unsure_since = coalesce(own.unsure_since, ${NOW})
+           FROM batch WHERE own.seq = batch.seq AND bytes_before < ${MAX_BATCH_BYTES}
+           RETURNING own.seq, bytes::float8 AS bytes, created_at AS "createdAt",
+             (extract(epoch FROM ${NOW} - batch.unsure_since) * 1000)::float8 AS "unsureMs",
+             CASE WHEN bytes <= $3 THEN json_build_object('id', id, 'capability', capability, 'topic', topic,
+               'parameters', parameters, 'order_key', order_key, 'options', options, 'origin', origin)::text END AS body
+         )
+         SELECT * FROM claimed ORDER BY seq`,
+        [claim, leaseMs, maxBytes],
+      );
+    });
+  }
+
+  /**
+   * Ends a claim. If it has expired and another has begun, only the deletions apply. A deferred row waits for as long as
+   * it has existed, from 1 to 10 seconds.
+   */
+  async settle(claim: string, verdicts: ReadonlyMap<ClaimedRow, Verdict>): Promise<void> {
+    const deleted: string[] = [];
+    const kept: object[] = [];
+    for (const [{ seq, unsureMs }, verdict] of verdicts) {
+      if (verdict.kind === 'delete') deleted.push(seq);
+      else
+        kept.push({ seq, ...verdict, is_unsure: unsureMs !== null || (verdict.kind === 'defer' && verdict.isUnsure) });
+    }
+    await this.#tables.query(
+      `WITH deleted AS (DELETE FROM ${this.#table} WHERE seq = ANY($2::bigint[]))
+       UPDATE ${this.#table} AS own
+       SET claimed_by = NULL, claimed_until = NULL, blocks = kept.blocks,
+         unsure_since = CASE WHEN kept.is_unsure THEN own.unsure_since END,
+         retry_at = CASE kept.kind WHEN 'park' THEN 'infinity'::timestamptz
+           WHEN 'defer' THEN ${NOW} + least(greatest(${NOW} - created_at, interval '1 s'), interval '10 s') END
+       FROM json_to_recordset($3::json) AS kept (seq bigint, kind text, blocks text[], is_unsure boolean)
+       WHERE own.seq = kept.seq AND own.claimed_by = $1`,
+      [claim, deleted, JSON.stringify(kept)],
+    );
+  }
+
+  /** Parked rows have dead letters, and do not count. undefined: no manager has created the table. */
+  async state(): Promise<OutboxState | undefined> {
+    const [state] = await this.#tables.query<OutboxState>(
+      `SELECT count(*)::int AS rows,
+         greatest(0, round(extract(epoch FROM ${NOW} - min(created_at)) * 1000))::float8 AS lag_ms
+       FROM (SELECT created_at FROM ${this.#table} WHERE retry_at IS DISTINCT FROM 'infinity'
+         ORDER BY seq LIMIT ${MAX_COUNTED}) AS waiting`,
+    );
+    return state;
+  }
+}

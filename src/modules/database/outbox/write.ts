@@ -1,0 +1,101 @@
+// Writes a task or event to the outbox, in the caller's transaction. It needs neither RabbitMQ nor Redis, so their
+// outages do not fail the transaction, and their latency does not extend its locks.
+
+import type { Instance } from '../../../app/instance.js';
+import { InvalidInput, PayloadTooLarge } from '../../../base/errors/errors.js';
+import { encodeBody } from '../../../base/json/encode.js';
+import { taskId } from '../../../base/names.js';
+import { checkColocated, colocatedId } from '../../../base/partitions.js';
+import { statementsIn, type Transaction } from '../../../base/postgres/application.js';
+import { currentTraceparent } from '../../../base/telemetry/tracing.js';
+import { validate } from '../../../base/validation/validate.js';
+import { checkOwnTopic, type EventOrigin } from '../../../core/queue/events/topics.js';
+import type { SubmitOptions } from '../../../core/queue/tasks/client.js';
+import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
+import { checkLabels } from '../../../core/queue/tasks/lineage.js';
+import { type Carried, carriedBy, type Origin } from '../../../core/queue/tasks/origin.js';
+import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
+import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
+import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
+import { newName } from '../../../core/queue/tasks/tenant-names.js';
+import { schemaOf, setupError } from '../tables.js';
+import type { OutboxRow } from './contract.js';
+import { PendingTask } from './pending.js';
+
+export interface OutboxOptions {
+  /**
+   * An open transaction of the application's PostgreSQL database. The call only writes a row to the outbox, and takes
+   * effect if and when the transaction commits. See docs/guides/database.md.
+   */
+  readonly transaction?: Transaction | undefined;
+}
+
+/** `caller`: the origin of the client. `carried`: what the running work passes on. */
+export async function submitInTransaction(
+  instance: Instance,
+  transaction: Transaction,
+  spec: SingleTaskSpec,
+  { idempotencyKey: key, after, dependencies, parent: named }: SubmitOptions,
+  caller: Origin | undefined,
+  carried: Carried,
+): Promise<PendingTask> {
+  if (after?.length || Object.keys(dependencies ?? {}).length > 0)
+    throw InvalidInput(
+      'The task',
+      "'after' and 'dependencies' cannot be used with 'transaction'; submit a workflow instead",
+    );
+  const parent = validate(taskId.optional(), named, 'The parent') ?? caller?.parent;
+  if (caller?.parent !== undefined && parent !== caller.parent)
+    throw InvalidInput('The parent', `the handler of '${caller.parent}' cannot submit for another task; omit 'parent'`);
+  if (parent !== undefined && (spec.budget ?? spec.on_budget_spent) !== undefined)
+    throw InvalidInput('The budget', 'a task with a parent shares the budget of its root');
+  // The caller can still react to these errors. After the commit, they would make a dead letter.
+  checkLabels(caller?.labels, spec.labels);
+  withAbsoluteTimes(spec, 0);
+  const origin = { traceparent: currentTraceparent() ?? caller?.traceparent, parent, ...carriedBy(caller, carried) };
+  const id =
+    key === undefined
+      ? colocatedId(caller?.root ?? '', instance.ports.names.runId())
+      : idOfKey(key, spec.tenant ?? origin.tenant, caller ?? { traceparent: '' });
+  checkColocated(id, [spec]);
+  const { capability, parameters, order_key, ...options } = spec;
+  await insert(instance, transaction, { id, capability, parameters, order_key, options, origin });
+  return new PendingTask(id);
+}
+
+/** A tenant has its own keys at every level of defaults, since only Redis knows whether another tenant holds a key. */
+function idOfKey(key: string, tenant: string | undefined, caller: Origin): string {
+  const namer = { tenant, defaults: { namesPerTenant: true } };
+  return runIdOfKey(mayCollide(key, namer, caller) ? newName('idempotency key', key, namer) : key, caller.caller);
+}
+
+export async function publishInTransaction(
+  instance: Instance,
+  transaction: Transaction,
+  topic: string,
+  data: unknown,
+  from: EventOrigin,
+): Promise<void> {
+  checkOwnTopic(topic, instance.modules.eventNames);
+  const origin = { ...from, traceparent: currentTraceparent() ?? from.traceparent };
+  await insert(instance, transaction, { id: instance.ports.names.runId(), topic, parameters: data, origin });
+}
+
+async function insert({ config, values }: Instance, transaction: Transaction, row: OutboxRow): Promise<void> {
+  const run = statementsIn(transaction);
+  const what = row.topic === undefined ? 'The task' : 'The event';
+  const bytes = encodeBody(row, what).length;
+  if (bytes > config.MUSTER_MAX_PAYLOAD) {
+    const limit = row.topic === undefined ? await values.maxBytes() : config.MUSTER_MAX_PAYLOAD;
+    if (bytes > limit) throw PayloadTooLarge(what, bytes, limit);
+  }
+  const schema = schemaOf(config);
+  const json = [row.parameters, row.options, row.origin].map((value) => JSON.stringify(value) ?? null);
+  await run(
+    `INSERT INTO ${schema}.outbox (id, capability, topic, order_key, parameters, options, origin)
+     VALUES ($1, $2, $3, $4, $5::text::json, $6::text::json, $7::text::json)`,
+    [row.id, row.capability ?? null, row.topic ?? null, row.order_key ?? null, ...json],
+  ).catch((error) => {
+    throw setupError(error, schema, 'outbox') ?? error;
+  });
+}

@@ -1,0 +1,35 @@
+// The manager's services for the application's database: the relay of the outbox, and the cleanup of transactions.
+
+import type { Instance } from '../../app/instance.js';
+import { type FailureEmitter, reportFailure, type Service } from '../../base/async/service.js';
+import { fromEnvironment } from '../../base/process/config.js';
+import { outboxRelay } from './outbox/relay.js';
+import { OutboxStore } from './outbox/store.js';
+import { describeFailure, openDatabase } from './tables.js';
+import { transactionSweeper } from './transactions/sweeper.js';
+
+export function databaseServices(instance: Instance): Service[] {
+  const { config, ports } = instance;
+  const url = config.MUSTER_OUTBOX_URL;
+  // A manager in memory loses what it relays. The environment may name a real database, so only connect() can ask for it.
+  if (url === undefined || (ports.redis === undefined && fromEnvironment('MUSTER_OUTBOX_URL') !== undefined)) return [];
+  const { tables, close } = openDatabase(config, url);
+  const emitter: FailureEmitter = {
+    emit: (event, { loop, error }) => instance.emitter.emit(event, { loop, error: describeFailure(error) }),
+  };
+  const store = new OutboxStore(tables);
+  const services = [outboxRelay(instance, store, emitter), transactionSweeper(instance, tables, emitter)];
+  return [
+    {
+      async start() {
+        // Creates the tables. While the database is unavailable, the manager does its other work.
+        await store.hasWork().catch((error) => reportFailure(emitter, 'outbox', error));
+        for (const service of services) await service.start();
+      },
+      async stop() {
+        await Promise.all(services.map((service) => service.stop()));
+        await close();
+      },
+    },
+  ];
+}

@@ -1,0 +1,150 @@
+// Transactions of the application commit once per key, whatever fails around their commit.
+import fc from 'fast-check';
+import type { PoolClient } from 'pg';
+import { DeadLetters } from '../../../src/core/queue/dead-letters/dead-letters.js';
+import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
+import { openDatabase } from '../../../src/modules/database/tables.js';
+import { sweepTransactions } from '../../../src/modules/database/transactions/sweeper.js';
+import { eventually } from '../../support/eventually.js';
+import { describeWithPostgres } from '../../support/postgres.js';
+import { seedOr } from '../../support/seeds.js';
+import { type Application, application, ENTER } from './application.js';
+
+const FAULTS = ['none', 'connect', 'work', 'before commit', 'after commit'] as const;
+type Fault = (typeof FAULTS)[number];
+
+describeWithPostgres('a transaction with a key', () => {
+  let app: Application;
+  beforeAll(async () => {
+    app = await application();
+    await app.w.manager();
+  });
+  afterAll(() => app.close());
+
+  /** Each transaction meets the next fault of the list. */
+  const faulty = (faults: Fault[]) => async (work: (client: PoolClient & { fails?: boolean }) => Promise<unknown>) => {
+    const fault = faults.shift();
+    if (fault === 'connect') throw new Error(fault);
+    const client = await app.pool.connect();
+    try {
+      await client.query('BEGIN');
+      await work(Object.assign(client, { fails: fault === 'work' }));
+      if (fault === 'before commit') throw new Error(fault);
+      await client.query('COMMIT');
+      if (fault === 'after commit') throw new Error(fault);
+    } finally {
+      await client.query('ROLLBACK');
+      client.release();
+    }
+  };
+
+  test('it writes once, and reports a failure only if it has not written', async () => {
+    const cases = fc.sample(fc.array(fc.constantFrom(...FAULTS), { maxLength: 5 }), { seed: seedOr(1), numRuns: 60 });
+    for (const [i, faults] of cases.entries()) {
+      const key = `faults ${i}:`;
+      const begin = faulty(faults);
+      const results: unknown[] = [];
+      for (let call = 0; results.length < 2; call++) {
+        try {
+          const result = await app.w.client.transaction(begin, key, async (client) => {
+            await client.query(ENTER, [`${key} ${call}`]);
+            if (client.fails) throw new Error('work');
+            return `${key} ${call}`;
+          });
+          results.push(result);
+        } catch (error) {
+          if (Object(error).code !== 'STORE_UNAVAILABLE') expect(await app.entries(key)).toEqual([]);
+        }
+      }
+      expect(await app.entries(key)).toEqual([results[0]]);
+      expect(results[1]).toBe(results[0]);
+    }
+  });
+
+  test('concurrent calls wait for the first, and get its result with the types of a step', async () => {
+    const call = (n: number) =>
+      app.w.client.transaction(app.pool, 'race', async (client) => {
+        await client.query(ENTER, ['race']);
+        return { n: BigInt(n), tags: new Set(['\0']) };
+      });
+    const results = await Promise.all([1, 2, 3, 4].map(call));
+    expect(await app.entries('race')).toEqual(['race']);
+    expect(results).toEqual(Array(4).fill({ n: results[0]!.n, tags: new Set(['\0']) }));
+  });
+
+  test.each<[string, (client: PoolClient) => unknown, RegExp]>([
+    ['ignores a failed statement', (client) => client.query('SELECT 1/0').catch(String), /aborted/],
+    ['rolls back', (client) => client.query('ROLLBACK').then(String), /has ended the transaction itself/],
+    ['returns what cannot be stored', (client) => ((a: unknown[]) => a.push(a) && a)([client.escapeLiteral]), /JSON/],
+    ['loses its connection', (client) => client.query('SELECT pg_terminate_backend(pg_backend_pid())'), /terminat/],
+  ])('work that %s fails and writes nothing', async (key, then, message) => {
+    const work = (client: PoolClient) => client.query(ENTER, [key]).then(() => then(client));
+    await expect(app.w.client.transaction(app.pool, key, work)).rejects.toThrow(message);
+    expect(await app.entries(key)).toEqual([]);
+    expect(await app.w.client.transaction(app.pool, key, () => 'again')).toBe('again');
+  });
+
+  test('each tenant has its own keys', async () => {
+    const own = workflow('own', (input, flow) =>
+      flow.step('read', () => flow.context.client.transaction(app.pool, 'shared key', () => input)),
+    );
+    await app.w.join('tenants', own);
+    const { client } = app.w;
+    for (const tenant of ['acme', 'zeta'])
+      expect(await client.result(await client.submit('own', tenant, { tenant }))).toBe(tenant);
+  });
+
+  test('a step outlasts a lost commit, is undone once, and writes again in a replay', async () => {
+    const { client } = app.w;
+    let declines = true;
+    const begin = faulty(['after commit', 'connect']);
+    const order = workflow(
+      'order',
+      async (_, flow) => {
+        await flow.transaction('reserve', begin, async (tx) => void (await tx.query(ENTER, ['order reserved'])), {
+          undo: (_, context) =>
+            context.once('release', (key) =>
+              context.client.transaction(app.pool, key, async (tx) => void (await tx.query(ENTER, ['order released']))),
+            ),
+        });
+        await flow.step('charge', () => (declines ? Promise.reject(new Error('declined')) : undefined));
+      },
+      { retry: { max_attempts: 1 } },
+    );
+    await app.w.join('orders', order);
+    const task = await client.submit('order');
+    const letters = await DeadLetters.of(client.instance, 'test');
+    for (const undo of [1, 2]) {
+      await eventually(() => client.task(`${task.id}.undo-${undo}`), (found) => found?.status === 'completed');
+      await eventually(() => letters.select({ ids: [`${task.id}:${undo}`] }), (found) => found.length === 1);
+      declines = undo === 1;
+      await letters.replay({ filter: { ids: [`${task.id}:${undo}`] } });
+    }
+    await eventually(() => client.task(task), (found) => found?.status === 'completed');
+    expect((await app.entries('order')).join()).toBe(
+      'order reserved,order released,order reserved,order released,order reserved',
+    );
+  });
+
+  test('a row is deleted once neither the retention period nor its task needs it', async () => {
+    const { client } = app.w;
+    const { ports, config } = client.instance;
+    const waiting = await client.submit('own', 1, { delayMs: 3_600_000 });
+    const letter = { id: 'lettered:1', task: 'lettered', capability: 'own', died_at: new Date().toISOString() };
+    await ports.letters.keep([{ ...letter, death: 1, queue: 'q', fingerprint: 'f', error: {}, history: [] } as never]);
+    await app.sql(
+      `INSERT INTO muster.transactions (tenant, key, task, created_at, checked_at)
+       SELECT 'sweep', key, task, now() - age::interval, now() - age::interval FROM (VALUES
+         ('waiting', $1, '9 days'), ('dead letter', 'lettered', '9 days'), ('recent', 'gone', '23 hours'),
+         ('recent event', NULL, '6 days'), ('gone', 'gone', '25 hours'), ('old event', NULL, '8 days')
+       ) AS given (key, task, age)`,
+      [waiting.id],
+    );
+    const { tables, close } = openDatabase(config, app.url);
+    await sweepTransactions(ports, tables).finally(close);
+    const due = "checked_at < now() - interval '1 day'";
+    expect(await app.sql(`SELECT key, ${due} AS due FROM muster.transactions WHERE tenant = 'sweep' ORDER BY key`)).toEqual(
+      ['dead letter', 'recent', 'recent event', 'waiting'].map((key) => ({ key, due: false })),
+    );
+  });
+});
