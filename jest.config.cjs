@@ -10,7 +10,7 @@ const EXTENDED = [
   'chaos/(chaos|cluster).test.ts',
   '.*/mutants.test.ts',
   // The application's database: killed processes, its libraries, and PgBouncer.
-  'modules/database/(killed|libraries).live.test.ts',
+  'modules/database/(killed|libraries|pgbouncer).live.test.ts',
   // Packaging and deployment.
   'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
   'deploy/',

@@ -887,11 +887,7 @@ export class Client {
     key: string,
     work: (transaction: Tx) => T | PromiseLike<T>,
   ): Promise<Stored<T>>;
-  async transaction(
-    database: object,
-    key: string,
-    work: (transaction: never) => unknown,
-  ): Promise<unknown> {
+  async transaction(database: object, key: string, work: (transaction: never) => unknown): Promise<unknown> {
     const { runOnce } =
       require('../../modules/database/transactions/run.js') as typeof import('../../modules/database/transactions/run.js');
     const task = this.#origin?.parent ?? currentWork()?.tasks[0];

@@ -16,8 +16,15 @@ describeWithPostgres('a killed process', () => {
   const ran: unknown[] = [];
 
   beforeAll(async () => {
-    app = await application({ MUSTER_LEASE_MS: 4000, MUSTER_POSTGRES_URL: await postgresUrl(), MUSTER_ARCHIVE_AFTER_MS: 1000 });
-    await app.w.join('worker', capability('note').handle((input) => void ran.push(input)));
+    app = await application({
+      MUSTER_LEASE_MS: 4000,
+      MUSTER_POSTGRES_URL: await postgresUrl(),
+      MUSTER_ARCHIVE_AFTER_MS: 1000,
+    });
+    await app.w.join(
+      'worker',
+      capability('note').handle((input) => void ran.push(input)),
+    );
     await app.w.manager();
   });
   afterEach(async () => {
@@ -49,7 +56,9 @@ describeWithPostgres('a killed process', () => {
 
   test.each(WHEN)('a relay that dies %s a submission leaves its tasks to run once, in order', async (when) => {
     const victim = await app.w.spawnManager({ crash: { at: 'script submit', when, how: 'kill', nth: 2 } });
-    await app.sql("INSERT INTO muster.outbox (capability, parameters, order_key) SELECT 'note', to_json(n), 'k' FROM generate_series(1, 4) AS n");
+    await app.sql(
+      "INSERT INTO muster.outbox (capability, parameters, order_key) SELECT 'note', to_json(n), 'k' FROM generate_series(1, 4) AS n",
+    );
     await victim.gone;
     expect(await app.sql('SELECT id FROM muster.outbox')).toHaveLength(4);
     await app.w.manager();
@@ -75,8 +84,13 @@ describeWithPostgres('a killed process', () => {
 
   test('a paused relay that resumes after another has taken over repeats nothing', async () => {
     const victim = await app.w.spawnManager({ crash: { at: 'script submit', when: 'before', how: 'pause', nth: 2 } });
-    await app.sql("INSERT INTO muster.outbox (capability, parameters, order_key) SELECT 'note', to_json(n), 'p' FROM generate_series(1, 4) AS n");
-    await eventually(() => app.sql('SELECT FROM muster.outbox WHERE claimed_by IS NOT NULL'), (rows) => rows.length > 0);
+    await app.sql(
+      "INSERT INTO muster.outbox (capability, parameters, order_key) SELECT 'note', to_json(n), 'p' FROM generate_series(1, 4) AS n",
+    );
+    await eventually(
+      () => app.sql('SELECT FROM muster.outbox WHERE claimed_by IS NOT NULL'),
+      (rows) => rows.length > 0,
+    );
     await app.w.manager();
     await app.drained();
     victim.signal('SIGCONT');
@@ -98,12 +112,18 @@ describeWithPostgres('a killed process', () => {
       await holder.query('SELECT pg_advisory_xact_lock(1)');
       await app.inTransaction((transaction) => client.publish('order.paid', 1, { transaction }));
       const deleting = "FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'";
-      await eventually(() => app.sql(`SELECT ${deleting}`), (rows) => rows.length > 0);
+      await eventually(
+        () => app.sql(`SELECT ${deleting}`),
+        (rows) => rows.length > 0,
+      );
       await victim.kill();
       await app.sql(`SELECT pg_terminate_backend(pid, 5000) ${deleting}`);
     });
     await app.w.manager();
-    await eventually(() => heard.length, (length) => length === 2);
+    await eventually(
+      () => heard.length,
+      (length) => length === 2,
+    );
     expect(heard.map(({ id }) => id)).toEqual([expect.any(String), heard[0]!.id]);
   });
 
@@ -113,7 +133,10 @@ describeWithPostgres('a killed process', () => {
     await w.manager();
     const task = await w.client.submit('book', `step ${when}`);
     const pid = await kill('agent', when);
-    const rescuer = await w.join('rescuer', booking((work) => app.inTransaction(work)));
+    const rescuer = await w.join(
+      'rescuer',
+      booking((work) => app.inTransaction(work)),
+    );
     expect(await w.client.result(task)).toBe(when === 'after' ? pid : process.pid);
     expect(await app.entries(`step ${when}`)).toHaveLength(1);
     await rescuer.stop();

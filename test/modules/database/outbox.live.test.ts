@@ -47,7 +47,7 @@ describeWithPostgres('the outbox', () => {
     ran.length = 0;
     heard.length = 0;
   });
-  afterEach(async () => letters.discard({ ids: (await letters.select({})).map(({ id }) => id) }));
+  afterEach(() => letters.discard({}, 'checked'));
   afterAll(() => app.close());
 
   test('only committed rows start, and those of an order key in the order of their commits', async () => {
@@ -71,7 +71,9 @@ describeWithPostgres('the outbox', () => {
       }),
     );
     await app.drained();
-    await Promise.all(writers.map(async (_, i) => app.w.client.result(await submit('note', 0, { orderKey: `writer ${i}` }))));
+    await Promise.all(
+      writers.map(async (_, i) => app.w.client.result(await submit('note', 0, { orderKey: `writer ${i}` }))),
+    );
     expect(writers.map((_, i) => ran.filter((input) => Object(input).writer === i))).toEqual(committed);
   });
 
@@ -91,7 +93,8 @@ describeWithPostgres('the outbox', () => {
     const tenants = [undefined, undefined, 'acme', 'zeta'];
     const tasks = await app.inTransaction(async (transaction) => {
       const all = [];
-      for (const tenant of tenants) all.push(await submit('note', tenant ?? 'none', { ...options, tenant, transaction }));
+      for (const tenant of tenants)
+        all.push(await submit('note', tenant ?? 'none', { ...options, tenant, transaction }));
       return all;
     });
     await Promise.all(tasks.map((task) => app.w.client.result(task)));
@@ -178,7 +181,7 @@ describeWithPostgres('the outbox', () => {
     await app.sql(`INSERT INTO muster.outbox (id, topic, parameters) VALUES
       ('large', 'order.large', to_json(repeat('x', 1100000))), (DEFAULT, 'order.small', NULL)`);
     const [letter] = await untilLetters(1);
-    expect(letter!.error.message).toMatch(/row with seq \d+, which stays in the outbox/);
+    expect(letter!.error.message).toMatch(/row with seq \d+ stays in the outbox/);
     await eventually(
       () => app.sql("DELETE FROM muster.outbox WHERE id = 'large' AND retry_at = 'infinity' RETURNING id"),
       (rows) => rows.length === 1,
@@ -191,7 +194,8 @@ describeWithPostgres('the outbox', () => {
     await app.sql(`INSERT INTO muster.outbox (capability, parameters, unsure_since) VALUES
       ('note', '"old"', now() - interval '2 days'), ('note', '"recent"', now() - interval '2 hours')`);
     const [letter] = await untilLetters(1);
-    expect(letter).toMatchObject({ excerpt: expect.stringContaining('old'), error: { message: /may have run/ } });
+    expect(letter!.excerpt).toContain('old');
+    expect(letter!.error.message).toContain('may have run');
     await eventually(() => ran.length, Boolean);
     expect(ran).toEqual(['recent']);
   });
@@ -221,7 +225,9 @@ describeWithPostgres('the outbox', () => {
     await expect(submit('note', 1, { transaction: null as never })).rejects.toMatchObject(invalid);
     await app.inTransaction(async (transaction) => {
       await expect(submit('note', 1, { transaction, after: ['a.b'] })).rejects.toMatchObject(invalid);
-      await expect(submit('note', 1, { transaction, delayMs: 1, notBefore: new Date() })).rejects.toMatchObject(invalid);
+      await expect(submit('note', 1, { transaction, delayMs: 1, notBefore: new Date() })).rejects.toMatchObject(
+        invalid,
+      );
       await expect(app.w.client.publish('task.dead', 1, { transaction })).rejects.toMatchObject(invalid);
       const large = app.w.client.publish('order.large', 'x'.repeat(1_100_000), { transaction });
       await expect(large).rejects.toMatchObject({ code: 'PAYLOAD_TOO_LARGE' });
@@ -230,7 +236,10 @@ describeWithPostgres('the outbox', () => {
 
   test('a manager in memory relays a database that connect() names, but not one from the environment', async () => {
     const write = async (prefix: string, settings: object) => {
-      const client = await connect({ memory: true, settings: { MUSTER_PREFIX: prefix, MUSTER_LOG_LEVEL: 'silent', ...settings } });
+      const client = await connect({
+        memory: true,
+        settings: { MUSTER_PREFIX: prefix, MUSTER_LOG_LEVEL: 'silent', ...settings },
+      });
       try {
         const task = await app.inTransaction((transaction) => client.submit('note', 1, { transaction }));
         return (await eventually(() => client.task(task), Boolean))!.capability;

@@ -98,29 +98,34 @@ describeWithPostgres('a transaction with a key', () => {
     const { client } = app.w;
     let declines = true;
     const begin = faulty(['after commit', 'connect']);
-    const order = workflow(
-      'order',
-      async (_, flow) => {
-        await flow.transaction('reserve', begin, async (tx) => void (await tx.query(ENTER, ['order reserved'])), {
-          undo: (_, context) =>
-            context.once('release', (key) =>
-              context.client.transaction(app.pool, key, async (tx) => void (await tx.query(ENTER, ['order released']))),
-            ),
-        });
-        await flow.step('charge', () => (declines ? Promise.reject(new Error('declined')) : undefined));
-      },
-      { retry: { max_attempts: 1 } },
-    );
+    const order = workflow('order', async (_, flow) => {
+      await flow.transaction('reserve', begin, async (tx) => void (await tx.query(ENTER, ['order reserved'])), {
+        undo: (_, context) =>
+          context.once('release', (key) =>
+            context.client.transaction(app.pool, key, async (tx) => void (await tx.query(ENTER, ['order released']))),
+          ),
+      });
+      await flow.step('charge', () => (declines ? Promise.reject(new Error('declined')) : undefined));
+    });
     await app.w.join('orders', order);
-    const task = await client.submit('order');
+    const task = await client.submit('order', {}, { retry: { max_attempts: 1 } });
     const letters = await DeadLetters.of(client.instance, 'test');
     for (const undo of [1, 2]) {
-      await eventually(() => client.task(`${task.id}.undo-${undo}`), (found) => found?.status === 'completed');
-      await eventually(() => letters.select({ ids: [`${task.id}:${undo}`] }), (found) => found.length === 1);
+      await eventually(
+        () => client.task(`${task.id}.undo-${undo}`),
+        (found) => found?.status === 'completed',
+      );
+      await eventually(
+        () => letters.select({ ids: [`${task.id}:${undo}`] }),
+        (found) => found.length === 1,
+      );
       declines = undo === 1;
       await letters.replay({ filter: { ids: [`${task.id}:${undo}`] } });
     }
-    await eventually(() => client.task(task), (found) => found?.status === 'completed');
+    await eventually(
+      () => client.task(task),
+      (found) => found?.status === 'completed',
+    );
     expect((await app.entries('order')).join()).toBe(
       'order reserved,order released,order reserved,order released,order reserved',
     );
@@ -143,8 +148,8 @@ describeWithPostgres('a transaction with a key', () => {
     const { tables, close } = openDatabase(config, app.url);
     await sweepTransactions(ports, tables).finally(close);
     const due = "checked_at < now() - interval '1 day'";
-    expect(await app.sql(`SELECT key, ${due} AS due FROM muster.transactions WHERE tenant = 'sweep' ORDER BY key`)).toEqual(
-      ['dead letter', 'recent', 'recent event', 'waiting'].map((key) => ({ key, due: false })),
-    );
+    expect(
+      await app.sql(`SELECT key, ${due} AS due FROM muster.transactions WHERE tenant = 'sweep' ORDER BY key`),
+    ).toEqual(['dead letter', 'recent', 'recent event', 'waiting'].map((key) => ({ key, due: false })));
   });
 });

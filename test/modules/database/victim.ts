@@ -1,7 +1,7 @@
 // A process that kills itself just before or after a commit: of a row of the outbox, or of a workflow's step.
 import { Pool, type PoolClient } from 'pg';
-import { agent, connect, workflow } from '../../../src/index.js';
 import type { BeginTransaction } from '../../../src/index.js';
+import { agent, connect, workflow } from '../../../src/index.js';
 
 export interface Victim {
   readonly role: 'writer' | 'agent';

@@ -1,91 +1,77 @@
-"""The agent of test/python/replicas.test.ts. It also runs in the lifespan of the ASGI application `app`."""
+"""An agent that writes to the application's database. With DIES, it kills itself before or after a step's commit."""
 
-import asyncio
-import ctypes
 import os
-import sys
-import threading
-import time
-from pathlib import Path
-from typing import Any
+import signal
+from contextlib import contextmanager
+from dataclasses import dataclass
+from decimal import Decimal
 
-from muster import Agent, Context, Message, Retry
+import psycopg
+from psycopg.rows import dict_row
 
-agent = Agent("shop", concurrency=2)
+from muster import Agent, Context, Flow, NonRetryable
 
-
-@agent.capability
-async def pid() -> int:
-    return os.getpid()
-
-
-@agent.capability
-async def hold(context: Context, until: str) -> int:
-    print("holding", context.id, context.attempt)
-    while not Path(until).exists():
-        await asyncio.sleep(0.02)
-    return context.attempt
+URL = os.environ["SHOP_URL"]
+ENTER = "INSERT INTO entries (text) VALUES (%s)"
+agent = Agent("shop")
 
 
-@agent.capability
-async def hog(context: Context, seconds: int) -> int:
-    """Blocks the event loop, and holds the GIL."""
-    ctypes.PyDLL(None).sleep(seconds)
-    return context.attempt
+@dataclass
+class Receipt:
+    price: Decimal
+    is_of_victim: bool
 
 
-@agent.capability(timeout=0.1, retry=Retry(max_attempts=1))
-def hang(until: str) -> None:
-    while not Path(until).exists():
-        time.sleep(0.02)
+class Doomed(psycopg.Connection):
+    @contextmanager
+    def transaction(self):
+        with super().transaction():
+            yield
+            die("before")
+        die("after")
 
 
-@agent.capability
-async def crowd(context: Context) -> list[Any]:
-    """Uses new connections while the default executor is full."""
-    release = threading.Event()
-    busy = asyncio.gather(*(asyncio.to_thread(release.wait) for _ in range(40)))
-    try:
-        await asyncio.gather(*(context.progress(0.5) for _ in range(30)))
-        await context.emit("seen")
-        async for chunk in context.client.stream(context.id):
-            return [getattr(chunk, "data", None), await context.client.call("pid")]
-        return []
-    finally:
-        release.set()
-        await busy
+def die(when):
+    if os.environ.get("DIES") == when:
+        os.kill(os.getpid(), signal.SIGKILL)
 
 
-@agent.on_message
-def answer(message: Message) -> str:
-    print("message", message.text)
-    return "Yes."
+def enter(connection, text) -> Receipt:
+    connection.execute(ENTER, [text])
+    return Receipt(Decimal("1.10"), "DIES" in os.environ)
 
 
-async def app(scope: Any, receive: Any, send: Any) -> None:
-    if scope["type"] == "lifespan":
-        await receive()
-        async with agent:
-            await send({"type": "lifespan.startup.complete"})
-            await receive()
-        await send({"type": "lifespan.shutdown.complete"})
-        return
-    await agent.client.call("pid")
-    await send({"type": "http.response.start", "status": 200, "headers": [(b"connection", b"close")]})
-    await send({"type": "http.response.body", "body": str(os.getpid()).encode()})
+async def enter_async(connection, text) -> str:
+    await connection.execute(ENTER, [text])
+    return text
 
 
-async def call_once() -> None:
-    async with agent:
-        await agent.client.call("hang", {"until": "/"})
-        print("called in the fork")
+def connect_async():
+    return psycopg.AsyncConnection.connect(URL)
 
 
-if __name__ == "__main__" and sys.argv[1:] == ["fork"]:
-    with agent:
-        if (child := os.fork()) == 0:
-            asyncio.run(call_once())
-            os._exit(0)
-        os.waitpid(child, 0)
-elif __name__ == "__main__":
-    agent.run()
+@agent.workflow()
+async def book(input: str, flow: Flow) -> list:
+    receipt = await flow.transaction("enter", lambda: Doomed.connect(URL, row_factory=dict_row), enter, input)
+    return [repr(receipt.price), receipt.is_of_victim]
+
+
+@agent.workflow()
+async def decline(input: str, flow: Flow) -> None:
+    async def release(text):
+        key = flow.context.idempotency_key
+        await flow.context.client.transaction(connect_async, key, enter_async, f"{text} released")
+
+    await flow.transaction("enter", connect_async, enter_async, input, undo=release)
+    raise NonRetryable("declined")
+
+
+@agent.capability()
+async def delegate(input: str, context: Context) -> str:
+    await context.mark_untrusted("web")
+    async with await connect_async() as connection:
+        await context.client.publish("order.placed", input, transaction=connection)
+        return await context.client.submit("note", input, transaction=connection)
+
+
+agent.run()

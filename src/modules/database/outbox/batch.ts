@@ -5,7 +5,7 @@
 
 import type { Instance } from '../../../app/instance.js';
 import { Turns } from '../../../base/async/turns.js';
-import { Malformed, PayloadTooLarge } from '../../../base/errors/errors.js';
+import { PayloadTooLarge } from '../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
@@ -15,7 +15,7 @@ import { orderedBy } from '../../../core/queue/tasks/dispatch/arrival-order.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';
 import type { OutboxRow } from './contract.js';
 import { deliverRow, readRow } from './deliver.js';
-import { MayHaveRun } from './errors.js';
+import { MayHaveRun, RowParked } from './errors.js';
 import { type ClaimedRow, LANES, type Verdict } from './store.js';
 
 const DELETE: Verdict = { kind: 'delete' };
@@ -90,9 +90,7 @@ export class Batch {
   async #reject({ seq, body, createdAt }: ClaimedRow, cause: unknown): Promise<Verdict> {
     const { ports, config, emitter, id: by } = this.#instance;
     const fits = body !== null && Buffer.byteLength(body) <= config.MUSTER_MAX_PAYLOAD;
-    const error = fits
-      ? cause
-      : Malformed(`The row with seq ${seq}, which stays in the outbox because of its size,`, errorMessage(cause));
+    const error = fits ? cause : RowParked(seq, errorMessage(cause));
     const message = {
       exchange: '',
       routingKey: '',

@@ -1,5 +1,6 @@
 // Errors of the outbox. They are variants of other codes, so the catalog does not list them.
 
+import { Malformed } from '../../../base/errors/errors.js';
 import { defineError } from '../../../base/errors/muster-error.js';
 import { IdempotencyConflict, TaskNotFound } from '../../../core/queue/tasks/errors.js';
 
@@ -8,6 +9,13 @@ export const TaskNotRelayed = defineError(
   TaskNotFound.traits,
   (id: string, seconds: number) =>
     `Task '${id}' has not arrived from the outbox within ${seconds} s. Check that its transaction has committed. 'muster status' shows whether its row is waiting or has become a dead letter.`,
+);
+
+export const RowParked = defineError(
+  Malformed.code,
+  Malformed.traits,
+  (seq: string, cause: string) =>
+    `The row with seq ${seq} stays in the outbox, because it is too large for a dead letter. Delete it, or correct it and set its retry_at to NULL. ${cause}`,
 );
 
 export const MayHaveRun = defineError(
