@@ -48,7 +48,7 @@ describeWithPostgres("Python and the application's database", () => {
     'an agent that dies %s the commit of a step leaves one write',
     async (when) => {
       await killPythons();
-      const task = await app.w.client.submit('book', `step ${when}`);
+      const task = await app.w.client.submit('book', { text: `step ${when}` });
       const victim = await spawnPython([join(__dirname, 'agents/shop.py')], options({ DIES: when }));
       expect(await victim.exited).toBeNull();
       await startAgent('shop.py', options());
@@ -58,7 +58,7 @@ describeWithPostgres("Python and the application's database", () => {
   );
 
   test('a step is undone in a transaction', async () => {
-    await app.w.client.submit('decline', 'seat');
+    await app.w.client.submit('decline', { text: 'seat' });
     const entries = await eventually(
       () => app.entries('seat'),
       ({ length }) => length > 1,
@@ -70,7 +70,7 @@ describeWithPostgres("Python and the application's database", () => {
     const { client } = app.w;
     const heard: TopicEvent[] = [];
     await client.subscribe('order.placed', (event) => void heard.push(event));
-    const parent = await client.submit('delegate', 'child', { tenant: 'acme' });
+    const parent = await client.submit('delegate', { text: 'child' }, { tenant: 'acme' });
     const id = String(await client.result(parent));
     await app.drained();
     const [above, child] = await Promise.all([client.task(parent), client.task(id)]);

@@ -50,28 +50,28 @@ def connect_async():
     return psycopg.AsyncConnection.connect(URL)
 
 
-@agent.workflow()
-async def book(input: str, flow: Flow) -> list:
-    receipt = await flow.transaction("enter", lambda: Doomed.connect(URL, row_factory=dict_row), enter, input)
+@agent.workflow
+async def book(text: str, flow: Flow) -> list:
+    receipt = await flow.transaction("enter", lambda: Doomed.connect(URL, row_factory=dict_row), enter, text)
     return [repr(receipt.price), receipt.is_of_victim]
 
 
-@agent.workflow()
-async def decline(input: str, flow: Flow) -> None:
-    async def release(text):
+@agent.workflow
+async def decline(text: str, flow: Flow) -> None:
+    async def release(entered):
         key = flow.context.idempotency_key
-        await flow.context.client.transaction(connect_async, key, enter_async, f"{text} released")
+        await flow.context.client.transaction(connect_async, key, enter_async, f"{entered} released")
 
-    await flow.transaction("enter", connect_async, enter_async, input, undo=release)
+    await flow.transaction("enter", connect_async, enter_async, text, undo=release)
     raise NonRetryable("declined")
 
 
-@agent.capability()
-async def delegate(input: str, context: Context) -> str:
+@agent.capability
+async def delegate(text: str, context: Context) -> str:
     await context.mark_untrusted("web")
     async with await connect_async() as connection:
-        await context.client.publish("order.placed", input, transaction=connection)
-        return await context.client.submit("note", input, transaction=connection)
+        await context.client.publish("order.placed", text, transaction=connection)
+        return await context.client.submit("note", text, transaction=connection)
 
 
 agent.run()

@@ -114,8 +114,8 @@ class Messaging:
         await self._call("POST", path, present(data=data, parent=self._parent))
 
     def _event_row(self, topic: str, data: object) -> _outbox.Row:
-        root = self._attempt.task.get("root") if self._attempt is not None and self._parent else None
-        return _outbox.event_row(self._transport, root, topic, data)
+        task = self._attempt.task if self._attempt is not None and self._parent else {}
+        return _outbox.event_row(self._transport, task.get("root") or task.get("run"), topic, data)
 
     async def _ask(self, path: str, body: Mapping[str, Any], timeout: Duration) -> Any:
         wait = seconds(timeout)
