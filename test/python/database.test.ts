@@ -6,16 +6,15 @@ import { type Application, application } from '../modules/database/application.j
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { describeWithPostgres } from '../support/postgres.js';
-import { sampleOf } from '../support/seeds.js';
-import { killPythons, runPython, spawnPython, startAgent } from './support.js';
+import { killPythons, runPython, startAgent } from './support.js';
 
 describeWithPostgres("Python and the application's database", () => {
   let app: Application;
   let http: Caller;
   const ran: unknown[] = [];
-  const options = (env = {}) => ({
+  const options = () => ({
     api: http.api.url,
-    env: { SHOP_URL: app.url, MUSTER_PREFIX: app.w.prefix, ...env },
+    env: { SHOP_URL: app.url, MUSTER_PREFIX: app.w.prefix },
   });
 
   beforeAll(async () => {
@@ -27,6 +26,7 @@ describeWithPostgres("Python and the application's database", () => {
       capability('note').handle((input) => void ran.push(input) ?? input),
     );
     http = await serving(await app.w.connect('api'));
+    await startAgent('shop.py', options());
   });
   afterAll(async () => {
     await killPythons();
@@ -43,19 +43,6 @@ describeWithPostgres("Python and the application's database", () => {
     expect(ran.sort()).toEqual(['100% \0', 'async', 'keyed']);
     expect(await app.entries('client')).toEqual(['client']);
   });
-
-  test.each(sampleOf(['after', 'before']))(
-    'an agent that dies %s the commit of a step leaves one write',
-    async (when) => {
-      await killPythons();
-      const task = await app.w.client.submit('book', { text: `step ${when}` });
-      const victim = await spawnPython([join(__dirname, 'agents/shop.py')], options({ DIES: when }));
-      expect(await victim.exited).toBeNull();
-      await startAgent('shop.py', options());
-      expect(await app.w.client.result(task)).toEqual(["Decimal('1.10')", when === 'after']);
-      expect(await app.entries(`step ${when}`)).toHaveLength(1);
-    },
-  );
 
   test('a step is undone in a transaction', async () => {
     await app.w.client.submit('decline', { text: 'seat' });

@@ -2,9 +2,12 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { keysFor } from '../../../src/app/catalog.js';
 import type { TopicEvent } from '../../../src/core/queue/events/topics.js';
 import { capability } from '../../../src/core/runtime/agent/capability.js';
+import { killPythons, spawnPython, startAgent } from '../../python/support.js';
 import { eventually } from '../../support/eventually.js';
+import { serving } from '../../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
 import { type Application, application } from './application.js';
 import { booking, type Victim } from './victim.js';
@@ -70,12 +73,11 @@ describeWithPostgres('a killed process', () => {
     const victim = await w.spawnManager({ crash: { at: 'script submit', when: 'after', how: 'kill' } });
     const task = await app.inTransaction((transaction) => w.client.submit('note', 'archived', { transaction }));
     await victim.gone;
+    const isInRedis = () => w.redis.exists(keysFor(w.keyPrefix).task(task.id));
+    expect(await isInRedis()).toBe(1);
     await w.manager({ MUSTER_OUTBOX_URL: '' });
     await w.client.result(task);
-    await eventually(
-      () => w.redis.exists(`${w.keyPrefix}:task:${task.id}`),
-      (count) => count === 0,
-    );
+    await eventually(isInRedis, (count) => count === 0);
     expect(await app.sql('SELECT id FROM muster.outbox')).toEqual([{ id: task.id }]);
     await w.manager();
     await expectToHaveRun(['archived']);
@@ -129,9 +131,9 @@ describeWithPostgres('a killed process', () => {
 
   test.each(WHEN)('an agent that dies %s the commit of a step leaves one write', async (when) => {
     const { w } = app;
-    w.note('victim', ['book']);
+    w.note('victim', ['enter']);
     await w.manager();
-    const task = await w.client.submit('book', `step ${when}`);
+    const task = await w.client.submit('enter', `step ${when}`);
     const pid = await kill('agent', when);
     const rescuer = await w.join(
       'rescuer',
@@ -140,5 +142,24 @@ describeWithPostgres('a killed process', () => {
     expect(await w.client.result(task)).toBe(when === 'after' ? pid : process.pid);
     expect(await app.entries(`step ${when}`)).toHaveLength(1);
     await rescuer.stop();
+  });
+
+  test.each(WHEN)('a Python agent that dies %s the commit of a step leaves one write', async (when) => {
+    const { w } = app;
+    w.note('shop', ['book', 'decline', 'delegate']);
+    await w.manager();
+    const http = await serving(await w.connect('api'));
+    const options = (env = {}) => ({ api: http.api.url, env: { SHOP_URL: app.url, MUSTER_PREFIX: w.prefix, ...env } });
+    try {
+      const task = await w.client.submit('book', { text: `python ${when}` });
+      const victim = await spawnPython(['agents/shop.py'], options({ DIES: when }));
+      expect(await victim.exited).toBeNull();
+      await startAgent('shop.py', options());
+      expect(await w.client.result(task)).toEqual(["Decimal('1.10')", when === 'after']);
+      expect(await app.entries(`python ${when}`)).toHaveLength(1);
+    } finally {
+      await killPythons();
+      await http.stop();
+    }
   });
 });

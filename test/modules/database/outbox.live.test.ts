@@ -28,9 +28,9 @@ describeWithPostgres('the outbox', () => {
     );
 
   beforeAll(async () => {
-    app = await application({ MUSTER_LEASE_MS: 3000 });
+    app = await application();
     const { w } = app;
-    await Promise.all([w.manager(), w.manager()]);
+    await Promise.all([1, 2].map(() => w.manager({ MUSTER_LEASE_MS: 1500 })));
     const note = capability('note').handle((input) => void ran.push(input) ?? input);
     const parent = capability('parent').handle(async (_, context) => {
       await context.markUntrusted('web');

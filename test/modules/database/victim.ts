@@ -11,7 +11,7 @@ export interface Victim {
 }
 
 export const booking = (begin: BeginTransaction<PoolClient>) =>
-  workflow('book', (text, flow) =>
+  workflow('enter', (text, flow) =>
     flow.transaction('enter', begin, async (client) => {
       await client.query('INSERT INTO entries (text) VALUES ($1)', [text]);
       return process.pid;

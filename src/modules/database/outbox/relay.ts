@@ -11,7 +11,9 @@ import type { OutboxStore } from './store.js';
 /** More rows are likely to follow a row, so for this long the relay polls more often. */
 const ACTIVE_MS = 1000;
 const ACTIVE_POLL_MS = 5;
-/** The pause after a failure. */
+/** A poll reads every blocked row. If it takes this long, frequent polls would load the application's database. */
+const SLOW_POLL_MS = 100;
+/** The pause after a failure or a slow poll. */
 const RETRY_MS = 500;
 /** How long a stopping manager waits for its batch. An unsettled batch stops the relay until its lease expires. */
 const STOP_MS = 3000;
@@ -27,7 +29,8 @@ export function outboxRelay(instance: Instance, store: OutboxStore, emitter: Fai
     const idleMs = clock.monotonic() < activeUntil ? Math.min(pollMs, ACTIVE_POLL_MS) : pollMs;
     // During an outage, a claim would only leave more rows unsure.
     if (bus.state !== 'ready') return RETRY_MS;
-    if (!(await store.hasWork())) return idleMs;
+    const began = clock.monotonic();
+    if (!(await store.hasWork())) return clock.monotonic() - began > SLOW_POLL_MS ? Math.max(idleMs, RETRY_MS) : idleMs;
     if (hasFailed) await schedules.now();
     const claim = `${instance.id} ${names.name(8)}`;
     // The rest of the lease is for the submissions that are running.

@@ -4,11 +4,13 @@
 // record, a history or a dead letter.
 
 import type { Instance } from '../../../app/instance.js';
+import { Memoized } from '../../../base/async/memoized.js';
 import { type FailureEmitter, repeat, type Service } from '../../../base/async/service.js';
 import type { Tables } from '../../../base/postgres/tables.js';
 
 const SWEEP_MS = 60_000;
 const BATCH_SIZE = 500;
+const MAX_BATCHES = 100;
 /** A row without a task guards against the redelivery of an event, which may wait for its subscriber for days. */
 const WITHOUT_TASK_MS = 7 * 86_400_000;
 /** The longest interval between the checks of a row that is still needed. */
@@ -17,12 +19,20 @@ const MAX_RECHECK_MS = 3_600_000;
 type SweeperDeps = Pick<Instance['ports'], 'tasks' | 'workflows' | 'letters' | 'retention'>;
 
 export function transactionSweeper({ ports }: Instance, tables: Tables, emitter: FailureEmitter): Service {
-  const turn = async (): Promise<number | undefined> => ((await sweepTransactions(ports, tables)) ? 0 : undefined);
+  const turn = async (signal: AbortSignal) => ((await sweepTransactions(ports, tables, signal)) ? 0 : undefined);
   return repeat('transactions', turn, { clock: ports.clock, emitter, everyMs: SWEEP_MS, reportsOnce: true });
 }
 
-/** Checks one batch, and resolves to whether more rows are due. */
-export async function sweepTransactions(deps: SweeperDeps, tables: Tables): Promise<boolean> {
+/** Resolves to whether more rows are due. */
+export async function sweepTransactions(deps: SweeperDeps, tables: Tables, signal?: AbortSignal): Promise<boolean> {
+  // A task has its dead letter long before its record is deleted, so one reading serves many batches.
+  const lettered = new Memoized(() => tasksWithLetters(deps));
+  for (let batches = 0; batches < MAX_BATCHES && signal?.aborted !== true; batches++)
+    if (!(await sweepBatch(deps, tables, lettered))) return false;
+  return true;
+}
+
+async function sweepBatch(deps: SweeperDeps, tables: Tables, lettered: Memoized<Set<string>>): Promise<boolean> {
   const table = `${tables.schema}.transactions`;
   const { tasksMs } = await deps.retention.policy();
   const rows = await tables.query<{ tenant: string; key: string; task: string | null; is_old: boolean }>(
@@ -31,7 +41,7 @@ export async function sweepTransactions(deps: SweeperDeps, tables: Tables): Prom
     [tasksMs, WITHOUT_TASK_MS],
   );
   if (rows.length === 0) return false;
-  const needed = await tasksThatMayRun(deps, [...new Set(rows.flatMap(({ task }) => task ?? []))]);
+  const needed = await tasksThatMayRun(deps, [...new Set(rows.flatMap(({ task }) => task ?? []))], lettered);
   const checked = rows.map(({ tenant, key, task, is_old }) => ({
     tenant,
     key,
@@ -51,15 +61,21 @@ export async function sweepTransactions(deps: SweeperDeps, tables: Tables): Prom
   return rows.length === BATCH_SIZE;
 }
 
-async function tasksThatMayRun({ tasks, workflows, letters }: SweeperDeps, ids: string[]): Promise<Set<string>> {
-  const isStored = async (id: string) => ((await tasks.find(id)) ?? (await workflows.find(id))) !== undefined;
-  const stored = await Promise.all(ids.map(isStored));
-  const needed = new Set(ids.filter((_, i) => stored[i]));
-  if (needed.size === ids.length) return needed;
-  for await (const page of letters.all()) for (const { task } of page) if (task !== undefined) needed.add(task);
-  // A replay stores the task again before it removes the dead letter.
-  const gone = ids.filter((id) => !needed.has(id));
-  for (const [i, task] of (await Promise.all(gone.map((id) => tasks.find(id)))).entries())
-    if (task !== undefined) needed.add(gone[i]!);
-  return needed;
+async function tasksThatMayRun(
+  { tasks, workflows }: SweeperDeps,
+  ids: readonly string[],
+  lettered: Memoized<Set<string>>,
+): Promise<Set<string>> {
+  // Read first, since a replay stores the task again before it removes the dead letter.
+  const dead = await lettered.get();
+  const mayRun = await Promise.all(
+    ids.map(async (id) => dead.has(id) || ((await tasks.find(id)) ?? (await workflows.find(id))) !== undefined),
+  );
+  return new Set(ids.filter((_, i) => mayRun[i]));
+}
+
+async function tasksWithLetters({ letters }: SweeperDeps): Promise<Set<string>> {
+  const ids = new Set<string>();
+  for await (const page of letters.all()) for (const { task } of page) if (task !== undefined) ids.add(task);
+  return ids;
 }
