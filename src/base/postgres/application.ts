@@ -5,13 +5,17 @@ import { InvalidInput } from '../errors/errors.js';
 import { propertyOf } from '../errors/record.js';
 
 interface PgClient {
+  /** Runs a statement with the parameters $1, $2 and so on. */
   query(text: string, values: (string | null)[]): PromiseLike<unknown>;
 }
 interface DrizzleTransaction {
+  /** Runs a statement. */
   execute(query: string): PromiseLike<unknown>;
+  /** Distinguishes a transaction from its database. Muster does not call it. */
   rollback(): unknown;
 }
 interface PrismaTransaction {
+  /** Runs a statement with the parameters $1, $2 and so on. */
   $queryRawUnsafe(text: string, ...values: (string | null)[]): PromiseLike<unknown>;
 }
 
@@ -25,7 +29,9 @@ export type Transaction = PgClient | DrizzleTransaction | PrismaTransaction;
 export type BeginTransaction<Tx> = (work: (transaction: Tx) => Promise<unknown>) => PromiseLike<unknown>;
 
 interface PgPool {
+  /** Distinguishes a pool from a client. */
   readonly totalCount: number;
+  /** Takes a client from the pool. */
   connect(): Promise<PgClient & { release(destroy?: boolean): void }>;
 }
 

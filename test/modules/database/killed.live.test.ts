@@ -28,7 +28,9 @@ describeWithPostgres('a killed process', () => {
       'worker',
       capability('note').handle((input) => void ran.push(input)),
     );
+    // Creates the tables.
     await app.w.manager();
+    await app.w.stopManagers();
   });
   afterEach(async () => {
     await app.w.stopManagers();
@@ -54,6 +56,7 @@ describeWithPostgres('a killed process', () => {
 
   test('a writer starts its task only if it has committed', async () => {
     await Promise.all(WHEN.map((when) => kill('writer', when)));
+    await app.w.manager();
     await expectToHaveRun(['writer after']);
   });
 
@@ -104,11 +107,9 @@ describeWithPostgres('a killed process', () => {
     const { client } = app.w;
     const heard: TopicEvent[] = [];
     await client.subscribe('order.paid', (event) => void heard.push(event));
-    await app.w.manager();
     await app.sql(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS
         $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN OLD; END $$;
       CREATE TRIGGER hold BEFORE DELETE ON muster.outbox FOR EACH ROW EXECUTE FUNCTION hold()`);
-    await app.w.stopManagers();
     const victim = await app.w.spawnManager();
     await app.inTransaction(async (holder) => {
       await holder.query('SELECT pg_advisory_xact_lock(1)');

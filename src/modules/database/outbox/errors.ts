@@ -2,14 +2,7 @@
 
 import { Malformed } from '../../../base/errors/errors.js';
 import { defineError } from '../../../base/errors/muster-error.js';
-import { IdempotencyConflict, TaskNotFound } from '../../../core/queue/tasks/errors.js';
-
-export const TaskNotRelayed = defineError(
-  TaskNotFound.code,
-  TaskNotFound.traits,
-  (id: string, seconds: number) =>
-    `Task '${id}' has not arrived from the outbox within ${seconds} s. Check that its transaction has committed. 'muster status' shows whether its row is waiting or has become a dead letter.`,
-);
+import { IdempotencyConflict } from '../../../core/queue/tasks/errors.js';
 
 export const RowParked = defineError(
   Malformed.code,

@@ -14,13 +14,13 @@ import type { SubmitOptions } from '../../../core/queue/tasks/client.js';
 import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import { checkLabels } from '../../../core/queue/tasks/lineage.js';
 import { type Carried, carriedBy, type Origin } from '../../../core/queue/tasks/origin.js';
+import { PendingTask } from '../../../core/queue/tasks/pending.js';
 import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
 import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
 import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
 import { newName } from '../../../core/queue/tasks/tenant-names.js';
 import { schemaOf, setupError } from '../tables.js';
 import type { OutboxRow } from './contract.js';
-import { PendingTask } from './pending.js';
 
 export interface OutboxOptions {
   /**

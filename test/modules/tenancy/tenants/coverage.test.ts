@@ -51,6 +51,8 @@ const POSTGRES = {
     'archived_trees archived_chunks archived_runs archived_terms',
   ),
   ofTheInstallation: words('journal_head versions installation archived_pieces'),
+  /** In the application's database. docs/guides/database.md says that an erasure does not cover them. */
+  ofTheApplication: words('outbox transactions'),
 };
 
 it('accounts for every Redis key', () => {

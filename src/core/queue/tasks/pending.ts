@@ -1,12 +1,20 @@
-// The handle of a task that may still be in the outbox, where Redis does not know its id.
+// The handle of a task that may still be in the application's outbox, where Redis does not know its id.
 
+import { defineError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
-import { TaskHandle } from '../../../core/queue/tasks/client.js';
-import { TaskNotRelayed } from './errors.js';
+import { TaskHandle } from './client.js';
+import { TaskNotFound } from './errors.js';
 
 /** Twice the default lease, so that another manager can take over from a lost one. */
 const MAX_WAIT_MS = 30_000;
+
+const TaskNotRelayed = defineError(
+  TaskNotFound.code,
+  TaskNotFound.traits,
+  (id: string, seconds: number) =>
+    `Task '${id}' has not arrived from the outbox within ${seconds} s. Check that its transaction has committed. 'muster status' shows whether its row is waiting or has become a dead letter.`,
+);
 
 export class PendingTask extends TaskHandle {}
 
