@@ -23,7 +23,10 @@ describeWithPostgres("Python and the application's database", () => {
     await app.w.manager();
     await app.w.join(
       'worker',
-      capability('note').handle((input) => void ran.push(input) ?? input),
+      capability('note').handle((input) => {
+        ran.push(input);
+        return input;
+      }),
     );
     http = await serving(await app.w.connect('api'));
     await startAgent('shop.py', options());

@@ -31,7 +31,10 @@ describeWithPostgres('the outbox', () => {
     app = await application();
     const { w } = app;
     await Promise.all([1, 2].map(() => w.manager({ MUSTER_LEASE_MS: 1500 })));
-    const note = capability('note').handle((input) => void ran.push(input) ?? input);
+    const note = capability('note').handle((input) => {
+      ran.push(input);
+      return input;
+    });
     const parent = capability('parent').handle(async (_, context) => {
       await context.markUntrusted('web');
       return app.inTransaction(async (transaction) => {

@@ -109,7 +109,7 @@ class KeyedTransaction {
     const insert = `INSERT INTO ${table} (tenant, key, task) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING RETURNING key`;
     if ((await run(insert, [tenant, key, task])).length > 0) return undefined;
     const [row] = await run(`SELECT result FROM ${table} WHERE tenant = $1 AND key = $2`, [tenant, key]);
-    if (row === undefined) throw new Error('its row has just expired');
+    if (row === undefined) throw this.#unknown('its row has just expired');
     if (typeof row.result === 'string') return row.result;
     throw this.#endedEarly();
   }
