@@ -29,7 +29,7 @@ describeWithPostgres("Python and the application's database", () => {
       }),
     );
     http = await serving(await app.w.connect('api'));
-    await startAgent('shop.py', options());
+    await startAgent('bookings.py', options());
   });
   afterAll(async () => {
     await killPythons();
@@ -39,7 +39,7 @@ describeWithPostgres("Python and the application's database", () => {
 
   test('a client starts only what it commits, under the ids of the SDK', async () => {
     const { client } = app.w;
-    const keyed = (await runPython([join(__dirname, 'agents/shop_client.py')], options())).trim();
+    const keyed = (await runPython([join(__dirname, 'agents/bookings_client.py')], options())).trim();
     await app.drained();
     expect((await client.submit('note', 'keyed', { idempotencyKey: 'order 1', tenant: 'acme' })).id).toBe(keyed);
     await Promise.all((await client.tasks()).map(({ id }) => client.outcome(id)));
