@@ -13,10 +13,14 @@ const EXTENDED = [
   'modules/database/(killed|libraries|pgbouncer).live.test.ts',
   // Packaging and deployment.
   'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
+  'interfaces/cli/init.live.test.ts',
   'deploy/',
   'protocol/clients.test.ts',
   'faults/backup-restore.test.ts',
   'access/permissions.live.test.ts',
+  // The longest scenarios of the reference agents.
+  'samples/reference/((pr|request-to)-deployment.live|project-commands).test.ts',
+  'e2e/research.test.ts',
 ];
 
 /** In `npm test`, with the unit tests. */

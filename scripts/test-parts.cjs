@@ -32,7 +32,7 @@ const PARTS = {
     projects: INTEGRATION,
   },
   clusters: {
-    description: 'Redis clusters, failover, degraded servers and backups',
+    description: "Redis clusters, failover, degraded servers, backups and the application's database",
     projects: EXTENDED,
     folders: ['faults', 'modules'],
   },
@@ -42,7 +42,7 @@ const PARTS = {
     folders: ['chaos', 'core', 'sim'],
   },
   packaging: {
-    description: 'The package, templates, AMQP clients, deployment files and permissions',
+    description: 'The package, templates, long reference scenarios, AMQP clients, deployment files and permissions',
     projects: EXTENDED,
   },
 };
