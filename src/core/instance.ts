@@ -39,6 +39,7 @@ import { Dispatcher } from './queue/tasks/dispatch/dispatcher.js';
 import { Unpacker } from './queue/tasks/dispatch/packs/unpacker.js';
 import type { OfferWatch } from './queue/tasks/dispatch/unoffered-warnings.js';
 import { Outcomes } from './queue/tasks/outcomes.js';
+import { PendingTasks } from './queue/tasks/pending.js';
 import { Watermark } from './queue/tasks/watermark.js';
 import { Values } from './queue/values/values.js';
 import type { WorkflowBackup } from './runtime/workflows/backup.js';
@@ -104,6 +105,7 @@ export abstract class CoreInstance {
   /** Agents take their tasks from here. */
   readonly taskQueues: Unpacker;
   readonly outcomes: Outcomes;
+  readonly pendingTasks: PendingTasks;
   readonly values: Values;
   readonly taskCommands: TaskCommands;
   readonly watermark: Watermark;
@@ -180,6 +182,7 @@ export abstract class CoreInstance {
       this.#detachRecovery = ports.recovery?.attach(this);
     }
     this.values = new Values({ blobs: () => this.blobs, config, clock, emitter, ending: this.ending });
+    this.pendingTasks = new PendingTasks(ports.clock);
     this.outcomes = new Outcomes({
       values: this.values,
       backup: this.backup,

@@ -54,7 +54,6 @@ import { UntrustedRefused } from '../../core/queue/tasks/errors.js';
 import { findOrSurvivor, orSurvivor } from '../../core/queue/tasks/merged.js';
 import { carriedBy, type Origin } from '../../core/queue/tasks/origin.js';
 import { originOfParent } from '../../core/queue/tasks/parent.js';
-import { onceRelayed } from '../../core/queue/tasks/pending.js';
 import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
 import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import type { TaskTree } from '../../core/queue/tasks/tree-view/contract.js';
@@ -483,9 +482,9 @@ export class Client {
   async outcome(task: TaskHandle | string, options?: WaitOptions | AbortSignal): Promise<TaskOutcome> {
     this.#checkOpen();
     const id = String(task);
-    const { outcomes, ports } = this.#instance;
+    const { outcomes, pendingTasks } = this.#instance;
     const outcome = await waitWith(this.#instance, id, options, (signal) =>
-      this.#await(id, (until) => onceRelayed(ports.clock, task, () => outcomes.wait(id, until), until), signal),
+      this.#await(id, (until) => pendingTasks.onceRelayed(id, () => outcomes.wait(id, until), until), signal),
     );
     if (outcome.untrusted !== undefined) await this.marks.read(markOfResult(outcome));
     return outcomeOf(task, outcome);

@@ -56,6 +56,9 @@ export type Statement = (text: string, values: readonly (string | null)[]) => Pr
 const has = (value: unknown, method: string): boolean => typeof propertyOf(value, method) === 'function';
 const isPool = (value: unknown): value is PgPool =>
   has(value, 'connect') && typeof propertyOf(value, 'totalCount') === 'number';
+/** Earlier versions of pg do not report the status. */
+const isIdle = (client: unknown): boolean =>
+  has(client, 'getTransactionStatus') && (client as { getTransactionStatus(): unknown }).getTransactionStatus() === 'I';
 
 /** Throws INVALID_INPUT, also for a pool or database: it would commit the statement whatever the caller does next. */
 export function statementsIn(transaction: Transaction): Statement {
@@ -63,7 +66,7 @@ export function statementsIn(transaction: Transaction): Statement {
     return async (text, values) => rowsOf(await (transaction as PrismaTransaction).$queryRawUnsafe(text, ...values));
   if (has(transaction, 'execute') && has(transaction, 'rollback'))
     return async (text, values) => rowsOf(await (transaction as DrizzleTransaction).execute(inlined(text, values)));
-  if (has(transaction, 'query') && !isPool(transaction))
+  if (has(transaction, 'query') && !isPool(transaction) && !isIdle(transaction))
     return async (text, values) => rowsOf(await (transaction as PgClient).query(text, [...values]));
   throw InvalidInput(
     'The transaction',

@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import type { PoolClient } from 'pg';
 import { DeadLetters } from '../../../src/core/queue/dead-letters/dead-letters.js';
+import { capability } from '../../../src/core/runtime/agent/capability.js';
 import { workflow } from '../../../src/core/runtime/agent/workflow/workflow.js';
 import { openDatabase } from '../../../src/modules/database/tables.js';
 import { sweepTransactions } from '../../../src/modules/database/transactions/sweeper.js';
@@ -82,6 +83,51 @@ describeWithPostgres('a transaction with a key', () => {
     await expect(app.w.client.transaction(app.pool, key, work)).rejects.toThrow(message);
     expect(await app.entries(key)).toEqual([]);
     expect(await app.w.client.transaction(app.pool, key, () => 'again')).toBe('again');
+  });
+
+  test('a step outlasts a restart of the database', async () => {
+    let runs = 0;
+    const work = (tx: PoolClient) =>
+      tx.query(runs++ === 0 ? 'SELECT pg_terminate_backend(pg_backend_pid())' : 'SELECT');
+    const restarted = workflow('restarted', (_, flow) =>
+      flow.transaction('write', app.pool, (tx) => work(tx).then(() => runs)),
+    );
+    await app.w.join('restarted', restarted);
+    const { client } = app.w;
+    expect(await client.result(await client.submit('restarted', {}, { retry: { max_attempts: 1 } }))).toBe(2);
+  });
+
+  test('a workflow can wait for the task that its step has submitted', async () => {
+    const delegate = workflow('delegate', async (_, flow) => {
+      const { client } = flow.context;
+      const id = await flow.transaction('write', app.pool, (transaction) => client.submit('echo', 7, { transaction }));
+      return flow.step('wait', () => client.result(String(id)));
+    });
+    await app.w.join('delegate', [delegate, capability('echo').handle((input) => input)], { concurrency: 2 });
+    expect(await app.w.client.result(await app.w.client.submit('delegate', {}))).toBe(7);
+  });
+
+  test('a committed child of a cancelled tree is cancelled, unless it is detached', async () => {
+    const { client } = app.w;
+    await app.w.join(
+      'mail',
+      capability('mail').handle(() => 'sent'),
+    );
+    const { id: parent } = await client.submit('mail', {}, { requiresApproval: true });
+    const children = await app.inTransaction(async (transaction) => {
+      const submit = (detached: boolean) => client.submit('mail', {}, { parent, detached, transaction });
+      const written = [await submit(true), await submit(false)];
+      await client.cancel(parent, { tree: true });
+      return written;
+    });
+    const outcomes = await Promise.all(children.map((child) => client.outcome(child)));
+    expect(outcomes.map(({ status }) => status)).toEqual(['completed', 'cancelled']);
+  });
+
+  test('a client of pg without BEGIN is refused', async () => {
+    const transaction = await app.pool.connect();
+    const submitted = app.w.client.submit('mail', {}, { transaction }).finally(() => transaction.release());
+    await expect(submitted).rejects.toThrow('after BEGIN');
   });
 
   test('each tenant has its own keys', async () => {

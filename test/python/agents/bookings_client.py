@@ -9,6 +9,7 @@ import pytest
 from psycopg_pool import AsyncConnectionPool, ConnectionPool
 
 from muster import AsyncClient, Client
+from muster.errors import InvalidInput
 
 URL = os.environ["SHOP_URL"]
 
@@ -40,6 +41,8 @@ with Client() as client, ConnectionPool(URL, min_size=1, open=True) as pool:
     assert client.result(task) == "100% \0"
     with pytest.raises(TypeError, match="not the pool"):
         client.submit("note", transaction=pool)
+    with psycopg.connect(URL, autocommit=True) as idle, pytest.raises(InvalidInput, match="at once"):
+        client.submit("note", transaction=idle)
     with pytest.raises(LookupError):
         client.transaction(pool, "key", enter, "client fails")
     assert client.transaction(lambda: LosesCommit.connect(URL), "key", enter, "client") == {"client"}
@@ -54,6 +57,7 @@ async def main():
 
         first, second = await asyncio.gather(*(client.transaction(pool, "async", order) for _ in range(2)))
         assert first == second
+        assert await client.result(first) == "async"
         async with pool.connection() as connection:
             with Client() as blocking, pytest.raises(TypeError, match="AsyncClient"):
                 blocking.submit("note", transaction=connection)

@@ -170,7 +170,7 @@ class AsyncClient(Messaging, Operating):
         headers = {"muster-submitter": attempt.id} if attempt is not None and task in attempt.submitted else {}
         path = _task(task, "/result")
         async with self._waiting_for(task):
-            if isinstance(task, _outbox.PendingTask):
+            if task in _outbox.pending:
                 await self._until_relayed(task, until)
             while True:
                 wait = round(max(0, min(until - time.monotonic(), _MAX_WAIT)), 3)

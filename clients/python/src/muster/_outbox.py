@@ -4,6 +4,7 @@ import hashlib
 import inspect
 import re
 import uuid
+from collections import deque
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -18,11 +19,8 @@ from .errors import InvalidInput
 
 _CAPABILITY = re.compile("[a-z0-9][a-z0-9_-]{0,62}")
 
-
-class PendingTask(str):
-    """The id of a task that may still be in the outbox, where the API does not know it."""
-
-    __slots__ = ()
+pending: deque[str] = deque(maxlen=10_000)
+"""The tasks that this process has written to the outbox. The API does not know them until the relay."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +45,8 @@ def task_row(transport: MarkedTransport, parent: str | None, body: Mapping[str, 
     id = uuid.uuid4().hex if key is None else _id_of_key(key, options.get("tenant") or origin.get("tenant"))
     if (attempt := current_attempt.get()) is not None and not attempt.has_ended:
         attempt.submitted.add(id)
-    return Row(PendingTask(id), origin, capability, None, parameters, order_key, options)
+    pending.append(id)
+    return Row(id, origin, capability, None, parameters, order_key, options)
 
 
 def event_row(transport: MarkedTransport, root: str | None, topic: str, data: object) -> Row:
@@ -90,12 +89,15 @@ def insert_blocking(transaction: Transaction, row: Row) -> None:
 def _execute(transaction: Transaction, row: Row) -> Any:
     if not callable(getattr(transaction, "execute", None)):
         raise TypeError("The transaction must be a connection or cursor of psycopg, not the pool.")
+    connection: Any = getattr(transaction, "connection", transaction)
+    if getattr(connection, "autocommit", False) and connection.info.transaction_status == 0:
+        raise InvalidInput("The connection would commit the row at once. Next: use it within connection.transaction().")
     values = (row.parameters, row.options, row.origin)
     encoded = [None if value is None else dumps(value, keeps_order=keeps_order()) for value in values]
     return transaction.execute(
         f"INSERT INTO {table('outbox')} (id, capability, topic, order_key, parameters, options, origin) "
         "VALUES (%s, %s, %s, %s, %s::text::json, %s::text::json, %s::text::json)",
-        [str(row.id), row.capability, row.topic, row.order_key, *encoded],
+        [row.id, row.capability, row.topic, row.order_key, *encoded],
     )
 
 

@@ -23,6 +23,8 @@ from .errors import InvalidInput, MusterError, UnrecordableResult
 
 _MAX_KEY = 512
 _RETRY_SECONDS = 1
+_SHUTDOWN = ("57P01", "57P02", "57P03")
+"""The server has ended the connection, as in a restart or a failover."""
 
 log = logging.getLogger("muster")
 
@@ -89,9 +91,10 @@ class KeyedTransaction:
                 result = await self._record(connection, await value if self._is_async else value)
                 stage = "committing"
         except Exception as error:
-            if stage == "working" or isinstance(error, MusterError):
+            is_shutdown = getattr(error, "sqlstate", None) in _SHUTDOWN
+            if (stage == "working" and not is_shutdown) or isinstance(error, MusterError):
                 raise
-            if stage == "checking":
+            if stage != "committing":
                 raise self._unknown(error) from error
             # The commit may have succeeded, and only its response been lost.
             if (found := await self._find()) is None:

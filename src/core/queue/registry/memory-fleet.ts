@@ -11,6 +11,8 @@ export class MemoryFleet implements Fleet {
   readonly releases = new Map<string, ReleaseRecord>();
   /** By instance. */
   readonly traits = new Map<string, Traits>();
+  /** By release: '<capability>?<tag>'. */
+  readonly #offeredTags = new Map<string, Set<string>>();
   readonly #world: MemoryRegistryWorld;
 
   constructor(world: MemoryRegistryWorld) {
@@ -19,6 +21,10 @@ export class MemoryFleet implements Fleet {
 
   traitsOf(instance: string): Traits {
     return this.traits.get(instance) ?? NO_TRAITS;
+  }
+
+  hasOfferedTag(release: string, capability: string, tag: string): boolean {
+    return this.#offeredTags.get(release)?.has(`${capability}?${tag}`) === true;
   }
 
   ready(capability: string): readonly Traits[] {
@@ -39,6 +45,8 @@ export class MemoryFleet implements Fleet {
     );
     this.traits.set(instance, { release, tags: writeTags(tags).split(','), versions });
     if (release === undefined) return;
+    const offered = [...versions.keys()].flatMap((name) => this.traitsOf(instance).tags.map((tag) => `${name}?${tag}`));
+    this.#offeredTags.set(release, new Set([...(this.#offeredTags.get(release) ?? []), ...offered]));
     const record = this.releases.get(release) ?? this.#newest(release);
     this.releases.set(release, {
       ...record,
@@ -57,6 +65,7 @@ export class MemoryFleet implements Fleet {
     const hasAgent = [...this.traits].some(
       ([instance, { release }]) => release === name && this.#world.leases.has(instance),
     );
+    if (!hasAgent) this.#offeredTags.delete(name);
     return !hasAgent && this.releases.delete(name);
   }
 

@@ -8,7 +8,7 @@ export const releaseKeys = {
   ),
   releaseCapabilities: key(
     (release: string) => `waiters:#release:${release}`,
-    'set per release; the capabilities that its agents have offered; with the release',
+    'set per release; the capabilities that its agents have offered, and "<capability>?<tag>" for their tags; with the release',
   ),
   pinned: key((release: string) => `waiters:#pinned:${release}`, 'set per release; ids of its unfinished pinned tasks'),
   traits: key(

@@ -24,7 +24,7 @@ local function inherit(id, task)
   if task.release then return set(id, task, task.release) end
   if not task.parent or task.detached or task.assigned_to then return end
   local release = redis.call('HGET', key_of('task', task.parent), TASK.release)
-  if release and routes().has_offered(release, task.capability) then set(id, task, release) end
+  if release and routes().could_run(release, task) then set(id, task, release) end
 end
 
 -- Call it when an attempt ends but its task does not. A workflow has begun on its agent's current version, unless the

@@ -38,7 +38,8 @@ export class RedisReleaseStore implements ReleaseStore {
       const stored = Object.entries(await this.#redis.hgetall(this.#keys.releases));
       const records = stored.map(async ([name, text]): Promise<ReleaseRecord> => {
         const [, seen, rank, percent, note] = /^(\d+) (\d+) (\d+) (.*)$/s.exec(text)!;
-        const capabilities = (await this.#redis.smembers(this.#keys.releaseCapabilities(name))).sort();
+        const offers = await this.#redis.smembers(this.#keys.releaseCapabilities(name));
+        const capabilities = offers.filter((offer) => !offer.includes('?')).sort();
         return {
           name,
           firstSeenAt: Number(seen),

@@ -31,6 +31,13 @@ local function has_offered(release, capability)
   return redis.call('SISMEMBER', PREFIX .. ':waiters:#release:' .. release, capability) == 1
 end
 
+local function could_run(release, task)
+  for tag in string.gmatch(task.requires or '', '[^,]+') do
+    if not has_offered(release, task.capability .. '?' .. tag) then return false end
+  end
+  return has_offered(release, task.capability)
+end
+
 local function includes(list, item) return string.find(list, ',' .. item .. ',', 1, true) ~= nil end
 
 -- The distinct traits of the ready agents of a capability. Without `by_tags`, traits that differ only in their tags count
@@ -183,12 +190,12 @@ end
 -- Whether another release gets the new work of a capability, so that this agent must not read its queues.
 local function is_superseded(instance, capability) return not fits(instance, needs_of_new_work(capability)) end
 
--- The newest release that had been deployed when a task was accepted, unless it has rejected the task. -> name | nil
+-- -> name | nil
 local function accepting_release(task)
   local stored, best = redis.call('HGETALL', RELEASES), nil
   for i = 1, #stored, 2 do
     local release = parse_release(stored[i], stored[i + 1])
-    if release.first_seen_at <= tonumber(task.submitted_at) and has_offered(release.name, task.capability) then
+    if release.first_seen_at <= tonumber(task.submitted_at) and release.percent > 0 and could_run(release.name, task) then
       best = newer(best, release)
     end
   end
@@ -198,6 +205,7 @@ end
 return {
   traits_of = traits_of,
   has_offered = has_offered,
+  could_run = could_run,
   needs_of = needs_of,
   standing_of = standing_of,
   fits = fits,

@@ -19,6 +19,8 @@ export const NO_TRAITS: Traits = { release: undefined, tags: [], versions: new M
 export interface Fleet {
   readonly releases: ReadonlyMap<string, ReleaseRecord>;
   traitsOf(instance: string): Traits;
+  /** Whether an agent of the release has ever offered the capability with this tag. */
+  hasOfferedTag(release: string, capability: string, tag: string): boolean;
   /** The agents of a capability that have their lease and are not draining. */
   ready(capability: string): readonly Traits[];
   /** Whether the instance is this agent, or one of its replicas. */
@@ -28,6 +30,7 @@ export interface Fleet {
 export const NO_FLEET: Fleet = {
   releases: new Map(),
   traitsOf: () => NO_TRAITS,
+  hasOfferedTag: () => false,
   ready: () => [],
   isProcessOf: () => false,
 };
@@ -46,6 +49,11 @@ export interface RoutedTask {
 
 export const hasOffered = (fleet: Fleet, release: string, capability: string): boolean =>
   fleet.releases.get(release)?.capabilities.includes(capability) === true;
+
+/** A pool with a tag may be on another release than the rest of the fleet. */
+export const couldRun = (fleet: Fleet, release: string, { capability, requires }: RoutedTask): boolean =>
+  hasOffered(fleet, release, capability) &&
+  (requires?.split(',') ?? []).every((tag) => fleet.hasOfferedTag(release, capability, tag));
 
 const hasTags = (traits: Traits, { tags }: Needs): boolean =>
   tags === undefined || tags.split(',').every((tag) => traits.tags.includes(tag));
@@ -118,10 +126,12 @@ function isShared(fleet: Fleet, needs: Needs): boolean {
 export const routeFor = (fleet: Fleet, needs: Needs): string | undefined =>
   isShared(fleet, needs) ? undefined : writeRoute(needs);
 
-/** The newest release that had been deployed when a task was accepted, unless it has rejected the task. */
+/** The newest release that could run a task when it was accepted, unless it has rejected the task or was rolled back. */
 export function acceptingRelease(fleet: Fleet, task: RoutedTask, submittedAt: number): string | undefined {
   const [newest] = [...fleet.releases.values()]
-    .filter(({ firstSeenAt, capabilities }) => firstSeenAt <= submittedAt && capabilities.includes(task.capability))
+    .filter(
+      ({ name, firstSeenAt, percent }) => firstSeenAt <= submittedAt && percent > 0 && couldRun(fleet, name, task),
+    )
     .sort((a, b) => b.rank - a.rank);
   return hasRejected(newest?.name, task) ? undefined : newest?.name;
 }

@@ -41,6 +41,10 @@ local function record_traits(instance, traits, capabilities)
   for capability in pairs(capabilities) do
     local key, entry = kind_entry(traits, capability, instance)
     redis.pcall('ZADD', key, 0, entry)
-    if release then redis.call('SADD', PREFIX .. ':waiters:#release:' .. release, capability) end
+    if release then
+      local offers = { capability }
+      for tag in string.gmatch(string.match(traits, '%S+$'), '[^,]+') do offers[#offers + 1] = capability .. '?' .. tag end
+      redis.call('SADD', PREFIX .. ':waiters:#release:' .. release, unpack(offers))
+    end
   end
 end

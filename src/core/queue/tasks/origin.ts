@@ -45,7 +45,7 @@ export interface Origin {
   readonly untrusted?: Untrusted | undefined;
   /** The task that a marked HTTP caller says it runs. Unlike `parent`, it passes nothing on to new tasks. */
   readonly forTask?: string | undefined;
-  /** The submission belongs to accepted work although no task makes it, so a full Redis does not refuse it. */
+  /** The submission belongs to work that was accepted earlier, so a full Redis or a cancelled tree does not refuse it. */
   readonly isAccepted?: boolean | undefined;
   /** Called before the caller's client returns untrusted data. The client rejects if this does. */
   readonly onUntrusted?: ((mark: Untrusted) => Promise<void>) | undefined;

@@ -36,5 +36,6 @@ export async function deliverRow(instance: CoreInstance, row: OutboxRow): Promis
   const given = { ...options, capability, parameters: parameters ?? {}, order_key: order_key ?? undefined };
   const spec = validate(singleTaskSpec, given, 'The task');
   const caller = traceparent === undefined ? undefined : { traceparent };
-  return (await submitTask(instance, spec, caller, { id, parent, tenant, untrusted, defaults, payer })).id;
+  const how = { id, parent, tenant, untrusted, defaults, payer, isAccepted: parent !== undefined };
+  return (await submitTask(instance, spec, caller, how)).id;
 }

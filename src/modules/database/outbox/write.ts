@@ -10,11 +10,10 @@ import { statementsIn, type Transaction } from '../../../base/postgres/applicati
 import { currentTraceparent } from '../../../base/telemetry/tracing.js';
 import { validate } from '../../../base/validation/validate.js';
 import { checkOwnTopic, type EventOrigin } from '../../../core/queue/events/topics.js';
-import type { SubmitOptions } from '../../../core/queue/tasks/client.js';
+import { type SubmitOptions, TaskHandle } from '../../../core/queue/tasks/client.js';
 import type { SingleTaskSpec } from '../../../core/queue/tasks/contract.js';
 import { checkLabels } from '../../../core/queue/tasks/lineage.js';
 import { type Carried, carriedBy, type Origin } from '../../../core/queue/tasks/origin.js';
-import { PendingTask } from '../../../core/queue/tasks/pending.js';
 import { runIdOfKey } from '../../../core/queue/tasks/prepare.js';
 import { withAbsoluteTimes } from '../../../core/queue/tasks/submit/relative-times.js';
 import { mayCollide } from '../../../core/queue/tasks/tenant-keys.js';
@@ -38,7 +37,7 @@ export async function submitInTransaction(
   { idempotencyKey: key, after, dependencies, parent: named }: SubmitOptions,
   caller: Origin | undefined,
   carried: Carried,
-): Promise<PendingTask> {
+): Promise<TaskHandle> {
   if (after?.length || Object.keys(dependencies ?? {}).length > 0)
     throw InvalidInput(
       'The task',
@@ -60,7 +59,8 @@ export async function submitInTransaction(
   checkColocated(id, [spec]);
   const { capability, parameters, order_key, ...options } = spec;
   await insert(instance, transaction, { id, capability, parameters, order_key, options, origin });
-  return new PendingTask(id);
+  instance.pendingTasks.add(id);
+  return new TaskHandle(id);
 }
 
 /** A tenant has its own keys at every level of defaults, since only Redis knows whether another tenant holds a key. */

@@ -8,6 +8,7 @@ import { InvalidInput, NotSupported, StoreUnreachable } from '../../../base/erro
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import {
   type BeginTransaction,
+  hasState,
   type Statement,
   statementsIn,
   type Transaction,
@@ -19,6 +20,8 @@ import { schemaOf, setupError } from '../tables.js';
 
 /** A longer key might not fit into the index. */
 const MAX_KEY = 512;
+/** The server has ended the connection, as in a restart or a failover. */
+const SHUTDOWN = ['57P01', '57P02', '57P03'];
 
 export interface TransactionKey {
   readonly key: string;
@@ -74,8 +77,8 @@ class KeyedTransaction {
         stage = 'committing';
       });
     } catch (error) {
-      if (stage === 'working') throw error;
-      if (stage === 'checking') throw this.#unknown(error);
+      if (stage === 'working' && !hasState(error, SHUTDOWN)) throw error;
+      if (stage !== 'committing') throw this.#unknown(error);
       return this.#afterFailedCommit(error);
     }
     if (result === '')

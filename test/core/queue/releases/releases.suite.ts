@@ -155,6 +155,32 @@ export function releasesSuite(open: () => Promise<Stage>, numRuns: number): void
       expect(await client.task(id)).toMatchObject({ attempt: 1, requires: ['eu', 'gpu'] });
     });
 
+    it('names the tag that the assigned agent lacks', async () => {
+      await join('ann', [naming('ann')], {});
+      await join('bob', [naming('bob')], { tags: ['gpu'] });
+      const why = await stage.why(await submit('plain', {}, { requires: ['gpu'], assignedTo: 'ann' }));
+      expect(why.sentence).toContain("only agent 'ann' may run it, and that agent lacks the tag 'gpu'");
+    });
+
+    it("gives a child to another release if its parent's has no pool with its tags", async () => {
+      const parent = workflow('flow', (_, flow) => flow.task('render', 'plain', {}, { requires: ['gpu'] }));
+      await join('gpu-1', [naming('r1')], { release: 'r1', tags: ['gpu'] });
+      await join('cpu-2', [parent, naming('cpu')], { release: 'r2' });
+      expect(await result(await submit('flow', {}))).toBe('r1');
+      await join('gpu-2', [naming('r2')], { release: 'r2', tags: ['gpu'] });
+      await join('gpu-3', [naming('r3')], { release: 'r3', tags: ['gpu'] });
+      expect(await result(await submit('flow', {}))).toBe('r2');
+      expect((await releases().all()).map(({ capabilities }) => capabilities.join())).toContain('flow,plain');
+    });
+
+    it('does not keep an invalid input for a release that was rolled back', async () => {
+      const ship = capability('ship', { input: z.object({ sku: z.string() }) }).handle(() => 'shipped');
+      await join('r1', [ship], { release: 'r1' });
+      await stage.until((await join('r2', [ship], { release: 'r2' })).stop());
+      await releases().promote('r2', 0);
+      expect(await stage.until(client.outcome(await submit('ship', {})))).toMatchObject({ reason: 'invalid_input' });
+    });
+
     it('serves tasks with and without tags in the order of their priority', async () => {
       const starts: unknown[] = [];
       let open = (): void => undefined;

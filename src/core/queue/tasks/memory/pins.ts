@@ -5,7 +5,7 @@ import { admitFreed } from '../../admission/memory/limits.js';
 import { queueAtLimits, stopWaiting } from '../../admission/memory/slots.js';
 import { LOCKS_PLACE } from '../../limits/uses.js';
 import { writeVersion } from '../../routes/names.js';
-import { acceptingRelease, hasOffered, standingFor } from '../../routes/rules.js';
+import { acceptingRelease, couldRun, standingFor } from '../../routes/rules.js';
 import type { Repin, RepinAnswer } from '../store-types.js';
 import { lockNeedsOf, locksOf } from './locks.js';
 import { DEPENDENT_BATCH_SIZE, type TaskModel, type TaskRecord } from './model.js';
@@ -29,11 +29,11 @@ export function pinToHolder(model: TaskModel, record: TaskRecord): string | unde
 }
 
 export function inheritPin(model: TaskModel, record: TaskRecord): void {
-  const { lineage = {}, assignedTo, capability } = record.task;
+  const { lineage = {}, assignedTo } = record.task;
   if (record.task.release !== undefined) return;
   if (lineage.parent === undefined || lineage.detached === true || assignedTo !== undefined) return;
   const release = model.tasks.get(lineage.parent)?.task.release;
-  if (release !== undefined && hasOffered(fleetOf(model), release, capability))
+  if (release !== undefined && couldRun(fleetOf(model), release, record.task))
     record.task = { ...record.task, release };
 }
 

@@ -1,6 +1,8 @@
 // Explains why a ready task waits although agents offer its capability: none has its tags, or its release. Part of
 // why.ts.
 
+import type { AgentRecord } from '../../registry/contract.js';
+import { isProcessOf } from '../../registry/contract.js';
 import { missingTags, requirementsOf } from '../../routes/fitting.js';
 import {
   commandText,
@@ -14,11 +16,15 @@ import {
 
 /** Returns undefined if an agent fits the task, whatever its state. */
 export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefined {
-  const { task, agents, unfit = [], nowMs } = snapshot;
+  const { task, agents, nowMs } = snapshot;
+  const { assigned_to: assignee } = task;
+  const isMeant = (agent: AgentRecord): boolean => assignee === undefined || isProcessOf(agent, assignee);
+  const unfit = snapshot.unfit?.filter(isMeant) ?? [];
   const needs = requirementsOf(task);
   const { capability, requires = [], pinnedTo } = needs;
   const offering = agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
-  if (offering.length > 0 || (pinnedTo === undefined && requires.length === 0)) return undefined;
+  if (offering.some(isMeant) || (pinnedTo === undefined && requires.length === 0)) return undefined;
+  if (assignee !== undefined && unfit.length === 0) return undefined;
   const from = task.ready_at ?? task.submitted_at;
   const explained = (text: string, facts: object): Explained => ({
     reason: 'no_agent_offers',
@@ -46,7 +52,9 @@ export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefine
   const text =
     unfit.length === 0
       ? `no agent offers '${capability}', and it requires ${tags(requires)}`
-      : `${among}, and ${none} has ${lack}`;
+      : assignee === undefined
+        ? `${among}, and ${none} has ${lack}`
+        : `only agent '${assignee}' may run it, and that agent lacks ${lack}`;
   return explained(`${text}; the task waits until an agent fits`, {
     requires,
     missing_tags: missing,

@@ -82,7 +82,11 @@ export class TaskWriter {
       watermark: write.watermark,
       isRestored: !isNew,
     });
-    const answer = await tasks.submit(task, context, isNew ? write.digest : RESTORED_DIGEST, assigns);
+    const digest = isNew ? write.digest : RESTORED_DIGEST;
+    let answer = await tasks.submit(task, context, digest, assigns);
+    // It was accepted before its tree was cancelled. So it is cancelled like its siblings, unless it is detached.
+    if (answer.outcome === 'tree_cancelled' && origin.isAccepted)
+      answer = await tasks.submit(task, { ...context, isRestored: true }, digest, false);
     if (answer.outcome === 'accepted') {
       emitter.emit(
         'task.submitted',

@@ -1,4 +1,4 @@
--- A release. The value is its capabilities, separated by commas, then a space and its record.
+-- A release. The value is the members of its set of capabilities, separated by commas, then a space and its record.
 local kind, RELEASES = {}, PREFIX .. ':waiters:#releases'
 local function capabilities_key(name) return PREFIX .. ':waiters:#release:' .. name end
 
