@@ -4,7 +4,7 @@ import { name } from '../../base/names.js';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { routing, routingMode } from '../../modules/automation/autonomy/routing/contract.js';
-import { readRouting, setRouting } from '../../modules/automation/autonomy/routing/manage.js';
+import { readRouting, routingKey, setRouting } from '../../modules/automation/autonomy/routing/manage.js';
 import { operation, storeQuery } from './operation.js';
 
 const listRouting = storeQuery({
@@ -19,7 +19,7 @@ const listRouting = storeQuery({
   answer: 'A page of comparisons, in the order of their capabilities.',
   errors: [],
   run: async ({ routing: store }, at) =>
-    pageByKey('routing', await readRouting(store), ({ capability }) => capability, at),
+    pageByKey('routing', await readRouting(store), routingKey, at),
 });
 
 const setRoutingMode = operation({

@@ -52,6 +52,7 @@ def _record(
     expose: Exposure | None,
     untrusted: Guard | None,
     limits: Sequence[str],
+    route_by: str | None,
     breaker: Breaker | Literal[False] | None,
 ) -> dict[str, Any]:
     """A capability in the agent's card."""
@@ -65,6 +66,7 @@ def _record(
         expose=expose,
         untrusted=untrusted,
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
+        route_by=route_by,
         breaker=breaker and breaker.to_json(),
     )
 
@@ -131,6 +133,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        route_by: str | None = None,
         breaker: Breaker | Literal[False] | None = None,
     ) -> Callable[[F], F]: ...
     def capability(
@@ -146,6 +149,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        route_by: str | None = None,
         breaker: Breaker | Literal[False] | None = None,
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
@@ -158,6 +162,7 @@ class Agent(Listeners):
 
         With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails.
         Every task of the capability counts towards `limits`, such as `["openai"]`, in addition to its own.
+        `route_by` names a label, for each value of which learned routing compares the agents separately.
         `breaker` adjusts the circuit breakers of the capability, and False turns them off.
         """
         if callable(name):
@@ -171,7 +176,7 @@ class Agent(Listeners):
             if executor == "process":
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
-            record = _record(signature, description, tags, retry, expose, untrusted, limits, breaker)
+            record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, breaker)
             self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
             return function
 
@@ -191,6 +196,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        route_by: str | None = None,
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
@@ -209,6 +215,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        route_by: str | None = None,
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
@@ -233,7 +240,7 @@ class Agent(Listeners):
         def register(function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
-            record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, breaker)
+            record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, breaker)
             record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))
             return function

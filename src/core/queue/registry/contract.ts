@@ -12,6 +12,9 @@ import { breakerRecord } from '../breakers/contract.js';
 import { limitTexts } from '../tasks/contract.js';
 import { untrustedGuard } from '../tasks/untrusted/contract.js';
 
+/** The name of a label. */
+export const routeBy = z.string().min(1).max(64);
+
 export const capabilityRecord = z.looseObject({
   /** The name under which tasks are submitted. */
   name,
@@ -39,6 +42,9 @@ export const capabilityRecord = z.looseObject({
   limits: limitTexts.optional().meta({
     description:
       "The limits that every task of the capability counts towards, in addition to the task's own. `openai=1200` is a key with a weight.",
+  }),
+  route_by: routeBy.optional().meta({
+    description: 'A label of its tasks, such as `language`. Learned routing compares agents separately for each value.',
   }),
   expose: exposure.optional(),
   untrusted: untrustedGuard.optional(),

@@ -22,7 +22,7 @@ export const registryKeys = {
   ),
   learned: key(
     (capability: string) => `learned:${capability}`,
-    'string per capability; "off", or the percentage of least-connections tasks to route by cost, then pairs of agent and cost; TTL 1 min',
+    'string per capability; "off", or the percentage of least-connections tasks to route by cost, then pairs of agent and cost; a second line has the same for each value of a label; TTL 1 min',
   ),
   chosen: key(
     (capability: string) => `chosen:${capability}`,

@@ -255,7 +255,7 @@ export class MemoryAgentStore implements AgentStore {
   ): string {
     const world = this.#world;
     const attempt = world.attemptsOf(task);
-    const { share, costs } = world.learned.get(capability) ?? { share: 0, costs: new Map<string, number>() };
+    const { share, costs } = world.learnedFor(capability, task) ?? { share: 0, costs: new Map<string, number>() };
     if (share === 'off' || attempt === undefined) return best;
     const costOf = ({ agent, ratio }: { agent: string; ratio: number }): number => costs.get(agent)! * (1 + ratio);
     const [other] = free.filter(({ agent }) => costs.has(agent)).sort((a, b) => costOf(a) - costOf(b));

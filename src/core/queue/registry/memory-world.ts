@@ -38,6 +38,7 @@ export interface TaskView {
   stateOf(task: string): string | undefined;
   /** The number of attempts that a stored task has started. */
   attemptsOf?(task: string): number | undefined;
+  labelOf?(task: string, label: string): string | undefined;
   priorityOf?(task: string): number | undefined;
   /** Defined only for a ready least-connections task. */
   waiting?(task: string): Waiting | undefined;
@@ -61,6 +62,8 @@ export interface Waiting {
 export interface Learned {
   readonly share: number | 'off';
   readonly costs: ReadonlyMap<string, number>;
+  /** Applies instead to the tasks that have this label. Those with another value are routed by load. */
+  readonly byLabel?: { readonly label: string; readonly values: ReadonlyMap<string, Omit<Learned, 'byLabel'>> };
 }
 
 /** The agent selected for an attempt, and the agent with the lowest learned cost. */
@@ -280,6 +283,13 @@ export class MemoryRegistryWorld {
 
   isUrgent(taskId: string): boolean {
     return this.#tasks.priorityOf?.(taskId) === 0;
+  }
+
+  /** What has been learned about tasks like this one. */
+  learnedFor(capability: string, taskId: string): Learned | undefined {
+    const learned = this.learned.get(capability);
+    const value = learned?.byLabel && this.#tasks.labelOf?.(taskId, learned.byLabel.label);
+    return value === undefined ? learned : learned!.byLabel!.values.get(value);
   }
 
   attemptsOf(taskId: string): number | undefined {

@@ -147,14 +147,34 @@ local function cheapest(capability, learned)
   return best
 end
 
+-- 'release.deploy' -> 'muster:task:{release}:deploy'
+local function task_key(id)
+  local run, name = string.match(id, '^([^.]*)%.?(.*)$')
+  return PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name)
+end
+
+-- The second line of the key, if it has one, is JSON: a label, and for each of its values a string like the first line.
+local function read_learned(capability)
+  -- Redis users created by an earlier version lack permission for this key and those below.
+  local read = redis.pcall('GET', PREFIX .. ':learned:' .. capability)
+  local own, by_label = string.match(type(read) == 'table' and 'off' or read or '0', '^([^\n]*)\n?(.*)$')
+  return { own = own, by_label = by_label ~= '' and cjson.decode(by_label) }
+end
+
+-- What has been learned about tasks like this one.
+local function learned_for(capability, id)
+  learned_of[capability] = learned_of[capability] or read_learned(capability)
+  local own, by_label = learned_of[capability].own, learned_of[capability].by_label
+  if not by_label then return own end
+  -- cjson rejects a lone surrogate.
+  local is_read, labels = pcall(cjson.decode, redis.call('HGET', task_key(id), TASK.labels) or '{}')
+  local value = is_read and labels[by_label.label]
+  return value and (by_label.values[value] or '0') or own
+end
+
 -- -> the agent to use: the cheapest, or `best`
 local function compare(capability, id, attempt, best)
-  if not learned_of[capability] then
-    -- Redis users created by an earlier version lack permission for this key and those below.
-    local read = redis.pcall('GET', PREFIX .. ':learned:' .. capability)
-    learned_of[capability] = type(read) == 'table' and 'off' or read or '0'
-  end
-  local learned = learned_of[capability]
+  local learned = learned_for(capability, id)
   if learned == 'off' then return best end
   local other = cheapest(capability, learned)
   local taken = other and math.random(100) <= tonumber(string.match(learned, '^%d+')) and other or best
@@ -174,12 +194,6 @@ local YIELD_AFTER_MS = 1000
 local UNPLACED_MS = 60000
 
 local function unplaced_key(capability, class) return PREFIX .. ':unplaced:p' .. class .. ':' .. capability end
-
--- 'release.deploy' -> 'muster:task:{release}:deploy'
-local function task_key(id)
-  local run, name = string.match(id, '^([^.]*)%.?(.*)$')
-  return PREFIX .. ':task:{' .. run .. '}' .. (name == '' and '' or ':' .. name)
-end
 
 -- Whether a waiting task has precedence over this one. Redis users created by an earlier version lack permission for
 -- these keys.

@@ -44,6 +44,8 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
    * agent offers the capability (docs/guides/limits.md).
    */
   readonly limits?: readonly NamedLimit[];
+  /** A label of its tasks, such as 'language'. Learned routing compares agents separately for each value. */
+  readonly routeBy?: string;
 }
 
 /** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */

@@ -16,7 +16,7 @@ import { exposure, exposureOption } from '../../ports/exposure/contract.js';
 import { toRecord } from '../../queue/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../../queue/breakers/contract.js';
 import { limitText } from '../../queue/limits/uses.js';
-import type { CapabilityRecord } from '../../queue/registry/contract.js';
+import { type CapabilityRecord, routeBy } from '../../queue/registry/contract.js';
 import type { CapabilityContract, CapabilityOptions } from '../../queue/tasks/capability-contract.js';
 import { limitKeys } from '../../queue/tasks/contract.js';
 import { untrustedGuard } from '../../queue/tasks/untrusted/contract.js';
@@ -38,6 +38,7 @@ export const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>
   expose: true,
   untrusted: true,
   limits: true,
+  routeBy: true,
 };
 
 /** A capability. `In` is the input that callers pass, and `Out` the result that they receive. */
@@ -88,6 +89,7 @@ export function capability<
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
   validate(untrustedGuard.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
+  validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
   if (options.expose !== undefined) validate(exposureOption, options.expose, `The option 'expose' of '${name}'`);
   return {
     name,
@@ -127,6 +129,7 @@ function offer(
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
       ...(options.untrusted === undefined ? {} : { untrusted: options.untrusted }),
       ...(options.limits?.length ? { limits: options.limits.map(limitText) } : {}),
+      ...(options.routeBy === undefined ? {} : { route_by: options.routeBy }),
       ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
     },
     timeoutMs: options.timeoutMs,

@@ -137,6 +137,11 @@ export class MemoryTaskWorld {
     return this.model.tasks.get(task)?.attempt;
   }
 
+  labelOf(task: string, label: string): string | undefined {
+    const labels = this.model.tasks.get(task)?.task.lineage?.labels ?? {};
+    return Object.hasOwn(labels, label) ? labels[label] : undefined;
+  }
+
   priorityOf(task: string): number | undefined {
     return this.model.tasks.get(task)?.task.priority;
   }

@@ -16,6 +16,9 @@ const group = z.strictObject({
 export const routing = z.strictObject({
   /** The capability that is routed. */
   capability: name,
+  label: z.string().optional().meta({
+    description: "Such as `language=go`: only the tasks with this value of the capability's `route_by` are compared.",
+  }),
   /** 'auto' uses learned routing where it proves better, 'shadow' only compares, and 'off' records nothing. */
   mode: routingMode,
   set_by: identity.optional().meta({ description: 'Who set the mode. Absent for the default mode, auto.' }),

@@ -4,14 +4,23 @@ import type { Instance } from '../../../../app/instance.js';
 import { name } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { type Routing, type RoutingMode, routingMode } from './contract.js';
-import { EMPTY_STATS, routingOf } from './rules.js';
+import { comparisonsOf, EMPTY_STATS, routingOf } from './rules.js';
 import type { RoutingStore } from './store.js';
 
-/** Sorted by capability. */
+export const routingKey = ({ capability, label = '' }: Routing): string => `${capability} ${label}`;
+
+/** Sorted by capability, and then by label. */
 export async function readRouting(store: RoutingStore): Promise<Routing[]> {
   const [capabilities, stats, modes] = await Promise.all([store.capabilities(), store.stats(), store.modes()]);
-  const all = [...new Set([...capabilities, ...modes.keys()])].sort();
-  return all.map((one) => routingOf(one, stats.get(one) ?? EMPTY_STATS, modes.get(one)));
+  const all = [...new Set([...capabilities, ...modes.keys()])];
+  return all
+    .flatMap((one) =>
+      comparisonsOf(stats.get(one) ?? EMPTY_STATS).map(({ stats: own, ...label }) => ({
+        ...routingOf(one, own, modes.get(one)),
+        ...label,
+      })),
+    )
+    .sort((a, b) => (routingKey(a) < routingKey(b) ? -1 : 1));
 }
 
 export async function setRouting(

@@ -3,6 +3,7 @@
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../../../app/catalog.js';
 import { writeAll } from '../../../../base/redis/commands.js';
+import { jsonForLua } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import { replies } from '../../../../core/queue/tasks/redis/reading.js';
 import type { RoutingStats } from './rules.js';
@@ -10,6 +11,15 @@ import type { Choice, Learned, RoutingStore, SetMode } from './store.js';
 
 /** Unless a manager refreshes the learned costs within this time, routing falls back to the least loaded agent. */
 const LEARNED_MS = 60_000;
+
+/** As reserve.lua reads it. The second line has no spaces, so that the script of an earlier version ignores it. */
+function learnedText({ share, costs, byLabel }: Learned): string {
+  if (share === 'off') return share;
+  const own = [share, ...[...costs].flat()].join(' ');
+  if (byLabel === undefined) return own;
+  const values = Object.fromEntries([...byLabel.values].map(([value, learned]) => [value, learnedText(learned)]));
+  return `${own}\n${jsonForLua({ label: byLabel.label, values }).replaceAll(' ', '\\u0020')}`;
+}
 
 export class RedisRoutingStore implements RoutingStore {
   readonly #redis: Redis;
@@ -43,11 +53,10 @@ export class RedisRoutingStore implements RoutingStore {
     return this.#read<RoutingStats>(this.#keys.routing);
   }
 
-  async saveStats(capability: string, stats: RoutingStats, { share, costs }: Learned): Promise<void> {
-    const text = share === 'off' ? share : [share, ...[...costs].flat()].join(' ');
+  async saveStats(capability: string, stats: RoutingStats, learned: Learned): Promise<void> {
     await writeAll(this.#redis, this.#keys.prefix, [
       ['HSET', this.#keys.routing, capability, JSON.stringify(stats)],
-      ['SET', this.#keys.learned(capability), text, 'PX', LEARNED_MS],
+      ['SET', this.#keys.learned(capability), learnedText(learned), 'PX', LEARNED_MS],
     ]);
   }
 

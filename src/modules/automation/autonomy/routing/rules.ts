@@ -3,6 +3,7 @@
 //
 // Whether or not learned routing is in use, some attempts go to the preferred agent and some to another. The split
 // depends on load and chance, not on the task, so the two groups are comparable.
+import type { Learned } from '../../../../core/queue/registry/memory-world.js';
 import type { Routing, RoutingMode } from './contract.js';
 
 /** The attempts an agent needs before it can be preferred. */
@@ -28,7 +29,7 @@ const SIMILAR_FAILURES = 0.02;
 const SUSPECTED = 1.5;
 const PROVEN = 3;
 /** The percentage of tasks sent to the preferred agent. The rest keep the comparison and the statistics current. */
-export const SHARE = 80;
+const SHARE = 80;
 
 /**
  * Sums over attempts. `cost`: log2 of each cost in ms. `squares`: its square. `log`: log2 of the ms of each success.
@@ -48,12 +49,16 @@ export interface RoutingStats {
   readonly agents: Readonly<Record<string, Sums>>;
   readonly learned: Sums;
   readonly others: Sums;
+  /** The tasks that have the label of `routeBy` count here instead, in a comparison per value. The latest is last. */
+  readonly byLabel?: { readonly label: string; readonly values: readonly (readonly [string, RoutingStats])[] } | undefined;
 }
 
 const NOTHING: Sums = { n: 0, ok: 0, log: 0, cost: 0, squares: 0 };
 export const EMPTY_STATS: RoutingStats = { used: false, at: 0, agents: {}, learned: NOTHING, others: NOTHING };
 /** The least recently used agents are evicted. */
 const MAX_AGENTS = 200;
+/** So are the values of a label. */
+const MAX_VALUES = 32;
 
 export interface Outcome {
   readonly agent: string;
@@ -62,9 +67,37 @@ export interface Outcome {
   /** The duration. undefined if the attempt failed. */
   readonly ms?: number;
   readonly at: number;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
-export function learnOutcome(stats: RoutingStats, { agent, cheapest, ms, at }: Outcome): RoutingStats {
+/** Another label discards what was learned by the values of the earlier one. */
+export const withLabel = (stats: RoutingStats, label: string | undefined): RoutingStats =>
+  label === stats.byLabel?.label ? stats : { ...stats, byLabel: label === undefined ? undefined : { label, values: [] } };
+
+/** Every comparison of a capability. `label`, such as 'language=go', is unset for the tasks that lack the label. */
+export function comparisonsOf(stats: RoutingStats): { readonly label?: string; readonly stats: RoutingStats }[] {
+  const { label, values = [] } = stats.byLabel ?? {};
+  return [{ stats }, ...values.map(([value, own]) => ({ label: `${label}=${value}`, stats: own }))];
+}
+
+export function mapComparisons(stats: RoutingStats, map: (one: RoutingStats) => RoutingStats): RoutingStats {
+  const { byLabel } = stats;
+  if (byLabel === undefined) return map(stats);
+  return { ...map(stats), byLabel: { ...byLabel, values: byLabel.values.map(([value, own]) => [value, map(own)]) } };
+}
+
+export function learnOutcome(stats: RoutingStats, outcome: Outcome): RoutingStats {
+  const { byLabel } = stats;
+  const { labels = {}, at } = outcome;
+  if (byLabel === undefined || !Object.hasOwn(labels, byLabel.label)) return addOutcome(stats, outcome);
+  const value = labels[byLabel.label]!;
+  const values = new Map(byLabel.values);
+  const own = addOutcome(values.get(value) ?? EMPTY_STATS, outcome);
+  values.delete(value);
+  return { ...stats, at, byLabel: { ...byLabel, values: [...values.set(value, own)].slice(-MAX_VALUES) } };
+}
+
+function addOutcome(stats: RoutingStats, { agent, cheapest, ms, at }: Outcome): RoutingStats {
   const { [agent]: own = NOTHING, ...others } = stats.agents;
   const usual = usualOf(stats);
   const add = (sums: Sums, max = MAX_COMPARED): Sums => addTo(sums.n < max ? sums : halved(sums), ms, usual);
@@ -115,6 +148,14 @@ export function costsOf({ agents }: RoutingStats): ReadonlyMap<string, number> {
   const known = Object.entries(agents).filter(([, { n }]) => n >= MIN_AGENT_ATTEMPTS);
   const reliable = known.filter(([, own]) => !known.some(([, other]) => failsMore(own, other, SUSPECTED)));
   return new Map(reliable.map(([agent, { n, cost }]) => [agent, Math.round(2 ** (cost / n) * 1000) / 1000]));
+}
+
+/** What the registry routes by. */
+export function learnedOf(stats: RoutingStats): Learned {
+  const own = { share: stats.used ? SHARE : 0, costs: costsOf(stats) };
+  if (stats.byLabel === undefined) return own;
+  const { label, values } = stats.byLabel;
+  return { ...own, byLabel: { label, values: new Map(values.map(([value, one]) => [value, learnedOf(one)])) } };
 }
 
 /** log2 of the speedup of learned routing, and its standard error. undefined with fewer than `enough` attempts. */

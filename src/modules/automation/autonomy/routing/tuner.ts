@@ -4,8 +4,9 @@
 import type { Instance } from '../../../../app/instance.js';
 import { repeat, type Service } from '../../../../base/async/service.js';
 import { agentOf } from '../../../../base/instances.js';
+import type { AgentRecord } from '../../../../core/queue/registry/contract.js';
 import { undoneBy } from '../../../../core/queue/tasks/rules/of-workflow.js';
-import { costsOf, decide, EMPTY_STATS, fasterOf, learnOutcome, type RoutingStats, SHARE } from './rules.js';
+import { comparisonsOf, decide, EMPTY_STATS, fasterOf, learnedOf, learnOutcome, mapComparisons, type Outcome, type RoutingStats, withLabel } from './rules.js';
 import type { Choice } from './store.js';
 
 const INTERVAL_MS = 2000;
@@ -18,23 +19,35 @@ export function routingTuner(instance: Instance): Service {
     const capabilities = await ports.routing.capabilities();
     if (capabilities.length === 0) return;
     const [all, modes, now] = await Promise.all([ports.routing.stats(), ports.routing.modes(), ports.schedules.now()]);
+    const agents = await instance.agents();
     for (const capability of capabilities) {
       if (signal.aborted) return;
-      const before = all.get(capability) ?? { ...EMPTY_STATS, at: now };
+      const stored = all.get(capability) ?? { ...EMPTY_STATS, at: now };
+      const before = withLabel(stored, labelOf(agents.byCapability(capability), capability, stored.byLabel?.label));
       const after = await learnAll(instance, capability, before, now);
       if (now - after.at > RETENTION_MS) {
         await ports.routing.remove(capability);
         continue;
       }
       const mode = modes.get(capability)?.mode ?? 'auto';
-      const next = mode === 'auto' ? decide(after) : { ...after, used: false };
-      const share = mode === 'off' ? 'off' : next.used ? SHARE : 0;
-      await ports.routing.saveStats(capability, next, { share, costs: costsOf(next) });
-      if (mode === 'auto' && next.used !== before.used)
-        emitter.emit('routing.changed', { capability, used: next.used, faster: fasterOf(after) ?? 1 });
+      const next = mapComparisons(after, mode === 'auto' ? decide : (one) => ({ ...one, used: false }));
+      await ports.routing.saveStats(capability, next, mode === 'off' ? { share: 'off', costs: new Map() } : learnedOf(next));
+      if (mode !== 'auto') continue;
+      const decided = comparisonsOf(next);
+      for (const [i, { stats, ...label }] of comparisonsOf(after).entries()) {
+        const { used } = decided[i]!.stats;
+        if (used !== stats.used) emitter.emit('routing.changed', { capability, ...label, used, faster: fasterOf(stats) ?? 1 });
+      }
     }
   };
   return repeat('routing', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
+}
+
+/** The label in use stays while an agent names it, or none runs, so that a deployment discards nothing. */
+function labelOf(agents: readonly AgentRecord[], capability: string, inUse: string | undefined): string | undefined {
+  const online = agents.filter(({ status }) => status !== 'offline');
+  const named = online.flatMap(({ capabilities }) => capabilities.find(({ name }) => name === capability)?.route_by ?? []);
+  return online.length === 0 || named.includes(inUse!) ? inUse : named.sort()[0];
 }
 
 async function learnAll(
@@ -59,14 +72,14 @@ async function learnAll(
 async function endOf(
   { tasks }: Instance['ports'],
   { task: id, attempt, agent }: Choice,
-): Promise<'open' | 'void' | { readonly ms?: number }> {
+): Promise<'open' | 'void' | Pick<Outcome, 'ms' | 'labels'>> {
   const [task, history] = await Promise.all([tasks.find(id), tasks.history(id)]);
   if (task === undefined || undoneBy(task.parameters) !== undefined) return 'void';
   const failed = history.find((one) => one.attempt === attempt);
-  if (failed !== undefined) return agentOf(failed.agent) === agent ? {} : 'void';
+  if (failed !== undefined) return agentOf(failed.agent) === agent ? { labels: task.labels } : 'void';
   if (task.attempt > attempt || task.status === 'cancelled' || task.status === 'suspended') return 'void';
   if (task.status !== 'completed') return task.status === 'dead' ? 'void' : 'open';
   const { started_at: from, finished_at: to, agent: holder = '' } = task;
   if (agentOf(holder) !== agent || from === undefined || to === undefined) return 'void';
-  return { ms: Math.max(1, Date.parse(to) - Date.parse(from)) };
+  return { ms: Math.max(1, Date.parse(to) - Date.parse(from)), labels: task.labels };
 }

@@ -58,6 +58,24 @@ export function testRoutingStore(make: () => Promise<RoutingWorld>): void {
     expect(await reserve(25, 1)).toEqual(['bob']);
   });
 
+  it('routes by the value of a label, and a value that is new by load', async () => {
+    const prefers = (agent: string) => ({ share: 100, costs: new Map([[agent, 10]]) });
+    const values = new Map([['go 1.24', prefers('bob')]]);
+    await world.store.saveStats(CAPABILITY, EMPTY_STATS, { ...prefers('ann'), byLabel: { label: 'language', values } });
+    const agentsFor = async (kind: string, labels: Record<string, string>): Promise<Set<unknown>> => {
+      const taken = new Set();
+      for (let i = 0; i < 6; i++) {
+        const task = aTask(`${kind}${i}`, { capability: CAPABILITY, leastConnections: true });
+        await world.tasks.submit({ ...task, lineage: { labels } }, aContext(), '');
+        taken.add(((await world.agents.reserve(CAPABILITY, task.id)) as { agent: string }).agent);
+      }
+      return taken;
+    };
+    expect(await agentsFor('go', { language: 'go 1.24' })).toEqual(new Set(['bob']));
+    expect(await agentsFor('none', { team: 'go 1.24' })).toEqual(new Set(['ann']));
+    expect(await agentsFor('new', { language: 'rust' })).toEqual(new Set(['ann', 'bob']));
+  });
+
   it('prefers a slightly more expensive agent to a busy agent', async () => {
     await saveStats(100, { ann: 10, bob: 11 });
     expect(new Set(await reserve(0, 40))).toEqual(new Set(['ann', 'bob']));
