@@ -32,7 +32,7 @@ const LAYERS = [
   ...below('modules/collaboration', 'coordination sessions'),
   'integrations/chat/conversations',
   ...below('modules/tenancy', 'server-users exposure tenants/erased.ts'),
-  ...below('modules/automation', 'triggers autonomy'),
+  ...below('modules/automation', 'triggers autonomy releases'),
   ...below('modules/views', 'overview search approvals'),
   'modules/automation/notifications',
   ...below('modules/views', 'executions details'),
@@ -51,6 +51,7 @@ const LAYERS = [
 
 /** Imports against that order, each with its reason. */
 const EXCEPTIONS = {
+  'app/agent/check-offer.ts -> integrations/changes/verdicts.ts': 'only an agent has the code of its release',
   'core/queue/costs/read.ts -> core/queue/budgets/abandoned.ts': 'a report first charges the calls of lost agents',
   'core/queue/costs/read.ts -> core/queue/budgets/tenant.ts': 'those calls are reserved in the budget of their tenant',
   'core/queue/tasks/replay/ancestry.ts -> core/runtime/workflows/history-summary.ts':

@@ -55,6 +55,9 @@ import * as notificationErrors from '../modules/automation/notifications/errors.
 import { notificationEvents } from '../modules/automation/notifications/events.js';
 import { notificationKeys } from '../modules/automation/notifications/keys.js';
 import * as patternErrors from '../modules/automation/patterns/errors.js';
+import * as releaseErrors from '../modules/automation/releases/errors.js';
+import { releaseEvents } from '../modules/automation/releases/events.js';
+import type * as releaseMetrics from '../modules/automation/releases/metrics.js';
 import * as triggerErrors from '../modules/automation/triggers/errors.js';
 import { triggerEvents } from '../modules/automation/triggers/events.js';
 import { triggerKeys } from '../modules/automation/triggers/keys.js';
@@ -113,6 +116,7 @@ const errors = [
   threadErrors,
   conversationErrors,
   riskErrors,
+  releaseErrors,
   workflowErrors,
   patternErrors,
   triggerErrors,
@@ -170,6 +174,7 @@ export const EVENTS = {
   ...autonomyEvents,
   ...riskEvents,
   ...routingEvents,
+  ...releaseEvents,
   ...graphEvents,
   ...coordinationEvents,
   ...triggerEvents,
@@ -224,6 +229,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('../modules/collaboration/threads/metrics.js'),
     require('../modules/collaboration/handoffs/metrics.js'),
     require('../modules/automation/autonomy/metrics.js'),
+    require('../modules/automation/releases/metrics.js'),
     require('../core/runtime/workflows/metrics.js'),
     require('../integrations/langgraph/graphs/metrics.js'),
     require('../modules/automation/triggers/metrics.js'),
@@ -252,5 +258,6 @@ export interface GaugeSources
     eventMetrics.EventSources,
     subscriptionMetrics.SubscriptionSources,
     autonomyMetrics.AutonomySources,
+    releaseMetrics.ReleaseSources,
     triggerMetrics.TriggerSources,
     generalMetrics.GeneralSources {}

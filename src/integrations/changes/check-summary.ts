@@ -16,6 +16,8 @@ const NEXT: Readonly<Record<FindingKind, string>> = {
   unreadable: 'Fix the cause, and check again.',
   stranded:
     'Keep an agent that offers it until this work has ended. To check only certain workflows, select their types.',
+  input:
+    "Accept the earlier input too, list the earlier code in the option 'previous', or keep its release running until this work has started.",
   price: "State the price in the option 'prices'.",
   reused:
     'Make sure that the recorded answer is still right, and for the same subject. Otherwise make the change only where flow.patched() is true.',

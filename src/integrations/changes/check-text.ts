@@ -17,6 +17,7 @@ const TITLES: Readonly<Record<FindingKind, string>> = {
   error: 'The code fails, or cannot be followed',
   unreadable: 'The history cannot be read',
   stranded: 'The code does not offer this work',
+  input: 'The input is no longer accepted',
   price: 'A model has no price',
   reused: 'An answer is kept under a changed request',
   result: 'A recorded result may be outdated',
@@ -42,6 +43,9 @@ export function checkText(report: CheckReport): string {
     ),
     ...findings.map((group) => groupLines(group, '')),
     ...gaps.map((group) => groupLines(group, 'Not checked. ')),
+    ...Object.entries(report.pinned ?? {}).map(([release, items]) =>
+      paragraph(`Not affected: ${count(items, 'item')} pinned to release '${release}'. Keep that release running, or use 'muster release move'.`),
+    ),
     report.partial_source ? paragraph(PARTIAL_SOURCE) : [],
     omitted === 0 ? [] : [`${count(omitted, 'more finding')} did not fit into this report.`],
     [...(checked > 0 ? [NOT_COMPARED] : []), verdict(report)],
@@ -72,9 +76,9 @@ function groupLines(group: FindingGroup, prefix: string): string[] {
 const sentence = (message: string): string =>
   endSentence(clip(redactText(message), MAX_MESSAGE).replace(/^[a-z]/, (letter) => letter.toUpperCase()));
 
-function verdict({ safe, complete, fits, unsafe, unchecked, findings, gaps }: CheckReport): string {
-  if (complete) return `Safe to deploy: ${fits === 0 ? 'there was nothing to check' : 'the code fits every history'}.`;
-  const noun = [...findings, ...gaps].some(({ of }) => of !== undefined) ? 'item' : 'unfinished workflow';
+function verdict({ safe, complete, checked, fits, unsafe, unchecked, findings, gaps }: CheckReport): string {
+  if (complete) return `Safe to deploy: ${fits === 0 ? 'there was nothing to check' : fits > checked ? 'the code fits every history and input' : 'the code fits every history'}.`;
+  const noun = fits > checked || [...findings, ...gaps].some(({ of }) => of !== undefined) ? 'item' : 'unfinished workflow';
   const all = count(fits + unsafe + unchecked, noun);
   const rest = unchecked === 0 ? '' : `, and ${numberText(unchecked)} ${verb(unchecked, 'was', 'were')} not checked`;
   if (safe) return `No finding, but the check is incomplete: the code fits ${numberText(fits)} of ${all}${rest}.`;

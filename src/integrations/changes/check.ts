@@ -16,7 +16,7 @@ import { type Items, Summary, withExample } from './check-summary.js';
 import { CheckTrial } from './check-trial.js';
 import { codeOf, typesOf } from './code.js';
 import type { CheckedWorkflow, CheckOptions, CheckReport, FindingKind } from './contract.js';
-import { judgeOtherWork } from './other-work.js';
+import { judgeOtherWork, judgeSurveyed } from './other-work.js';
 import { type Code, Sandbox } from './sandbox.js';
 
 /** Changed code leaves a workflow idle for a second or more, which is why a batch is large. */
@@ -26,6 +26,8 @@ const REDACTED = 'the API has hidden secrets in this history, which may be the c
 
 export interface CheckRecordsOptions extends CheckOptions, Pick<Code, 'isPartial'> {
   readonly query?: RecordQuery | undefined;
+  /** An id of the query that names no unfinished or dead workflow is no error. */
+  readonly allowsMissing?: boolean;
 }
 
 export const checkRecords = (
@@ -48,8 +50,15 @@ export async function checkCode(
   const isWhole = coversUnfinished(query);
   const surveys: Survey[] = [];
   const records = source({ ...query, ...(!isWhole && { types }), phases }, (survey) => surveys.push(survey));
-  const missing = new Set(query.ids);
+  const missing = new Set(options.allowsMissing ? [] : query.ids);
   const others = new Map<string, Items>();
+  const pinned = new Map<string, number>();
+  /** Counts the work that a deployment does not give to this code. */
+  const isElsewhere = (release: string | undefined, count: number): boolean => {
+    if (release === undefined || release === options.release || query.ids !== undefined) return false;
+    pinned.set(release, (pinned.get(release) ?? 0) + count);
+    return true;
+  };
   let checked = 0;
   const onChecked = (workflow: CheckedWorkflow): void => {
     checked += 1;
@@ -59,7 +68,8 @@ export async function checkCode(
   };
   async function* ownRecords(): AsyncGenerator<ExportedWorkflow> {
     for await (const record of records) {
-      const { id, type } = record;
+      const { id, type, release } = record;
+      if (isElsewhere(release, 1)) continue;
       const { count = 0, examples = [] } = others.get(type) ?? {};
       if (types.includes(type)) yield record;
       else others.set(type, { type, count: count + 1, examples: withExample(examples, id) });
@@ -75,7 +85,11 @@ export async function checkCode(
   const agents = surveys.at(-1)?.agents;
   // Exports that overlap have several surveys of the same tenant.
   const work = [...new Map(surveys.map(({ tenant, work }) => [tenant, work])).values()].flat();
-  for (const items of [...others.values(), ...work]) summary.add(items, judgeOtherWork(code, items, agents));
+  for (const items of others.values()) summary.add(items, judgeOtherWork(code, items, agents));
+  for (const group of work) {
+    if (isElsewhere(group.release, group.count)) continue;
+    for (const [items, judgement] of await judgeSurveyed(code, group, agents, signal)) summary.add(items, judgement);
+  }
   const report = summary.report();
   const isSourcePartial = isWhole && agents === undefined;
   return {
@@ -83,6 +97,7 @@ export async function checkCode(
     complete: report.unsafe + report.unchecked === 0 && !isSourcePartial,
     checked,
     ...report,
+    ...(pinned.size > 0 && { pinned: Object.fromEntries(pinned) }),
     ...(isSourcePartial && { partial_source: true }),
     types,
     duration_ms: Math.round(systemClock.monotonic() - beganAt),

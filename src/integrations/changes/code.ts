@@ -26,6 +26,7 @@ export function codeOf(offers: readonly Offer[]): Code {
   return {
     versions: new Map([...workflows].map(([name, { record }]) => [name, record.workflow_versions!])),
     handlers: offers.flatMap(({ name }) => (workflows.has(name) ? [] : name)),
+    schemas: new Map(offers.map(({ name, record }) => [name, record.parameters])),
     start: (sandbox, concurrency) =>
       agent(
         'trial',

@@ -12,9 +12,10 @@ import type { StepKind } from '../../core/runtime/workflows/contract.js';
  *   error        the code throws, or stops responding, before it has followed the history
  *   unreadable   the history could not be read, so it was not checked
  *   stranded     no agent would offer the capability
+ *   input        the code rejects the input of a task that has not started, or of a schedule
  *   price        a model has no price, and a budget needs one
  *
- * These kinds only say what could not be checked. So do the previous two, where the check cannot be certain.
+ * These kinds only say what could not be checked. So do `stranded` and `price`, where the check cannot be certain.
  *
  *   reused       a recorded answer would be kept, although its prompt has changed
  *   result       a recorded result may lack what the code expects
@@ -31,6 +32,7 @@ export type FindingKind =
   | 'error'
   | 'unreadable'
   | 'stranded'
+  | 'input'
   | 'price'
   | 'reused'
   | 'result'
@@ -84,12 +86,14 @@ export interface CheckReport {
   readonly types: readonly string[];
   /** How many workflows of these types were read. */
   readonly checked: number;
-  /** How many workflows the code fits. */
+  /** How many workflows, unstarted tasks and schedules the code fits. */
   readonly fits: number;
   /** How many workflows, tasks and schedules have a finding. */
   readonly unsafe: number;
   /** How many others could not be checked, or only in part. */
   readonly unchecked: number;
+  /** By release: how many workflows and tasks were left out, because they finish on that release. */
+  readonly pinned?: Readonly<Record<string, number>>;
   /** The reasons for `unchecked`. */
   readonly gaps: readonly FindingGroup[];
   /** Set if the source does not list all unfinished and scheduled work, although the check asked for it. */
@@ -105,6 +109,8 @@ export interface CheckReport {
 export interface CheckOptions {
   /** Called for each workflow of the code's types, also for safe ones. */
   readonly onWorkflow?: ((workflow: CheckedWorkflow) => void) | undefined;
+  /** Also checks the work that is pinned to this release. Other pinned work is checked only if it is selected by id. */
+  readonly release?: string | undefined;
   /** Aborts the check, which then rejects. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -1,13 +1,41 @@
 // Judges the work that a check cannot replay: workflows that the code lacks, tasks without a history, and schedules.
+import { compileSchema, isUnchecked } from '../../base/json/schema.js';
 import { list } from '../../core/queue/tasks/rules/why-snapshot.js';
-import type { Survey } from '../../core/runtime/workflows/survey.js';
-import type { CheckedWorkflow, FindingGroup, FindingKind } from './contract.js';
+import type { Survey, SurveyedWork } from '../../core/runtime/workflows/survey.js';
+import type { Items } from './check-summary.js';
+import type { FindingGroup, FindingKind } from './contract.js';
+import { type Judgement, rejected, tryInputs } from './input-trial.js';
 import type { Code } from './sandbox.js';
-
-type Judgement = Pick<CheckedWorkflow, 'findings' | 'gaps'>;
 
 const finding = (message: string): Judgement => ({ findings: [{ kind: 'stranded', message }], gaps: [] });
 const gap = (kind: FindingKind, message: string): Judgement => ({ findings: [], gaps: [{ kind, message }] });
+
+/** Divides the items among judgements. Those whose input was tried have their own. */
+export async function judgeSurveyed(
+  code: Code,
+  { of, type, count, examples, inputs = [] }: SurveyedWork,
+  agents: Survey['agents'],
+  signal: AbortSignal | undefined,
+): Promise<(readonly [Items, Judgement])[]> {
+  const values = inputs.map(({ input }) => input);
+  const judgements = code.versions.has(type) ? await tryInputs(code, type, values, signal) : bySchema(code, type, values);
+  const tried = inputs.flatMap(({ id }, i) =>
+    judgements[i] === undefined ? [] : [[{ of, type, count: 1, examples: [id] }, judgements[i]] as const],
+  );
+  const ids = new Set(tried.map(([items]) => items.examples[0]));
+  const rest = { of, type, count: count - tried.length, examples: examples.filter((id) => !ids.has(id)) };
+  return rest.count === 0 ? tried : [...tried, [rest, judgeOtherWork(code, rest, agents)]];
+}
+
+/** A plain handler cannot run here. Its published schema may accept more than it does, so only a rejection counts. */
+function bySchema({ schemas }: Code, type: string, inputs: readonly unknown[]): (Judgement | undefined)[] {
+  if (!schemas?.has(type)) return [];
+  const check = compileSchema(JSON.stringify(schemas.get(type)));
+  return inputs.map((input) => {
+    const problems = check(input);
+    return problems.length === 0 || isUnchecked(problems) ? undefined : rejected(problems.join('; '));
+  });
+}
 
 export function judgeOtherWork(
   { versions, handlers, isPartial }: Code,

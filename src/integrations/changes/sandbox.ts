@@ -39,6 +39,8 @@ export interface Code {
   readonly versions: ReadonlyMap<string, readonly string[]>;
   /** The names of its other capabilities. Unset if they are unknown. */
   readonly handlers?: readonly string[];
+  /** By name: the JSON Schemas of their inputs. */
+  readonly schemas?: ReadonlyMap<string, object>;
   /** Its agent may have further workflows. */
   readonly isPartial?: boolean | undefined;
   /** Offers them in a sandbox, for this many tasks concurrently. */

@@ -12,6 +12,7 @@ import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { tenantWithin } from '../../core/queue/access/rules.js';
 import { budgetFields } from '../../core/queue/budgets/contract.js';
 import { schemaChecks } from '../../core/queue/dead-letters/schema.js';
+import { releaseName } from '../../core/queue/releases/contract.js';
 import { rootOptions } from '../../core/queue/tasks/client.js';
 import { keyOfTenant } from '../../core/queue/tasks/confine.js';
 import { parentTask, rootFields, tenant } from '../../core/queue/tasks/contract.js';
@@ -103,6 +104,8 @@ export const listWorkflows = storeQuery({
       description:
         'Only workflows with this status. Among more than 100,000 workflows, a page may be short or empty; continue while `next` is set.',
     }),
+    version: name.optional().meta({ description: 'Only workflows with this `code_version`.' }),
+    release: releaseName.optional().meta({ description: 'Only workflows with this `release`.' }),
     tenant: tenantFilter.meta({ description: 'Only the workflows of this tenant, in the order of their tasks.' }),
     id: taskId.optional().meta({ description: 'Only the workflow with this id: the page is empty if there is none.' }),
     ...pageQuery,
@@ -110,22 +113,22 @@ export const listWorkflows = storeQuery({
   output: page('WorkflowPage', stored),
   answer: 'A page of workflows.',
   errors: [],
-  async run(stores, { type, status, tenant, id, limit, cursor }) {
+  async run(stores, { type, tenant, id, limit, cursor, ...filter }) {
     if (tenant !== undefined && id === undefined) {
       const from = fromCursor('workflows', placeOfTask, cursor);
-      const { items, next } = await pageOfTenantWorkflows(stores, { tenant, type, status, limit }, from);
+      const { items, next } = await pageOfTenantWorkflows(stores, { tenant, type, limit, ...filter }, from);
       return { items, ...(next && { next: toCursor('workflows', next) }) };
     }
     const after = fromCursor('workflows', chronologicalCursor, cursor);
     if (id !== undefined) {
       const one = await findWorkflow(stores.workflows, id);
-      const view = one && (type ?? one.type) === one.type ? await viewIf(stores, one, status, tenant) : undefined;
+      const view = one && (type ?? one.type) === one.type ? await viewIf(stores, one, { ...filter, tenant }) : undefined;
       return { items: view === undefined ? [] : [view] };
     }
     const { items, next } = await pageOfWorkflows(
       stores,
       { ...(type && { type }), ...(after && { after }), limit },
-      status,
+      filter,
     );
     return { items, ...(next && { next: toCursor('workflows', next) }) };
   },

@@ -39,7 +39,7 @@ export async function checkWorkflows(
   code: WorkflowCode,
   options: Histories & CheckOptions,
 ): Promise<Printable<CheckReport>> {
-  checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true }, 'strict');
+  checkOptions('checkWorkflows', options, { ...SHARED, onWorkflow: true, release: true }, 'strict');
   const { from, types, tenant, ids, last, ...rest } = options;
   const report = await checkRecords(offersOf(code), sourceOf(from), {
     ...rest,

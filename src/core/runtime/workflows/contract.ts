@@ -63,6 +63,7 @@ export const workflow = z.strictObject({
       'waiting: every step in progress is a wait, including approvals. paused: an operator paused it. cancelled: its task was cancelled.',
   }),
   code_version: z.string().optional().meta({ description: 'The version of the code that runs it.' }),
+  release: z.string().optional().meta({ description: 'The release to which it is pinned, or that ran it last.' }),
   forked_from: z
     .strictObject({
       workflow_id: taskId,

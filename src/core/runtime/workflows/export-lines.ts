@@ -70,6 +70,7 @@ const record = z.looseObject({
   ...common,
   first_type: z.string().optional(),
   version: z.string().optional(),
+  release: z.string().optional(),
   started_at: time,
   input: z.unknown().refine((input) => input !== undefined, 'it is required'),
   labels: strings.optional(),

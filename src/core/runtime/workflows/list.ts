@@ -1,5 +1,5 @@
-// Lists workflows by type, status and tenant. The last two follow from a workflow's task, so its store cannot select
-// by them.
+// Lists workflows by type, status, version, release and tenant. Their store selects only by type, since most of the
+// others follow from a workflow's task.
 
 import type { Task } from '../../queue/tasks/contract.js';
 import type { TaskCursor } from '../../queue/tasks/store-types.js';
@@ -15,20 +15,28 @@ const MAX_READS = 500;
 
 type Source = Pick<CoreStores, 'workflows' | 'tasks'>;
 
+export interface WorkflowFilter {
+  readonly status?: Status | undefined;
+  readonly version?: string | undefined;
+  readonly release?: string | undefined;
+  readonly tenant?: string | undefined;
+}
+
 export interface WorkflowPage {
   readonly items: WorkflowState[];
   readonly next?: WorkflowQuery['after'];
 }
 
 /** Newest first. A page is short only at the end of the list, or after MAX_READS. */
-export async function pageOfWorkflows(stores: Source, query: WorkflowQuery, status?: Status): Promise<WorkflowPage> {
+export async function pageOfWorkflows(stores: Source, query: WorkflowQuery, filter: WorkflowFilter = {}): Promise<WorkflowPage> {
   const items: WorkflowState[] = [];
+  const isFiltered = Object.values(filter).some((value) => value !== undefined);
   let { after } = query;
   for (let reads = 0; reads < MAX_READS && items.length < query.limit; reads++) {
     const wanted = query.limit - items.length;
-    const limit = status === undefined || reads === 0 ? wanted : SEARCH_BATCH_SIZE;
+    const limit = !isFiltered || reads === 0 ? wanted : SEARCH_BATCH_SIZE;
     const { found, next } = await stores.workflows.list({ ...query, ...(after && { after }), limit });
-    const views = await Promise.all(found.map((each) => viewIf(stores, each, status)));
+    const views = await Promise.all(found.map((each) => viewIf(stores, each, filter)));
     const matches = found.flatMap((stored, i) => (views[i] === undefined ? [] : [{ stored, view: views[i] }]));
     items.push(...matches.slice(0, wanted).map(({ view }) => view));
     if (matches.length > wanted) {
@@ -41,24 +49,23 @@ export async function pageOfWorkflows(stores: Source, query: WorkflowQuery, stat
   return { items, next: after };
 }
 
-export interface TenantWorkflowQuery {
+export interface TenantWorkflowQuery extends WorkflowFilter {
   readonly tenant: string;
   readonly type?: string | undefined;
-  readonly status?: Status | undefined;
   readonly limit: number;
 }
 
 /** Searches the tasks of a tenant, and so has their order. A page is short only at the end, or after MAX_READS. */
 export async function pageOfTenantWorkflows(
   stores: Source,
-  { tenant, type, status, limit }: TenantWorkflowQuery,
+  { type, limit, ...filter }: TenantWorkflowQuery,
   from?: TaskCursor,
 ): Promise<{ readonly items: WorkflowState[]; readonly next?: TaskCursor }> {
   const items: WorkflowState[] = [];
   let place = from;
   for (let reads = 0; reads < MAX_READS && items.length < limit; reads++) {
     const wanted = limit - items.length;
-    const read = (count: number) => stores.tasks.page({ tenant, outline: true, limit: count }, place);
+    const read = (count: number) => stores.tasks.page({ tenant: filter.tenant, outline: true, limit: count }, place);
     let page = await read(reads === 0 ? wanted : SEARCH_BATCH_SIZE);
     let views = await viewsOf(page.tasks);
     // A cursor is only known for the end of a read.
@@ -75,7 +82,7 @@ export async function pageOfTenantWorkflows(
   async function viewsOf(tasks: readonly { readonly id: string }[]): Promise<WorkflowState[]> {
     const found = await stores.workflows.findMany(tasks.map(({ id }) => id));
     const listed = found.filter((one) => one.isHidden !== true && (type ?? one.type) === one.type);
-    const views = await Promise.all(listed.map((one) => viewIf(stores, one, status, tenant)));
+    const views = await Promise.all(listed.map((one) => viewIf(stores, one, filter)));
     const byId = new Map(listed.map(({ id }, i) => [id, views[i]]));
     return tasks.flatMap(({ id }) => byId.get(id) ?? []);
   }
@@ -93,17 +100,18 @@ export async function tenantWorkflows(stores: Source, query: TenantWorkflowQuery
   return items;
 }
 
-/** undefined: the workflow has another status or tenant. */
+/** undefined: the workflow does not match the filter. */
 export async function viewIf(
   { tasks }: Source,
   stored: StoredWorkflow,
-  status?: Status,
-  tenant?: string,
+  { status, version, release, tenant }: WorkflowFilter,
 ): Promise<WorkflowState | undefined> {
+  if (version !== undefined && version !== stored.codeVersion) return undefined;
   // Most workflows have completed, which is final, so their tasks need not be read.
   if (stored.ended?.as === 'completed' && (status ?? 'completed') !== 'completed') return undefined;
   const task = stored.hasTask ? await tasks.find(stored.id) : undefined;
   if (tenant !== undefined && !(task?.tenant === tenant && isHistoryOf(stored, task))) return undefined;
+  if (release !== undefined && release !== task?.release) return undefined;
   const view = viewWorkflow(stored, task);
   return (status ?? view.status) === view.status ? view : undefined;
 }

@@ -17,6 +17,8 @@ export interface WorkflowRecord {
   readonly first_type?: string;
   /** The version of `type` that runs it. Unset if its code has recorded none. */
   readonly version?: string;
+  /** The release to which its task is pinned. */
+  readonly release?: string;
   readonly phase: Phase;
   readonly started_at: string;
   readonly input: unknown;
@@ -55,6 +57,7 @@ export interface UnreadableRecord {
   readonly phase: Phase;
   readonly started_at?: string;
   readonly tenant?: string;
+  readonly release?: string;
   /** The cause and the next step. */
   readonly unreadable: string;
 }

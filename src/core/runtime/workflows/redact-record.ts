@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { REDACTED, redactLabels, redactPayload, redactText } from '../../../base/telemetry/redact.js';
 import type { EncodedValue, Entry } from './history.js';
 import type { ExportedWorkflow, WorkflowRecord } from './record.js';
+import type { Survey } from './survey.js';
 
 /** The fields of entries that hold names, or lists of names. */
 const NAMES = new Set(['name', 'names', 'step', 'steps', 'within', 'topic', 'inbox', 'events', 'key', 'target']);
@@ -26,6 +27,13 @@ export async function redactRecord(record: ExportedWorkflow): Promise<ExportedWo
     field === 'entries' ? entries : noting(value, redactField(value, field)),
   );
   return (isChanged ? { ...shown, redacted: true } : shown) as unknown as WorkflowRecord;
+}
+
+/** Omits the inputs that have secrets. A check would draw wrong conclusions from what is left of them. */
+export function redactSurvey(survey: Survey): Survey {
+  const isPlain = ({ input }: { readonly input?: unknown }): boolean =>
+    JSON.stringify(redactPayload(input)) === JSON.stringify(input);
+  return { ...survey, work: survey.work.map((group) => ({ ...group, inputs: group.inputs?.filter(isPlain) })) };
 }
 
 function redactField(value: unknown, field: string): unknown {

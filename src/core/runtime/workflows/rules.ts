@@ -8,6 +8,9 @@ import { type Change, type Details, MAX_BYTES, MAX_ENTRIES, type StoredWorkflow,
 /** Capabilities that are workflows have this tag. */
 export const WORKFLOW_TAG = 'workflow';
 
+/** The action of a request that has an agent check its code. It is not a valid name, so the HTTP API cannot send it. */
+export const CHECK_ACTION = '#check-workflows';
+
 /** The version of a workflow that declares none, and of every workflow of format 1. */
 export const FIRST_VERSION = '1';
 

@@ -140,6 +140,7 @@ async function select(stores: Reader, query: RecordQuery, stored: StoredWorkflow
     phase: viewWorkflow(stored, current).phase!,
     started_at: isoTime(stored.startedAt),
     ...(task?.tenant !== undefined && { tenant: task.tenant }),
+    ...(current?.pinned && { release: current.release! }),
   };
   if (!isSelected(query, head)) return undefined;
   // A scope is known only for a stored task, and the task with this id may be a later one.

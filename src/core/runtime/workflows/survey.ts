@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Scope } from '../../queue/access/contract.js';
 import { taskState } from '../../queue/tasks/contract.js';
+import { undoneBy } from '../../queue/tasks/rules/of-workflow.js';
 import { isFinalState } from '../../queue/tasks/rules/states.js';
 import { findInScope } from '../../queue/tasks/scope.js';
 import type { TaskCursor } from '../../queue/tasks/store-types.js';
@@ -9,13 +10,27 @@ import type { CoreStores } from '../../stores.js';
 
 const PAGE = 1000;
 const MAX_EXAMPLES = 5;
+/** Of one capability, and of all together. */
+const MAX_INPUTS = 1000;
+const MAX_INPUT_CHARACTERS = 8 * 1024 * 1024;
+/** Inputs that are read concurrently. */
+const INPUT_BATCH = 50;
 
 export const survey = z.object({
   /** Set if it covers only this tenant. */
   tenant: z.string().optional(),
   /** By capability. `examples`: the ids of tasks, or the names of schedules. */
   work: z.array(
-    z.object({ of: z.enum(['task', 'schedule']), type: z.string(), count: z.int(), examples: z.array(z.string()) }),
+    z.object({
+      of: z.enum(['task', 'schedule']),
+      type: z.string(),
+      count: z.int(),
+      examples: z.array(z.string()),
+      /** Set if the tasks are pinned to a release. */
+      release: z.string().optional(),
+      /** Those of the items that have not started, within the limits of a survey. */
+      inputs: z.array(z.object({ id: z.string(), input: z.unknown() })).optional(),
+    }),
   ),
   /** One running agent for each set of capabilities. Unset for credentials with a scope. */
   agents: z.array(z.object({ id: z.string(), offers: z.array(z.string()) })).optional(),
@@ -36,16 +51,36 @@ export interface SurveyOptions {
 export async function takeSurvey(stores: SurveyStores, options: SurveyOptions): Promise<Survey> {
   const { tenant, scope } = options;
   const groups = new Map<string, SurveyedWork>();
-  const add = (of: SurveyedWork['of'], type: string, id: string): void => {
-    const group = groups.get(`${of} ${type}`) ?? { of, type, count: 0, examples: [] };
-    groups.set(`${of} ${type}`, group);
+  const add = (of: SurveyedWork['of'], type: string, id: string, release?: string): SurveyedWork => {
+    const key = `${of} ${type} ${release ?? ''}`;
+    const group = groups.get(key) ?? { of, type, count: 0, examples: [], ...(release !== undefined && { release }) };
+    groups.set(key, group);
     if (++group.count <= MAX_EXAMPLES) group.examples.push(id);
+    return group;
   };
-  for await (const { id, capability } of unrecordedTasks(stores, options)) add('task', capability, id);
+  let characters = 0;
+  const addInput = (group: SurveyedWork, id: string, input: unknown = {}): void => {
+    characters += JSON.stringify(input).length;
+    if (characters > MAX_INPUT_CHARACTERS) return;
+    group.inputs ??= [];
+    group.inputs.push({ id, input });
+  };
+  const unstarted: { readonly id: string; readonly group: SurveyedWork }[] = [];
+  for await (const { id, capability, attempt, pinned, release } of unrecordedTasks(stores, options)) {
+    const group = add('task', capability, id, pinned ? release : undefined);
+    if (attempt === 0 && group.count <= MAX_INPUTS) unstarted.push({ id, group });
+  }
+  for (let from = 0; from < unstarted.length && characters <= MAX_INPUT_CHARACTERS; from += INPUT_BATCH) {
+    options.signal?.throwIfAborted();
+    const batch = unstarted.slice(from, from + INPUT_BATCH);
+    for (const [i, task] of (await Promise.all(batch.map(({ id }) => stores.tasks.find(id)))).entries())
+      if (task !== undefined && task.parameters_blob === undefined && undoneBy(task.parameters) === undefined)
+        addInput(batch[i]!.group, task.id, task.parameters);
+  }
   // Such credentials may read neither schedules nor agents.
   if (scope !== undefined) return { tenant, work: [...groups.values()] };
   for (const { spec } of await stores.schedules.list())
-    if (tenant === undefined || spec.task.tenant === tenant) add('schedule', spec.task.capability, spec.name);
+    if (tenant === undefined || spec.task.tenant === tenant) addInput(add('schedule', spec.task.capability, spec.name), spec.name, spec.task.parameters);
   const running = (await stores.agents.all())
     .filter(({ status }) => status !== 'offline')
     .map(({ agent_id: id, capabilities }) => ({ id, offers: capabilities.map(({ name }) => name).sort() }));

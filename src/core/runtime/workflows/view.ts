@@ -41,6 +41,7 @@ export function viewWorkflow(stored: StoredWorkflow, task: Task | undefined): Wo
     phase: phaseOf(stored, unlessRecovered(stored, task), doing),
     paused: stored.isPaused,
     ...(codeVersion !== undefined && { code_version: codeVersion }),
+    ...(task?.release !== undefined && { release: task.release }),
     ...(fork && { forked_from: { workflow_id: fork.of, number: fork.to, ...(fork.name && { step: fork.name }) } }),
     doing,
     ...(current !== undefined && {

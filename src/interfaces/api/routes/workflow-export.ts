@@ -6,8 +6,8 @@ import { flag, many, tenantFilter } from '../../../base/paging.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import { projectionFor } from '../../../core/queue/output/projections.js';
 import { PHASES } from '../../../core/runtime/workflows/contract.js';
-import { exportLines } from '../../../core/runtime/workflows/export-lines.js';
-import { redactRecord } from '../../../core/runtime/workflows/redact-record.js';
+import { type ExportLine, exportLines } from '../../../core/runtime/workflows/export-lines.js';
+import { redactRecord, redactSurvey } from '../../../core/runtime/workflows/redact-record.js';
 import { storedRecords } from '../../../core/runtime/workflows/stored-records.js';
 import { NDJSON_TYPE } from '../body-parsers.js';
 import { ndjsonStream } from '../ndjson-stream.js';
@@ -49,7 +49,7 @@ export const exportWorkflows = route({
     const body = ndjsonStream(async (write) => {
       try {
         for await (const line of exportLines(source, { ...rest, types: type, phases: phase, ids: id }, ports.clock))
-          await write(redacts && !('kind' in line) ? await redactRecord(line) : line);
+          await write(redacts ? await redactLine(line) : line);
       } catch (error) {
         if (!(error instanceof MusterError)) throw error;
         // The status has been sent, and an aborted connection would not give the cause.
@@ -59,3 +59,8 @@ export const exportWorkflows = route({
     return { status: 200, body };
   },
 });
+
+async function redactLine(line: ExportLine): Promise<ExportLine> {
+  if (!('kind' in line)) return redactRecord(line);
+  return line.kind === 'end' && line.survey !== undefined ? { ...line, survey: redactSurvey(line.survey) } : line;
+}

@@ -14,6 +14,7 @@ export function registerChanges(workflow: Command): void {
         )
         .argument('<file>', "the new code, as for 'muster agent run', or a Python file with an Agent"),
     )
+      .option('--release <name>', 'also check the work that is pinned to this release (default: MUSTER_RELEASE)')
       .option('--complete', 'also exit 1 if any work could not be checked')
       .option(
         '--list',

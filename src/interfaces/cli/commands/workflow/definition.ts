@@ -35,6 +35,8 @@ export function registerWorkflows(program: Command): void {
       .option('--type <name>', 'only this type')
       .option('--tenant <name>', 'only the work of this tenant')
       .option('--status <status>', 'only running, paused, completed or failed workflows')
+      .option('--version <version>', 'only this version of the code')
+      .option('--release <name>', 'only this release')
       .option('-n, --limit <count>', 'maximum number to list (default: 50)')
       .option('--cursor <place>', 'continue from the cursor printed at the end of the previous page'),
     async () => (await module()).workflowList,

@@ -15,7 +15,7 @@ import type { Options } from '../../program/command.js';
 import { agentsOf, loadModule } from '../agent/agent-file.js';
 import { fileNotRun } from '../agent/file-not-run.js';
 import { type CheckJob, type Job, type JobMessage, MESSAGES_FD, type RehearseJob } from './job.js';
-import { openRecords, recordQueryOf } from './records.js';
+import { openRecords, recordQueryOf, releaseOf } from './records.js';
 
 const send = (message: JobMessage): void => write(MESSAGES_FD, `${JSON.stringify(message)}\n`);
 
@@ -24,7 +24,7 @@ async function check({ file, options }: CheckJob): Promise<CheckReport> {
   const query = recordQueryOf(options);
   const offers = await loadWorkflows(file);
   return withRecords(options, (source) =>
-    checkRecords(offers, source, { query, onWorkflow: (progress) => send({ kind: 'progress', progress }) }),
+    checkRecords(offers, source, { query, release: releaseOf(options), onWorkflow: (progress) => send({ kind: 'progress', progress }) }),
   );
 }
 

@@ -19,7 +19,7 @@ import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, listenForInterrupt } from '../../runtime/end-signals.js';
 import { exitedWhileLoading, fileNotRun } from '../agent/file-not-run.js';
-import { openRecords, recordQueryOf } from './records.js';
+import { openRecords, recordQueryOf, releaseOf } from './records.js';
 import { fileCrashed } from './run-job.js';
 
 /** Valid in every version of Python, so that a wrong interpreter gets the same explanation. */
@@ -59,7 +59,7 @@ export async function runPythonCheck(
   const records = await openRecords(options);
   try {
     output.note(`Reading workflows from ${records.description}`);
-    const checking = checkPythonFile(file, records.source, { query, onWorkflow, python: text(options, 'python') });
+    const checking = checkPythonFile(file, records.source, { query, release: releaseOf(options), onWorkflow, python: text(options, 'python') });
     return await exitOnInterrupt(listenForInterrupt(), checking, () => undefined);
   } finally {
     await records.close();

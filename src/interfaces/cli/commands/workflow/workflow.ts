@@ -8,7 +8,7 @@ import { readPaths } from '../../../../core/queue/tasks/tree-view/paths.js';
 import { blobText } from '../../../../core/queue/values/rules.js';
 import type { WorkflowState, WorkflowStep } from '../../../../core/runtime/workflows/contract.js';
 import { FORK_LABEL } from '../../../../core/runtime/workflows/fork-label.js';
-import { startable } from '../../../../core/runtime/workflows/rules.js';
+import { FIRST_VERSION, startable } from '../../../../core/runtime/workflows/rules.js';
 import { currentStep, readableName } from '../../../../integrations/ai/history/model-steps.js';
 import { checked, perform } from '../../../operations/operation.js';
 import {
@@ -95,7 +95,7 @@ export async function follow(output: Output, client: Client, id: string, timeout
 }
 
 export async function workflowList(output: Output, _: Args, options: Options): Promise<number> {
-  const filter = { type: text(options, 'type'), status: text(options, 'status'), tenant: text(options, 'tenant') };
+  const filter = Object.fromEntries(['type', 'status', 'tenant', 'version', 'release'].map((name) => [name, text(options, name)]));
   const given = checked(listWorkflows, { ...pageOf(options, 1000), ...filter }, 'The query');
   return withStores(async (stores) => {
     let page = await listWorkflows.run(stores, given);
@@ -108,23 +108,31 @@ export async function workflowList(output: Output, _: Args, options: Options): P
       page = { ...more, items: [...page.items, ...more.items] };
     }
     const nowMs = await stores.now();
-    const { type, status, tenant } = given;
+    const { type, status, tenant, version, release } = given;
     const isEmpty = page.items.length === 0;
-    const isFiltered = (type ?? status ?? tenant) !== undefined;
+    const isFiltered = (type ?? status ?? tenant ?? version ?? release) !== undefined;
     const agents = isEmpty && !isFiltered ? await stores.agents.all() : [];
-    const which = `${status === undefined ? '' : `${status} `}workflows${type === undefined ? '' : ` of type '${type}'`}`;
+    const which = `${status === undefined ? '' : `${status} `}workflows${type === undefined ? '' : ` of type '${type}'`}${version === undefined ? '' : ` with version '${version}'`}${release === undefined ? '' : ` on release '${release}'`}`;
     const none = isFiltered
       ? [`No ${which}${tenant === undefined ? '' : ` for tenant '${tenant}'`}. 'muster workflow list' shows all types.`]
       : startable(agents);
     const paths = await readPaths(stores.tasks, output.json ? [] : page.items.map(({ workflow_id: id }) => id));
+    // Most fleets have neither.
+    const hasVersions = page.items.some(({ code_version = FIRST_VERSION }) => code_version !== FIRST_VERSION);
+    const hasReleases = page.items.some((item) => item.release !== undefined);
+    const codeCells = (ofVersion = '', ofRelease = ''): string[] => [
+      ...(hasVersions ? [ofVersion] : []),
+      ...(hasReleases ? [ofRelease] : []),
+    ];
     output.redactedResult(page, ({ items }) =>
       isEmpty
         ? [...none]
         : namedTable(
-            ['workflow', 'type', 'status', 'started', 'latest step'],
+            ['workflow', 'type', ...codeCells('version', 'release'), 'status', 'started', 'latest step'],
             items.map(({ workflow_id: id, type, status, phase = status, started_at, ...state }) => [
               id,
               type,
+              ...codeCells(state.code_version, state.release),
               painted(phase),
               `${durationSince(started_at, nowMs)} ago`,
               currentStep(state) ?? '',

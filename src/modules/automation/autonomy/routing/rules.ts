@@ -29,7 +29,7 @@ const SIMILAR_FAILURES = 0.02;
 const SUSPECTED = 1.5;
 const PROVEN = 3;
 /** The percentage of tasks sent to the preferred agent. The rest keep the comparison and the statistics current. */
-const SHARE = 80;
+export const SHARE = 80;
 
 /**
  * Sums over attempts. `cost`: log2 of each cost in ms. `squares`: its square. `log`: log2 of the ms of each success.
