@@ -35,6 +35,7 @@ import { Responder } from '../../core/runtime/agent/responder.js';
 import { Client } from '../client/client.js';
 import { endOnSignal } from '../client/signals.js';
 import type { Instance } from '../instance.js';
+import { checkOffer } from './check-offer.js';
 
 const MAX_WAITING = 10_000;
 /** Two reaper rounds, after which the reaper has rescued the tasks of this instance and removed it. */
@@ -146,6 +147,7 @@ export class RunningAgent {
       emitter,
       losses: instance.losses,
       offers: this.#offers,
+      check: checkOffer(instance, offers),
       maxConcurrent: options.requests ?? Math.max(16, this.#capacity),
       // A stated limit is never exceeded.
       reserveP0: options.requests === undefined ? (options.reserveP0 ?? 0) : 0,

@@ -71,6 +71,7 @@ import type { Artifacts } from '../../core/runtime/artifacts/client.js';
 import type { Workflows } from '../../core/runtime/workflows/client.js';
 import { approveSpan, requestSpan, submitSpan, submittedRun } from '../../core/spans.js';
 import type { Conversations } from '../../integrations/chat/conversations/client.js';
+import type { Releases } from '../../modules/automation/releases/client.js';
 import type { Autonomy } from '../../modules/automation/autonomy/client.js';
 import type { Notifications } from '../../modules/automation/notifications/client.js';
 import type { Triggers } from '../../modules/automation/triggers/client.js';
@@ -106,6 +107,7 @@ export class Client {
   #tenants: Tenants | undefined;
   #handoffs: Handoffs | undefined;
   #autonomy: Autonomy | undefined;
+  #releases: Releases | undefined;
   #triggers: Triggers | undefined;
   #notifications: Notifications | undefined;
   #artifacts: Artifacts | undefined;
@@ -229,6 +231,16 @@ export class Client {
       this.#notifications = forOperators('notifications', notifications, this.marks, ['list']);
     }
     return this.#notifications;
+  }
+
+  /** The releases of the fleet's code: canaries, rollbacks, and moving work between them. */
+  get releases(): Releases {
+    if (this.#releases === undefined) {
+      const { Releases } =
+        require('../../modules/automation/releases/client.js') as typeof import('../../modules/automation/releases/client.js');
+      this.#releases = forOperators('releases', new Releases(this.#instance, this), this.marks, ['list', 'get']);
+    }
+    return this.#releases;
   }
 
   /** Autonomy settings: what the fleet may do without human approval. */

@@ -31,6 +31,7 @@ import { riskApprover } from '../../modules/automation/autonomy/risk/approver.js
 import { routingTuner } from '../../modules/automation/autonomy/routing/tuner.js';
 import { notificationSender } from '../../modules/automation/notifications/sender.js';
 import { notificationWatcher } from '../../modules/automation/notifications/watcher.js';
+import { releaseKeeper } from '../../modules/automation/releases/keeper.js';
 import { deliveryWorker } from '../../modules/automation/triggers/stored-delivery.js';
 import { topicListener } from '../../modules/automation/triggers/topic-listener.js';
 import { triggerWatcher } from '../../modules/automation/triggers/watcher.js';
@@ -87,6 +88,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     taskIndexer(instance),
     riskApprover(instance),
     routingTuner(instance),
+    releaseKeeper(instance),
     letterPublisher(instance),
     replayRunner(instance),
     indexSyncOf(instance).service(),

@@ -6,6 +6,7 @@ import { errorRecord } from '../../base/errors/record.js';
 import type { SlotReading } from '../../base/telemetry/metrics.js';
 import { countLimited } from '../../core/queue/limits/backlog.js';
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
+import { readReleases } from '../../modules/automation/releases/read.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { countUnpublished } from '../../modules/views/overview/load.js';
 import type { GaugeSources } from '../catalog.js';
@@ -120,6 +121,7 @@ export async function metricsOf(
           },
           stoppedTriggers: async () =>
             (await ports.triggers.list()).filter(({ stoppedAt }) => stoppedAt !== undefined).length,
+          releases: () => readReleases(ports, registry.all()),
           limits: () => ports.limits.list(),
           autonomy: async () => readAutonomy(ports.autonomy, ports.clock.now(), 2),
           ...(ports.storageUse !== undefined && { storage: ports.storageUse }),

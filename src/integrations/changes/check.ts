@@ -16,6 +16,7 @@ import { type Items, Summary, withExample } from './check-summary.js';
 import { CheckTrial } from './check-trial.js';
 import { codeOf, typesOf } from './code.js';
 import type { CheckedWorkflow, CheckOptions, CheckReport, FindingKind } from './contract.js';
+import type { Judgement } from './input-trial.js';
 import { judgeOtherWork, judgeSurveyed } from './other-work.js';
 import { type Code, Sandbox } from './sandbox.js';
 
@@ -28,6 +29,8 @@ export interface CheckRecordsOptions extends CheckOptions, Pick<Code, 'isPartial
   readonly query?: RecordQuery | undefined;
   /** An id of the query that names no unfinished or dead workflow is no error. */
   readonly allowsMissing?: boolean;
+  /** Called for each task or schedule that has a judgement of its own. */
+  readonly onInput?: (id: string, judgement: Judgement) => void;
 }
 
 export const checkRecords = (
@@ -88,7 +91,10 @@ export async function checkCode(
   for (const items of others.values()) summary.add(items, judgeOtherWork(code, items, agents));
   for (const group of work) {
     if (isElsewhere(group.release, group.count)) continue;
-    for (const [items, judgement] of await judgeSurveyed(code, group, agents, signal)) summary.add(items, judgement);
+    for (const [items, judgement] of await judgeSurveyed(code, group, agents, signal)) {
+ summary.add(items, judgement);
+ if (items.count === 1) options.onInput?.(items.examples[0]!, judgement);
+}
   }
   const report = summary.report();
   const isSourcePartial = isWhole && agents === undefined;

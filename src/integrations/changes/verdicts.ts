@@ -3,35 +3,49 @@ import type { Instance } from '../../app/instance.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
+import type { RecordSource } from '../../core/runtime/workflows/record.js';
 import { storedRecords } from '../../core/runtime/workflows/stored-records.js';
 import { checkRequest, type Verdicts } from '../../modules/automation/releases/contract.js';
-import { checkRecords } from './check.js';
-import type { CheckedWorkflow } from './contract.js';
+import { type CheckRecordsOptions, checkRecords } from './check.js';
 import { shortened } from './entries.js';
+import type { Judgement } from './input-trial.js';
 
 /** A workflow fits only if it has no finding, and nothing about it was left unchecked. */
-function verdictOf({ findings, gaps }: CheckedWorkflow): Verdicts[string] {
+function verdictOf({ findings, gaps }: Judgement): Verdicts[string] {
   const [first] = [...findings, ...gaps];
   if (first === undefined) return null;
   return { reason: findings.length > 0 ? 'misfit' : 'unproven', message: shortened(redactText(first.message), 600) };
 }
 
+/** Checks the history of each workflow, or its input if it has not started. One that has ended gets no verdict. */
 export async function verdictsOf(
-  check: (onWorkflow: (workflow: CheckedWorkflow) => void) => Promise<unknown>,
+  { ports, config, values }: Instance,
+  ids: readonly string[],
+  check: (source: RecordSource, options: CheckRecordsOptions) => Promise<unknown>,
 ): Promise<Verdicts> {
   const verdicts = new Map<string, Verdicts[string]>();
-  await check((workflow) => verdicts.set(workflow.id, verdictOf(workflow)));
+  const source: RecordSource = async function* (query, onSurvey) {
+    const recorded = new Set<string>();
+    for await (const record of storedRecords(ports, { config })(query)) {
+      recorded.add(record.id);
+      yield record;
+    }
+    const work = new Map<string, { id: string; input: unknown }[]>();
+    for (const id of ids.filter((each) => !recorded.has(each))) {
+      const task = await ports.tasks.find(id);
+      if (task?.attempt !== 0) continue;
+      const { parameters: input = {} } = await values.load({ parameters: task.parameters, parameters_blob: task.parameters_blob });
+      work.set(task.capability, [...(work.get(task.capability) ?? []), { id, input }]);
+    }
+    onSurvey?.({ work: [...work].map(([type, inputs]) => ({ of: 'task', type, count: inputs.length, examples: [], inputs })) });
+  };
+  const onJudged = (id: string, judgement: Judgement): void => void verdicts.set(id, verdictOf(judgement));
+  await check(source, { query: { ids }, allowsMissing: true, onWorkflow: (each) => onJudged(each.id, each), onInput: onJudged });
   return Object.fromEntries(verdicts);
 }
 
-/** Serves CHECK_ACTION in an agent. A workflow that has ended meanwhile gets no verdict. */
-export function checkOwnCode(
-  { ports, config }: Instance,
-  offers: readonly Offer[],
-  request: unknown,
-  signal: AbortSignal,
-): Promise<Verdicts> {
-  const query = validate(checkRequest, request, 'The request');
-  const source = storedRecords(ports, { config, signal });
-  return verdictsOf((onWorkflow) => checkRecords(offers, source, { query, allowsMissing: true, onWorkflow, signal }));
+/** Serves CHECK_ACTION in an agent. */
+export function checkOwnCode(instance: Instance, offers: readonly Offer[], request: unknown, signal: AbortSignal): Promise<Verdicts> {
+  const { ids } = validate(checkRequest, request, 'The request');
+  return verdictsOf(instance, ids, (source, options) => checkRecords(offers, source, { ...options, signal }));
 }

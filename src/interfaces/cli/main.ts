@@ -30,6 +30,7 @@ import { registerNotifications } from './commands/notification/definition.js';
 import { registerOpen } from './commands/open/definition.js';
 import { registerPatterns } from './commands/pattern/definition.js';
 import { registerPurge } from './commands/purge/definition.js';
+import { registerReleases } from './commands/release/definition.js';
 import { registerQueues } from './commands/queue/definition.js';
 import { registerRequest } from './commands/request/definition.js';
 import { registerRun } from './commands/run/definition.js';
@@ -71,6 +72,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerSearch,
     registerApprovals,
     registerAgents,
+    registerReleases,
     registerQueues,
     registerEvents,
     registerSubscriptions,

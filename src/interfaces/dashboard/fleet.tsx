@@ -14,6 +14,7 @@ import { API_UNREACHABLE, get, mayOperate } from './api.js';
 import { Action, Ago, ask, CloseBreaker, formatTime, Mark, post, Table } from './components.js';
 import { count, duration, type Mark as MarkKind } from './format.js';
 import { type Loaded, useLoad } from './load.js';
+import { Releases } from './releases.js';
 import { at } from './router.js';
 import type { Page, ResponseOf } from './types.js';
 
@@ -32,6 +33,7 @@ export function Fleet() {
         </p>
       )}
       <Breakers breakers={breakers} />
+      <Releases />
       <Agents agents={agents} />
       <Queues breakers={breakers.data?.items ?? []} />
       <Subscriptions />

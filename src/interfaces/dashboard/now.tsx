@@ -28,6 +28,8 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   workflow_mismatch: 'alert',
   workflow_held: 'hold',
   version_missing: 'alert',
+  release_stranded: 'alert',
+  tags_missing: 'alert',
   no_agent: 'alert',
   stalled: 'alert',
   server_degraded: 'alert',
@@ -146,6 +148,9 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
   switch (kind) {
     case 'failures':
       return <ViewLink to={at(['failures', fingerprint ?? ''])} label="Inspect and replay" />;
+    case 'release_stranded':
+      return <ViewLink to={at(['fleet'])} label="View releases" />;
+    case 'tags_missing':
     case 'no_agent':
     case 'stalled':
       return <ViewLink to={at(['work'], { capability, state: 'ready' })} />;

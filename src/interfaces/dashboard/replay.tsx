@@ -31,6 +31,8 @@ export function Replay({
   const [first, setFirst] = useState(1);
   const [rate, setRate] = useState(50);
   const [to, setTo] = useState('');
+  const [isOnCurrent, setIsOnCurrent] = useState(false);
+  const releases = useLoad<{ items: readonly unknown[] }>(isScoped() ? undefined : '/api/v1/releases');
   const [plan, setPlan] = useState<Plan | undefined>(undefined);
   // Select only the dead letters counted here. More may arrive in the meantime.
   const select = { ...letterFilters(), fingerprint, until };
@@ -38,7 +40,7 @@ export function Replay({
     select,
     rate,
     ...(all > first && { canary: first }),
-    ...(to.trim() !== '' && { to: { capability: to.trim() } }),
+    ...(to.trim() !== '' ? { to: { capability: to.trim() } } : isOnCurrent && { to: { current_release: true } }),
   };
   const replay = async (): Promise<void> => {
     // Scoped credentials cannot replay in the background.
@@ -97,6 +99,13 @@ export function Replay({
         )}
         .{superseded > 0 && ` Skip ${count(superseded, 'superseded task')}.`}
       </p>
+      {subscriptions === undefined && Boolean(releases.data?.items.length) && (
+        <p>
+          <label>
+            <input type="checkbox" checked={isOnCurrent} onChange={() => setIsOnCurrent(!isOnCurrent)} /> On the current release, instead of the one that began the task
+          </label>
+        </p>
+      )}
       <p class="actions left">
         <Action
           label={all === 1 ? 'Replay' : `Replay ${count(all, noun)}`}

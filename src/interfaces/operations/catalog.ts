@@ -54,6 +54,12 @@ export const FEATURES: readonly Feature[] = [
     ],
   },
   {
+    tag: 'releases',
+    about: 'The releases of the agents\' code: which one takes new work, and the work that stays on each.',
+    command: 'release',
+    files: () => [require('./releases.js')],
+  },
+  {
     tag: 'schedules',
     about: 'Tasks that are submitted repeatedly, by cron or at an interval.',
     command: 'schedule',

@@ -18,11 +18,17 @@ import { changesInput, isGraph, noticeOf } from './notice.js';
 import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
 import { schemaChecks } from './schema.js';
 
-/** The capability or agent to which a replay redirects tasks. */
+/** The capability, agent or release to which a replay redirects tasks. */
 export interface Destination {
   readonly capability?: string;
   readonly agent?: string;
+  /** Pinned tasks go to the current release, instead of the one that began them. */
+  readonly current_release?: boolean;
 }
+
+/** A task that is redirected leaves its release, which may lack the capability or the agent. */
+export const leavesRelease = (to: Destination = {}): boolean =>
+  to.current_release === true || (to.capability ?? to.agent) !== undefined;
 
 export interface PlannedLetter extends Planned {
   readonly letter: DeadLetter;

@@ -23,14 +23,14 @@ import { positionIn } from '../tasks/replay/position.js';
 import { replayIfWanted } from '../tasks/replay/superseded.js';
 import { retiredText } from '../tasks/rules/of-workflow.js';
 import { APPROVAL } from '../tasks/rules/reserved-keys.js';
-import type { Redrive, RedriveAnswer, UniqueClaim } from '../tasks/store-types.js';
+import type { Redrive, RedriveAnswer, Repin, UniqueClaim } from '../tasks/store-types.js';
 import { claimOf } from '../tasks/unique.js';
 import { UNTRUSTED_APPROVAL } from '../tasks/untrusted/rules.js';
 import type { DeadLetter } from './contract.js';
 import type { LetterDeps } from './find.js';
 import { parametersOf } from './large-input.js';
 import { ownHeaders, subscriptionOf } from './letter.js';
-import { type Destination, holderText, type PlannedLetter, type PlanOptions } from './plan.js';
+import { type Destination, holderText, leavesRelease, type PlannedLetter, type PlanOptions } from './plan.js';
 import { planSuperseded } from './rules/plan.js';
 
 /**
@@ -111,6 +111,9 @@ async function redrive(
   const unique = uniqueKeyOf(changed ?? body);
   // The guard of untrusted work asks again when the task starts.
   if (isEdited) await deps.tasks.forget(task, [`${APPROVAL}:${UNTRUSTED_APPROVAL}${letter.capability}`]);
+  const { pinned, release, attempt } = planned.task ?? {};
+  const isUnpinned =
+    pinned === true && leavesRelease(to) && (await repin(deps, { id: task, from: release, to: undefined, attempt }));
   const answer = await deps.taskCommands.redrive({
     id: task,
     death: letter.death,
@@ -122,9 +125,16 @@ async function redrive(
     // A task that is moved to another capability is no longer bound to an agent of the old one.
     ...(to.agent !== undefined ? { assignedTo: to.agent } : to.capability !== undefined ? { assignedTo: null } : {}),
   });
+  if (isUnpinned && answer.outcome !== 'redriven') await repin(deps, { id: task, from: undefined, to: release, attempt });
   if (answer.outcome === 'changed') return answer.outcome;
   if (answer.outcome === 'deduplicated') return deduplicated(await holderText(deps, letter, answer.id));
   return resultOfRedrive(answer, task);
+}
+
+async function repin({ tasks, taskCommands }: LetterDeps, request: Repin): Promise<boolean> {
+  const { outcome, ready } = await tasks.repin(request);
+  taskCommands.release(ready);
+  return outcome === 'moved';
 }
 
 /** The key as a submission of this message would claim it: it depends on the capability, and may have a window. */

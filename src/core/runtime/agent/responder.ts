@@ -32,6 +32,8 @@ export interface ResponderDeps extends RequestContextDeps {
   readonly prefix: string;
   readonly losses: Losses;
   readonly offers: ReadonlyMap<string, Offer>;
+  /** Checks the agent's code for a move between releases. */
+  readonly check?: Offer;
   /** How many requests are handled concurrently, and how many more of priority P0. */
   readonly maxConcurrent: number;
   readonly reserveP0: number;
@@ -78,9 +80,9 @@ export class Responder {
   }
 
   answer(event: RequestEvent, message: IncomingMessage): void {
-    const { agentId, offers, clock } = this.#deps;
+    const { agentId, offers, check, clock } = this.#deps;
     const isBroadcast = event.target_agent === '*';
-    const offer = offers.get(event.action);
+    const offer = !isBroadcast && event.action === check?.name ? check : offers.get(event.action);
     const isExcluded = Array.isArray(event.exclude) && event.exclude.includes(agentId);
     // Agents without the capability ignore a broadcast.
     if (isBroadcast && (isExcluded || offer === undefined || !this.#deps.isFirstCopy(event.event_id, message))) return;

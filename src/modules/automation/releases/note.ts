@@ -2,8 +2,8 @@
 import type { Release, RollbackRule } from './contract.js';
 
 export interface Note {
-  /** When an operator made it a canary, in Unix ms. */
-  readonly canarySince?: number | undefined;
+  /** When its share of new work was last set, in Unix ms. */
+  readonly since?: number | undefined;
   readonly rollbackIf?: RollbackRule | undefined;
   readonly rolledBack?: Release['rolled_back'];
 }

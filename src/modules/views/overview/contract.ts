@@ -10,6 +10,8 @@ export const NEED_KINDS = [
   'workflow_mismatch',
   'workflow_held',
   'version_missing',
+  'release_stranded',
+  'tags_missing',
   'no_agent',
   'stalled',
   'breaker_open',
@@ -32,7 +34,7 @@ export type NeedKind = (typeof NEED_KINDS)[number];
 export const need = z.strictObject({
   kind: z.enum(NEED_KINDS).meta({
     description:
-      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
+      'server_away: RabbitMQ is unreachable or is blocking publishers, or PostgreSQL is unavailable. failures: tasks that failed with the same error. workflow_mismatch: in the last day, workflows ran new steps behind finished ones, or no longer reached recorded steps. workflow_held: tasks are deferred until the code fits their history. version_missing: unfinished workflows need a version that no online agent offers. release_stranded: unfinished tasks are pinned to a release that has no agent. tags_missing: tasks require tags that no agent of their capability has. tool_errors: calls of tools that threw in the last 20 minutes. trigger_stopped: a trigger reached its hourly limit and its condition still holds. notification_failing: a notification rule cannot deliver. no_subscriber: events are waiting, and their durable subscription has no subscriber. subscription_failing: a durable subscription is retrying an event. no_agent: tasks are waiting, and no online agent offers their capability. stalled: tasks have waited for 30 s although agents have free slots. lock_wait: a lock has had a waiter for a minute. limit_blocked: tasks are waiting at a limit that is paused or has a concurrency of 0. tenant_spent: the budget of a tenant has stopped a task in this period. server_degraded: a node, replica or Sentinel is down, or Redis is short of memory, may evict data, has lost data or is recovering.',
   }),
   title: z.string().meta({ description: 'A one-sentence summary of the problem, without a full stop.' }),
   detail: z.string().optional().meta({
@@ -49,6 +51,7 @@ export const need = z.strictObject({
   count_is_more: z.literal(true).optional().meta({ description: 'Set if `count` is a lower bound.' }),
   capability: z.string().optional(),
   agent: z.string().optional(),
+  release: z.string().optional(),
   task: z.string().optional(),
   key: z.string().optional().meta({ description: 'The key that the handler gave the approval.' }),
   question: z.string().optional().meta({ description: 'The question of that approval.' }),

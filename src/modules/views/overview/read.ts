@@ -6,6 +6,7 @@ import { systemClock } from '../../../base/time/clock.js';
 import { dataTermsOf } from '../../../core/queue/tasks/approvals/questions.js';
 import type { WaitingForApproval } from '../../../core/queue/tasks/store-types.js';
 import { withPaths } from '../../../core/queue/tasks/tree-view/paths.js';
+import { readReleases } from '../../automation/releases/read.js';
 import { isWatched } from '../../automation/triggers/rules.js';
 import { pendingActions } from '../../collaboration/sessions/pending.js';
 import { MINUTE_MS } from '../throughput/store.js';
@@ -91,10 +92,12 @@ export class FleetReader {
       overviews.countDeferred(),
     ]);
     const busy = records.filter(({ in_flight }) => in_flight > 0);
-    const [running, votes, subscriptions] = await Promise.all([
+    const [running, votes, subscriptions, releases, routes] = await Promise.all([
       overviews.countRunning(busy.map(({ instance }) => instance)),
       votesOf(stores, new Set(records.map(({ agent_id }) => agent_id))),
       readSubscriptions(stores, nowMs, broker !== 'unreachable'),
+      readReleases(stores, records),
+      stores.releases.waitingRoutes(),
     ]);
     return {
       nowMs,
@@ -104,6 +107,8 @@ export class FleetReader {
       waiting,
       spentTenants,
       changedCode: { mismatched, missing, deferred },
+      releases,
+      routes,
       limited,
       running,
       paused,

@@ -30,6 +30,9 @@ import type { CapabilityState, Need, NeedKind, Overview } from './contract.js';
 import { NEED_KINDS } from './contract.js';
 import { agentsWithoutLevel } from './defaults.js';
 import { lockWaitNeeds } from './lock-waits.js';
+import { releaseNeeds, tagNeeds } from './releases.js';
+import type { WaitingRoute } from '../../../core/queue/releases/store.js';
+import type { Release } from '../../automation/releases/contract.js';
 import type { ServerProblem } from './server-rules.js';
 import { sessionActionNeed } from './session-actions.js';
 import { spentTenantNeed } from './spent-tenants.js';
@@ -97,6 +100,8 @@ export interface Fleet {
   readonly limited: LimitBacklog;
   readonly spentTenants?: readonly StoredBudget[];
   readonly changedCode?: ChangedCode;
+  readonly releases?: readonly Release[];
+  readonly routes?: readonly WaitingRoute[];
   readonly running: ReadonlyMap<string, number>;
   readonly paused: ReadonlyMap<string, Pause>;
   readonly breakers: readonly BreakerChange[];
@@ -172,6 +177,8 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   workflow_mismatch: 1,
   workflow_held: 2,
   version_missing: 2,
+  release_stranded: 2,
+  tags_missing: 2,
   no_agent: 2,
   stalled: 2,
   server_degraded: 2,
@@ -218,6 +225,8 @@ function needsOf(fleet: Fleet, offers: Offers): Need[] {
     ...fleet.notificationRules.flatMap(notificationNeeds),
     ...(fleet.subscriptions ?? []).flatMap(subscriptionNeeds),
     ...(fleet.changedCode === undefined ? [] : changedCodeNeeds(fleet.changedCode, fleet.agents)),
+    ...releaseNeeds(fleet.releases ?? []),
+    ...tagNeeds(fleet.routes ?? [], fleet.agents),
     ...unofferedNeeds(fleet, offers),
     ...stallsOf(fleet).map((stall) => stalledNeed(stall, fleet)),
     ...fleet.servers.map(degradedNeed),

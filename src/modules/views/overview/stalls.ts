@@ -15,7 +15,7 @@ export interface Stall {
   readonly free: readonly string[];
 }
 
-type Seen = Pick<Fleet, 'nowMs' | 'broker' | 'agents' | 'waiting' | 'paused' | 'breakers' | 'successes' | 'reserved'>;
+type Seen = Pick<Fleet, 'nowMs' | 'broker' | 'agents' | 'waiting' | 'paused' | 'breakers' | 'successes' | 'reserved' | 'routes'>;
 
 /** Reads the slots reserved for P0 tasks, by agent, but only for capabilities that may be stalled. */
 export async function readReserved(
@@ -29,11 +29,13 @@ export async function readReserved(
 }
 
 /** A capability that completes tasks is never stalled: even with a backlog, slots are briefly free between tasks. */
-export function stallsOf({ nowMs, broker, agents, waiting, paused, breakers, successes, reserved }: Seen): Stall[] {
+export function stallsOf({ nowMs, broker, agents, waiting, paused, breakers, successes, reserved, routes = [] }: Seen): Stall[] {
   if (broker !== 'ready') return [];
   const open = new Set(breakers.filter(({ state }) => state && state.state !== 'closed').map(({ name }) => name));
   return [...waiting].flatMap(([capability, { since }]) => {
     if (since === undefined || paused.has(capability) || open.has(fleetBreaker(capability))) return [];
+    // Its free agents may lack the tags or the release that the waiting tasks need.
+    if (routes.some((route) => route.capability === capability)) return [];
     const completedAt = Date.parse(successes.get(capability) ?? '') || 0;
     if (nowMs - Math.max(since, completedAt) < STALL_MS) return [];
     const free = agents.filter((agent) => isFreeFor(agent, capability, reserved)).map(({ agent_id }) => agent_id);

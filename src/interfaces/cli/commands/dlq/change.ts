@@ -45,6 +45,7 @@ export async function dlqReplay(output: Output, words: Args, options: Options): 
   const to = {
     ...(capability === undefined ? {} : { capability: readName(capability, '--to-capability') }),
     ...(agent === undefined ? {} : { agent: readName(agent, '--to-agent') }),
+    ...(options.currentRelease === true && { current_release: true }),
   };
   const force = text(options, 'force');
   if (options.withSuperseded === true && force === undefined)

@@ -51,6 +51,7 @@ export function registerDeadLetters(program: Command): void {
       .option('--canary-timeout <duration>', 'how long to wait for the canaries (default: 60s)')
       .option('--to-capability <name>', 'send the tasks to this capability instead')
       .option('--to-agent <id>', 'let only this agent run them')
+      .option('--current-release', 'run them on the current release, instead of the one that began them')
       .option('--with-superseded', 'also replay the superseded tasks that the selected ones wait for; needs --force')
       .option(
         '--force <reason>',

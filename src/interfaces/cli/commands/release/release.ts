@@ -1,0 +1,151 @@
+// `muster release list|show|promote|rollback|move`.
+import type { Client } from '../../../../app/client/client.js';
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { formatDuration } from '../../../../core/queue/tasks/rules/waterfall.js';
+import { count, durationSince, list } from '../../../../core/queue/tasks/rules/why-snapshot.js';
+import type { Comparison, MoveReport, Release, Side } from '../../../../modules/automation/releases/contract.js';
+import { moveRelease as move } from '../../../../modules/automation/releases/move.js';
+import type { Checker } from '../../../../modules/automation/releases/move-fit.js';
+import { failuresText, moveText, releaseText, stayGroups } from '../../../../modules/automation/releases/text.js';
+import { checked, perform } from '../../../operations/operation.js';
+import { listReleases, moveRelease, promoteRelease, rollBackRelease, showRelease } from '../../../operations/releases.js';
+import { type Output, pairs, table } from '../../output/output.js';
+import { type Options, text } from '../../program/command.js';
+import { EXITS } from '../../program/exits.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient, withStores } from '../../runtime/connections.js';
+import { findFile } from '../agent/find-file.js';
+
+type Args = readonly (string | undefined)[];
+
+const MAX_GROUPS = 20;
+
+export function releaseList(output: Output): Promise<number> {
+  return withStores(async (stores) => {
+    const [answer, nowMs] = await Promise.all([listReleases.run(stores, {}), stores.now()]);
+    const rows = answer.items.map((each) => [
+      each.name,
+      each.status,
+      String(each.agents),
+      String(each.pinned),
+      `${durationSince(each.first_seen_at, nowMs)} ago`,
+      releaseText(each),
+    ]);
+    output.result(answer, () =>
+      rows.length === 0
+        ? 'There are no releases. Start an agent with MUSTER_RELEASE, such as its commit.'
+        : table(['release', 'status', 'agents', 'pinned tasks', 'first seen', ''], rows),
+    );
+    return EXITS.ok.code;
+  });
+}
+
+export function releaseShow(output: Output, [release]: Args): Promise<number> {
+  const given = checked(showRelease, { release }, 'The release');
+  return withStores(async (stores) => {
+    const shown = await showRelease.run(stores, given);
+    const limits = Object.entries(shown.rollback_if ?? {}).map(([name, value]) => `${name.replaceAll('_', ' ')} ${value}`);
+    output.result(shown, () => [
+      ...pairs([
+        ['release', shown.name],
+        ['status', `${shown.status}: ${releaseText(shown)}`],
+        ['agents', String(shown.agents)],
+        ['pinned tasks', String(shown.pinned)],
+        ['capabilities', shown.capabilities.join(', ')],
+        ...(limits.length > 0 ? [['rollback', limits.join(', ')] as [string, string]] : []),
+      ]),
+      ...(shown.status === 'canary' ? ['', ...comparisonLines(shown.name, shown.comparisons)] : []),
+    ]);
+    return EXITS.ok.code;
+  });
+}
+
+function comparisonLines(name: string, comparisons: readonly Comparison[]): readonly string[] {
+  if (comparisons.length === 0) return ['No request has finished since the canary began.'];
+  const cells = (side: Side): string[] => [
+    String(side.requests),
+    failuresText(side),
+    side.median_ms === undefined ? '-' : formatDuration(side.median_ms),
+    Object.entries(side.cost).map(([unit, amount]) => `${Number(amount.toPrecision(3))} ${unit}`).join(', ') || '-',
+  ];
+  return table(
+    ['capability', 'release', 'requests', 'failed', 'median', 'cost per request'],
+    comparisons.flatMap(({ capability, against = '(none)', canary, current }) => [
+      [capability, name, ...cells(canary)],
+      ['', against, ...cells(current)],
+    ]),
+  );
+}
+
+export function releasePromote(output: Output, [release]: Args, options: Options): Promise<number> {
+  // The schema rejects what is left as a string.
+  const number = (option: string): unknown => {
+    const typed = text(options, option);
+    return typed !== undefined && /^\d+(\.\d+)?$/.test(typed) ? Number(typed) : typed;
+  };
+  const rule = {
+    max_extra_failures: number('maxExtraFailures'),
+    max_duration_ratio: number('maxDurationRatio'),
+    max_cost_ratio: number('maxCostRatio'),
+    min_requests: number('minRequests'),
+  };
+  const hasRule = Object.values(rule).some((value) => value !== undefined);
+  const given = checked(promoteRelease, { release, percent: number('percent'), ...(hasRule && { rollback_if: rule }) }, 'The promotion');
+  return withClient(async (client) => report(output, await perform(promoteRelease, cliCaller(client), given)));
+}
+
+export function releaseRollback(output: Output, [release]: Args, options: Options): Promise<number> {
+  const given = checked(rollBackRelease, { release, reason: text(options, 'reason') }, 'The rollback');
+  return withClient(async (client) => report(output, await perform(rollBackRelease, cliCaller(client), given)));
+}
+
+function report(output: Output, release: Release): number {
+  const { name, status, percent, pinned } = release;
+  output.result(release, () => `${name} (${status}): ${releaseText(release)}`);
+  if (status === 'canary') output.note(`'muster release show ${name}' compares it with the current release.`);
+  else if (status === 'current' && percent < 100) output.note('Start an agent of an earlier release, which then takes over.');
+  else if (percent === 0 && pinned > 0)
+    output.note(`It keeps ${count(pinned, 'pinned task')}. 'muster release move ${name}' moves those that fit the current release.`);
+  return EXITS.ok.code;
+}
+
+export function releaseMove(output: Output, [word]: Args, options: Options): Promise<number> {
+  const typed = { release: word, to: text(options, 'to'), ids: options.id, force: text(options, 'force'), dry_run: options.dryRun };
+  const given = checked(moveRelease, typed, 'The move');
+  const code = text(options, 'code');
+  if (code !== undefined && (given.to === undefined || !code.endsWith('.py')))
+    throw InvalidInput('--code', 'it needs a Python file, and --to with the release of that file. A TypeScript agent checks its own code');
+  const file = code === undefined ? undefined : findFile(code);
+  return withClient(async (client) => {
+    const caller = cliCaller(client);
+    const { release, ...rest } = given;
+    const done =
+      file === undefined
+        ? await perform(moveRelease, caller, given)
+        : await move(client.instance, release, rest, { actor: caller.actor, checker: fileChecker(client, file, options) });
+    output.redactedResult(done, moveLines);
+    return Object.keys(done.stayed).length === 0 ? EXITS.ok.code : EXITS.failed.code;
+  });
+}
+
+const fileChecker = ({ instance }: Client, file: string, options: Options): Checker => ({
+  canCheck: () => true,
+  async check(_, ids) {
+    const { checkPythonFile } = await import('../workflow/python-check.js');
+    const { verdictsOf } = await import('../../../../integrations/changes/verdicts.js');
+    const python = text(options, 'python');
+    return verdictsOf(instance, ids, (source, given) => checkPythonFile(file, source, { ...given, python }));
+  },
+});
+
+function moveLines(done: MoveReport): string[] {
+  const groups = stayGroups(done);
+  return [
+    ...groups.slice(0, MAX_GROUPS).flatMap(({ capability, reason, message, ids }) => [
+      `${count(ids.length, 'task')} of ${capability} (${reason}): ${message}`,
+      `  ${list(ids)}`,
+    ]),
+    ...(groups.length > MAX_GROUPS ? [`${count(groups.length - MAX_GROUPS, 'more cause')}; --json lists them.`] : []),
+    moveText(done),
+  ];
+}

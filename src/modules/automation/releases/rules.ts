@@ -1,0 +1,62 @@
+// Derives the state of each release from its record, the agents and its pinned tasks. Pure functions.
+import { isoTime } from '../../../base/time/clock.js';
+import type { AgentRecord } from '../../../core/queue/registry/contract.js';
+import { releaseOf, type Standing, standingAmong, standingOf } from '../../../core/queue/releases/rules.js';
+import type { ReleaseRecord } from '../../../core/queue/releases/store.js';
+import type { Release } from './contract.js';
+import { noteOf } from './note.js';
+
+/** `pinned`: for each record. */
+export function statesOf(
+  records: readonly ReleaseRecord[],
+  agents: readonly AgentRecord[],
+  pinned: readonly number[],
+): Release[] {
+  const offered = [...new Set(records.flatMap(({ capabilities }) => capabilities))];
+  const now = new Map(offered.map((name) => [name, standingOf(name, agents, records)]));
+  /** As if every release had a ready agent. */
+  const intended = new Map(
+    offered.map((name) => [name, standingAmong(records.filter(({ capabilities }) => capabilities.includes(name)))]),
+  );
+  return records.map((record, i) => {
+    const { name, percent, capabilities } = record;
+    const online = agents.filter((agent) => agent.status !== 'offline' && releaseOf(agent) === name);
+    const currentFor = capabilities.filter((each) => now.get(each)!.current === name);
+    const isCanaryIn = ({ canary }: Standing): boolean => canary?.name === name && percent > 0;
+    const isIntended = (standing: Standing): boolean => standing.current === name || isCanaryIn(standing);
+    const statusOf = (): Release['status'] => {
+      if (capabilities.some((each) => isCanaryIn(now.get(each)!))) return 'canary';
+      if (currentFor.length > 0) return 'current';
+      if (pinned[i]! > 0 && online.length === 0) return 'stranded';
+      // Every one, or a capability that later releases have dropped would keep the release forever.
+      if (percent > 0 && capabilities.every((each) => isIntended(intended.get(each)!))) return 'standby';
+      return pinned[i]! > 0 || online.some(({ in_flight }) => in_flight > 0) ? 'draining' : 'retired';
+    };
+    const status = statusOf();
+    const { rollbackIf, rolledBack } = noteOf(record);
+    return {
+      name,
+      status,
+      can_shut_down: status === 'retired',
+      percent,
+      agents: online.length,
+      pinned: pinned[i]!,
+      capabilities: [...capabilities],
+      current_for: currentFor,
+      first_seen_at: isoTime(record.firstSeenAt),
+      ...(rollbackIf && { rollback_if: rollbackIf }),
+      ...(rolledBack && { rolled_back: rolledBack }),
+    };
+  });
+}
+
+const changedAt = (record: ReleaseRecord): number => noteOf(record).since ?? record.firstSeenAt;
+
+/** When a release stopped receiving new work, at the latest: it was rolled back, or its first successor arrived. */
+export function supersededAt(record: ReleaseRecord, records: readonly ReleaseRecord[]): number {
+  const successors = records.filter(
+    ({ rank, percent, capabilities }) =>
+      rank > record.rank && percent === 100 && capabilities.some((name) => record.capabilities.includes(name)),
+  );
+  return Math.max(changedAt(record), successors.length === 0 ? 0 : Math.min(...successors.map(changedAt)));
+}
