@@ -44,7 +44,9 @@ export function checkText(report: CheckReport): string {
     ...findings.map((group) => groupLines(group, '')),
     ...gaps.map((group) => groupLines(group, 'Not checked. ')),
     ...Object.entries(report.pinned ?? {}).map(([release, items]) =>
-      paragraph(`Not affected: ${count(items, 'item')} pinned to release '${release}'. Keep that release running, or use 'muster release move'.`),
+      paragraph(
+        `Not affected: ${count(items, 'item')} pinned to release '${release}'. Keep that release running, or use 'muster release move'.`,
+      ),
     ),
     report.partial_source ? paragraph(PARTIAL_SOURCE) : [],
     omitted === 0 ? [] : [`${count(omitted, 'more finding')} did not fit into this report.`],
@@ -77,8 +79,10 @@ const sentence = (message: string): string =>
   endSentence(clip(redactText(message), MAX_MESSAGE).replace(/^[a-z]/, (letter) => letter.toUpperCase()));
 
 function verdict({ safe, complete, checked, fits, unsafe, unchecked, findings, gaps }: CheckReport): string {
-  if (complete) return `Safe to deploy: ${fits === 0 ? 'there was nothing to check' : fits > checked ? 'the code fits every history and input' : 'the code fits every history'}.`;
-  const noun = fits > checked || [...findings, ...gaps].some(({ of }) => of !== undefined) ? 'item' : 'unfinished workflow';
+  if (complete)
+    return `Safe to deploy: ${fits === 0 ? 'there was nothing to check' : fits > checked ? 'the code fits every history and input' : 'the code fits every history'}.`;
+  const noun =
+    fits > checked || [...findings, ...gaps].some(({ of }) => of !== undefined) ? 'item' : 'unfinished workflow';
   const all = count(fits + unsafe + unchecked, noun);
   const rest = unchecked === 0 ? '' : `, and ${numberText(unchecked)} ${verb(unchecked, 'was', 'were')} not checked`;
   if (safe) return `No finding, but the check is incomplete: the code fits ${numberText(fits)} of ${all}${rest}.`;

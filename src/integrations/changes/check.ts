@@ -92,9 +92,9 @@ export async function checkCode(
   for (const group of work) {
     if (isElsewhere(group.release, group.count)) continue;
     for (const [items, judgement] of await judgeSurveyed(code, group, agents, signal)) {
- summary.add(items, judgement);
- if (items.count === 1) options.onInput?.(items.examples[0]!, judgement);
-}
+      summary.add(items, judgement);
+      if (items.count === 1) options.onInput?.(items.examples[0]!, judgement);
+    }
   }
   const report = summary.report();
   const isSourcePartial = isWhole && agents === undefined;

@@ -43,7 +43,17 @@ class InputTrial implements Case {
 
   constructor(id: string, type: string, input: string) {
     const started_at = isoTime(systemClock.now());
-    this.record = { format: 1, id, type, phase: 'running', started_at, input: JSON.parse(input), state: {}, doing: {}, entries: [] };
+    this.record = {
+      format: 1,
+      id,
+      type,
+      phase: 'running',
+      started_at,
+      input: JSON.parse(input),
+      state: {},
+      doing: {},
+      entries: [],
+    };
     this.ended = new Promise((resolve) => {
       this.#resolve = resolve;
     });

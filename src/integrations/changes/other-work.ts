@@ -18,7 +18,9 @@ export async function judgeSurveyed(
   signal: AbortSignal | undefined,
 ): Promise<(readonly [Items, Judgement])[]> {
   const values = inputs.map(({ input }) => input);
-  const judgements = code.versions.has(type) ? await tryInputs(code, type, values, signal) : bySchema(code, type, values);
+  const judgements = code.versions.has(type)
+    ? await tryInputs(code, type, values, signal)
+    : bySchema(code, type, values);
   const tried = inputs.flatMap(({ id }, i) =>
     judgements[i] === undefined ? [] : [[{ of, type, count: 1, examples: [id] }, judgements[i]] as const],
   );

@@ -34,18 +34,33 @@ export async function verdictsOf(
     for (const id of ids.filter((each) => !recorded.has(each))) {
       const task = await ports.tasks.find(id);
       if (task?.attempt !== 0) continue;
-      const { parameters: input = {} } = await values.load({ parameters: task.parameters, parameters_blob: task.parameters_blob });
+      const { parameters: input = {} } = await values.load({
+        parameters: task.parameters,
+        parameters_blob: task.parameters_blob,
+      });
       work.set(task.capability, [...(work.get(task.capability) ?? []), { id, input }]);
     }
-    onSurvey?.({ work: [...work].map(([type, inputs]) => ({ of: 'task', type, count: inputs.length, examples: [], inputs })) });
+    onSurvey?.({
+      work: [...work].map(([type, inputs]) => ({ of: 'task', type, count: inputs.length, examples: [], inputs })),
+    });
   };
   const onJudged = (id: string, judgement: Judgement): void => void verdicts.set(id, verdictOf(judgement));
-  await check(source, { query: { ids }, allowsMissing: true, onWorkflow: (each) => onJudged(each.id, each), onInput: onJudged });
+  await check(source, {
+    query: { ids },
+    allowsMissing: true,
+    onWorkflow: (each) => onJudged(each.id, each),
+    onInput: onJudged,
+  });
   return Object.fromEntries(verdicts);
 }
 
 /** Serves CHECK_ACTION in an agent. */
-export function checkOwnCode(instance: Instance, offers: readonly Offer[], request: unknown, signal: AbortSignal): Promise<Verdicts> {
+export function checkOwnCode(
+  instance: Instance,
+  offers: readonly Offer[],
+  request: unknown,
+  signal: AbortSignal,
+): Promise<Verdicts> {
   const { ids } = validate(checkRequest, request, 'The request');
   return verdictsOf(instance, ids, (source, options) => checkRecords(offers, source, { ...options, signal }));
 }

@@ -28,7 +28,8 @@ export function Releases() {
   if (data === undefined || data.items.length === 0) return null;
   const isUnused = ({ status, agents }: Release): boolean => status === 'retired' && agents === 0;
   const unused = data.items.filter(isUnused).length;
-  const change = (name: string, what: string, body: object) => call('POST', `${pathOf(name)}/${what}`, body).then(reload);
+  const change = (name: string, what: string, body: object) =>
+    call('POST', `${pathOf(name)}/${what}`, body).then(reload);
   const move = async (name: string, isDryRun: boolean): Promise<void> => {
     setReport(await call<MoveReport>('POST', `${pathOf(name)}/move`, { dry_run: isDryRun }));
     reload();
@@ -72,7 +73,11 @@ export function Releases() {
   return (
     <section>
       <h2>Releases</h2>
-      <Table label="Releases" wide={[3, 5]} head={['Release', 'State', ['Agents', 'right'], ['Pinned tasks', 'right'], 'First seen', '']}>
+      <Table
+        label="Releases"
+        wide={[3, 5]}
+        head={['Release', 'State', ['Agents', 'right'], ['Pinned tasks', 'right'], 'First seen', '']}
+      >
         {data.items.filter((each) => showsUnused || !isUnused(each)).map(row)}
       </Table>
       {unused > 0 && (
@@ -82,8 +87,14 @@ export function Releases() {
           </button>
         </p>
       )}
-      <div role="status">{report !== undefined && <Move report={report} apply={() => move(report.release, false)} />}</div>
-      {data.items.filter(({ status }) => status === 'canary').map(({ name }) => <Canary key={name} name={name} />)}
+      <div role="status">
+        {report !== undefined && <Move report={report} apply={() => move(report.release, false)} />}
+      </div>
+      {data.items
+        .filter(({ status }) => status === 'canary')
+        .map(({ name }) => (
+          <Canary key={name} name={name} />
+        ))}
     </section>
   );
 }
@@ -94,10 +105,15 @@ function Move({ report, apply }: { readonly report: MoveReport; readonly apply: 
     <>
       <h3>Work of {report.release}</h3>
       <p class="actions left">
-        {moveText(report)} {report.dry_run && Object.keys(report.moved).length > 0 && <Action label="Move" main run={apply} />}
+        {moveText(report)}{' '}
+        {report.dry_run && Object.keys(report.moved).length > 0 && <Action label="Move" main run={apply} />}
       </p>
       {groups.length > 0 && (
-        <Table label="Tasks that stay" wide={[4]} head={['Capability', ['Tasks', 'right'], 'Why they stay', 'Examples']}>
+        <Table
+          label="Tasks that stay"
+          wide={[4]}
+          head={['Capability', ['Tasks', 'right'], 'Why they stay', 'Examples']}
+        >
           {groups.map(({ capability, message, ids }) => (
             <tr key={ids[0]}>
               <th scope="row">{capability}</th>
@@ -139,7 +155,14 @@ function Canary({ name }: { readonly name: string }) {
       ) : (
         <Table
           label={`Comparison of ${name}`}
-          head={['Capability', 'Release', ['Requests', 'right'], ['Failed', 'right'], ['Median', 'right'], ['Cost per request', 'right']]}
+          head={[
+            'Capability',
+            'Release',
+            ['Requests', 'right'],
+            ['Failed', 'right'],
+            ['Median', 'right'],
+            ['Cost per request', 'right'],
+          ]}
         >
           {data.comparisons.flatMap(({ capability, against = '(none)', canary, current }) => [
             row(capability, name, canary),

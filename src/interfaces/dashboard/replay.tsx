@@ -102,7 +102,8 @@ export function Replay({
       {subscriptions === undefined && Boolean(releases.data?.items.length) && (
         <p>
           <label>
-            <input type="checkbox" checked={isOnCurrent} onChange={() => setIsOnCurrent(!isOnCurrent)} /> On the current release, instead of the one that began the task
+            <input type="checkbox" checked={isOnCurrent} onChange={() => setIsOnCurrent(!isOnCurrent)} /> On the current
+            release, instead of the one that began the task
           </label>
         </p>
       )}

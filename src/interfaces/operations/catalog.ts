@@ -55,7 +55,7 @@ export const FEATURES: readonly Feature[] = [
   },
   {
     tag: 'releases',
-    about: 'The releases of the agents\' code: which one takes new work, and the work that stays on each.',
+    about: "The releases of the agents' code: which one takes new work, and the work that stays on each.",
     command: 'release',
     files: () => [require('./releases.js')],
   },

@@ -47,9 +47,16 @@ const replay = takes(
       .optional()
       .meta({ description: 'How long to wait for the canary tasks to finish. Default: 60.' }),
     to: z
-      .strictObject({ capability: name.optional(), agent: agentName.optional(), current_release: z.boolean().optional() })
+      .strictObject({
+        capability: name.optional(),
+        agent: agentName.optional(),
+        current_release: z.boolean().optional(),
+      })
       .optional()
-      .meta({ description: 'Redirects the tasks to a different capability or agent, or to the current release. Otherwise a pinned task stays on its release.' }),
+      .meta({
+        description:
+          'Redirects the tasks to a different capability or agent, or to the current release. Otherwise a pinned task stays on its release.',
+      }),
     force: why.optional().meta({
       description:
         'Also replays payloads that do not match the schema, and superseded or held tasks that `select` names. The value is the reason, which is recorded.',

@@ -2,7 +2,13 @@
 import { z } from 'zod';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { releaseName } from '../../core/queue/releases/contract.js';
-import { moveOptions, moveReport, promotion, releaseDetails, releaseState } from '../../modules/automation/releases/contract.js';
+import {
+  moveOptions,
+  moveReport,
+  promotion,
+  releaseDetails,
+  releaseState,
+} from '../../modules/automation/releases/contract.js';
 import { promoteRelease as promote, rollBackRelease as rollBack } from '../../modules/automation/releases/manage.js';
 import { moveRelease as move } from '../../modules/automation/releases/move.js';
 import { readRelease, readReleases } from '../../modules/automation/releases/read.js';

@@ -18,8 +18,7 @@ const listRouting = storeQuery({
   output: page('RoutingPage', gives('Routing', routing)),
   answer: 'A page of comparisons, in the order of their capabilities.',
   errors: [],
-  run: async ({ routing: store }, at) =>
-    pageByKey('routing', await readRouting(store), routingKey, at),
+  run: async ({ routing: store }, at) => pageByKey('routing', await readRouting(store), routingKey, at),
 });
 
 const setRoutingMode = operation({

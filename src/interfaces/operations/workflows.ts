@@ -122,7 +122,8 @@ export const listWorkflows = storeQuery({
     const after = fromCursor('workflows', chronologicalCursor, cursor);
     if (id !== undefined) {
       const one = await findWorkflow(stores.workflows, id);
-      const view = one && (type ?? one.type) === one.type ? await viewIf(stores, one, { ...filter, tenant }) : undefined;
+      const view =
+        one && (type ?? one.type) === one.type ? await viewIf(stores, one, { ...filter, tenant }) : undefined;
       return { items: view === undefined ? [] : [view] };
     }
     const { items, next } = await pageOfWorkflows(

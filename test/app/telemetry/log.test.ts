@@ -312,6 +312,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'queue.paused',
       'queue.removed',
       'queue.resumed',
+      'release.removed',
       'routing.changed',
       'run.finished',
       'run.submitted',

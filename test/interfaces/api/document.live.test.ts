@@ -770,6 +770,15 @@ describe('every operation', () => {
     expect((await call('removeTrigger', { path })).status).toBe(204);
   });
 
+  it('releases', async () => {
+    const path = { release: 'r1' };
+    expect((await call('promoteRelease', { path, body: { percent: 10 } })).body.status).toBe('standby');
+    expect((await call('listReleases')).body.items).toMatchObject([{ name: 'r1', percent: 10 }]);
+    expect((await call('rollBackRelease', { path, body: {} })).body.can_shut_down).toBe(true);
+    expect((await call('showRelease', { path })).body.comparisons).toEqual([]);
+    expect((await call('moveRelease', { path, body: {} })).body.moved).toEqual({});
+  });
+
   it('webhooks', async () => {
     const path = { name: 'hooked' };
     const spec = { ...path, when: GITHUB, task: { capability: 'mill', labels: { text: '${event.text}' } } };

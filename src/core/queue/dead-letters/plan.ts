@@ -72,10 +72,17 @@ const MAX_RUN_TASKS = 5000;
 
 /** Returns a function that plans dead letters. `agents` is one registry snapshot for all of them. */
 export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], options: PlanOptions = {}) {
-  const check = schemaChecks(agents);
   const ancestry = new Ancestry(deps);
-  const offering = (capability: string): number =>
-    agents.filter(
+  /** The release that a replay keeps the task on. */
+  const pinOf = (task: Task | undefined) => (task?.pinned && !leavesRelease(options.to) ? task.release : undefined);
+  const agentsOf = (pin: string | undefined) => agents.filter(({ release }) => pin === undefined || release === pin);
+  const checks = new Map<string | undefined, ReturnType<typeof schemaChecks>>();
+  const checkAt = (pin: string | undefined) => {
+    if (!checks.has(pin)) checks.set(pin, schemaChecks(agentsOf(pin)));
+    return checks.get(pin)!;
+  };
+  const offering = (capability: string, pin: string | undefined): number =>
+    agentsOf(pin).filter(
       (agent) =>
         agent.status !== 'offline' &&
         (options.to?.agent === undefined || agent.agent_id === options.to.agent) &&
@@ -83,19 +90,23 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     ).length;
   const forgotten = async (id: string, capability: string): Promise<string[]> =>
     isGraph(agents, capability) ? ['all nodes of its graph'] : forgottenSteps(deps, id);
-  const problemsOf = async (letter: DeadLetter, message: Partial<TaskMessage>): Promise<readonly string[]> => {
+  const problemsOf = async (
+    letter: DeadLetter,
+    message: Partial<TaskMessage>,
+    pin: string | undefined,
+  ): Promise<readonly string[]> => {
     const { parameters, parameters_blob } = await loadUnlessLost(deps, message);
     if (parameters_blob !== undefined) return ['its input is missing from the blob store, or is corrupt'];
     // The input of a compensation task only names its workflow.
     if (isCompensation(letter.task!, parameters)) return [];
-    return check(options.to?.capability ?? letter.capability, parameters ?? {});
+    return checkAt(pin)(options.to?.capability ?? letter.capability, parameters ?? {});
   };
-  const inspect = async (letter: DeadLetter, body: Buffer | undefined): Promise<Inspected> => {
+  const inspect = async (letter: DeadLetter, body: Buffer | undefined, pin: string | undefined): Promise<Inspected> => {
     const message = letter.task === undefined ? undefined : parametersOf(body);
     if (message === undefined) return { problems: [] };
     const named = taskMessage.shape.results_of.safeParse(message.results_of).data ?? [];
     return {
-      problems: await problemsOf(letter, message),
+      problems: await problemsOf(letter, message, pin),
       expiredResults: named.length === 0 ? [] : await deps.tasks.missing(named.map(({ task }) => task)),
       uniqueKey: uniqueDigestOf(options.to?.capability ?? letter.capability, message.unique),
     };
@@ -129,6 +140,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
     const tasks = await Promise.all(
       letters.map(({ task }) => (task === undefined ? undefined : deps.tasks.find(task))),
     );
+    const pins = new Map(letters.map(({ id }, i) => [id, pinOf(tasks[i])]));
     const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'isChanged' | 'message'> & Inspected>();
     // Inputs are checked one at a time, because each may have to be loaded from the blob store.
     await readBodies(deps, letters, async ({ letter, body, edited, message }) => {
@@ -137,7 +149,7 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
         isEdited: edited !== undefined,
         isChanged: changesInput(edited?.edits),
         message,
-        ...(await inspect(letter, body)),
+        ...(await inspect(letter, body, pins.get(letter.id))),
       });
     });
     const plans = await Promise.all(
@@ -162,7 +174,8 @@ export function createPlanner(deps: LetterDeps, agents: readonly AgentRecord[], 
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
           isForcedByName: options.isForcedByName,
-          offering: offering(capability),
+          offering: offering(capability, pinOf(task)),
+          release: pinOf(task),
           revives: options.isDryRun === true && task !== undefined ? await revived(task) : undefined,
           now: deps.clock.now(),
         });

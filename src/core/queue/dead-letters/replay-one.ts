@@ -125,7 +125,8 @@ async function redrive(
     // A task that is moved to another capability is no longer bound to an agent of the old one.
     ...(to.agent !== undefined ? { assignedTo: to.agent } : to.capability !== undefined ? { assignedTo: null } : {}),
   });
-  if (isUnpinned && answer.outcome !== 'redriven') await repin(deps, { id: task, from: undefined, to: release, attempt });
+  if (isUnpinned && answer.outcome !== 'redriven')
+    await repin(deps, { id: task, from: undefined, to: release, attempt });
   if (answer.outcome === 'changed') return answer.outcome;
   if (answer.outcome === 'deduplicated') return deduplicated(await holderText(deps, letter, answer.id));
   return resultOfRedrive(answer, task);

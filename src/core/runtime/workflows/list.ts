@@ -28,7 +28,11 @@ export interface WorkflowPage {
 }
 
 /** Newest first. A page is short only at the end of the list, or after MAX_READS. */
-export async function pageOfWorkflows(stores: Source, query: WorkflowQuery, filter: WorkflowFilter = {}): Promise<WorkflowPage> {
+export async function pageOfWorkflows(
+  stores: Source,
+  query: WorkflowQuery,
+  filter: WorkflowFilter = {},
+): Promise<WorkflowPage> {
   const items: WorkflowState[] = [];
   const isFiltered = Object.values(filter).some((value) => value !== undefined);
   let { after } = query;

@@ -80,7 +80,8 @@ export async function takeSurvey(stores: SurveyStores, options: SurveyOptions): 
   // Such credentials may read neither schedules nor agents.
   if (scope !== undefined) return { tenant, work: [...groups.values()] };
   for (const { spec } of await stores.schedules.list())
-    if (tenant === undefined || spec.task.tenant === tenant) addInput(add('schedule', spec.task.capability, spec.name), spec.name, spec.task.parameters);
+    if (tenant === undefined || spec.task.tenant === tenant)
+      addInput(add('schedule', spec.task.capability, spec.name), spec.name, spec.task.parameters);
   const running = (await stores.agents.all())
     .filter(({ status }) => status !== 'offline')
     .map(({ agent_id: id, capabilities }) => ({ id, offers: capabilities.map(({ name }) => name).sort() }));

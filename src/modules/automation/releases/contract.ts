@@ -10,8 +10,12 @@ export const rollbackRule = z.strictObject({
   max_extra_failures: z.number().min(0).max(100).optional().meta({
     description: "By how many percentage points its share of failed requests may exceed the current release's.",
   }),
-  max_duration_ratio: factor.meta({ description: "The most that its median duration may be, divided by the current release's." }),
-  max_cost_ratio: factor.meta({ description: "The most that its mean cost per request may be, divided by the current release's." }),
+  max_duration_ratio: factor.meta({
+    description: "The most that its median duration may be, divided by the current release's.",
+  }),
+  max_cost_ratio: factor.meta({
+    description: "The most that its mean cost per request may be, divided by the current release's.",
+  }),
   min_requests: z.int().min(1).max(200).optional().meta({
     description: 'How many requests both releases must have finished before they are judged. Default: 20.',
   }),
@@ -31,7 +35,8 @@ export const moveOptions = z.strictObject({
     description: 'Only these tasks, with their compensation and their children. Default: all that are pinned.',
   }),
   force: z.string().trim().min(1).max(500).optional().meta({
-    description: 'Moves tasks without a check. They may repeat or skip effects. The value is the reason, which is recorded.',
+    description:
+      'Moves tasks without a check. They may repeat or skip effects. The value is the reason, which is recorded.',
   }),
   dry_run: z.boolean().optional().meta({ description: 'Checks the tasks, and moves none.' }),
 });
@@ -93,7 +98,9 @@ export type Stay = z.infer<typeof stay>;
 export const moveReport = z.strictObject({
   release: z.string(),
   dry_run: z.boolean(),
-  moved: z.record(z.string(), z.int()).meta({ description: 'The number of tasks that moved, or would, by target release.' }),
+  moved: z
+    .record(z.string(), z.int())
+    .meta({ description: 'The number of tasks that moved, or would, by target release.' }),
   stayed: z.partialRecord(z.enum(STAY_REASONS), z.int()).meta({ description: 'The number of other tasks, by reason.' }),
   tasks: z.array(stay).meta({ description: 'Up to 1,000 of those, each with its reason.' }),
 });

@@ -44,7 +44,8 @@ function failures({ max_extra_failures: max }: RollbackRule, canary: Side, curre
 
 function duration({ max_duration_ratio: max }: RollbackRule, canary: Side, current: Side): string | undefined {
   const [own, usual] = [canary.median_ms, current.median_ms];
-  if (max === undefined || own === undefined || usual === undefined || own <= max * Math.max(1, usual)) return undefined;
+  if (max === undefined || own === undefined || usual === undefined || own <= max * Math.max(1, usual))
+    return undefined;
   return `the median request took ${formatDuration(own)}, against ${formatDuration(usual)}`;
 }
 

@@ -22,8 +22,10 @@ export function releaseKeeper(instance: Instance): Service {
     const now = unused.length === 0 ? 0 : await ports.schedules.now();
     unusedSince = new Map(unused.map(({ name }) => [name, unusedSince.get(name) ?? now]));
     for (const record of records) {
-      const isDue = now - (unusedSince.get(record.name) ?? now) >= UNUSED_MS && now - supersededAt(record, records) >= KEPT_MS;
-      if (isDue && (await ports.releases.remove(record.name))) emitter.emit('release.removed', { release: record.name });
+      const isDue =
+        now - (unusedSince.get(record.name) ?? now) >= UNUSED_MS && now - supersededAt(record, records) >= KEPT_MS;
+      if (isDue && (await ports.releases.remove(record.name)))
+        emitter.emit('release.removed', { release: record.name });
     }
   };
 
@@ -36,7 +38,11 @@ export function releaseKeeper(instance: Instance): Service {
   return repeat('releases', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
 }
 
-async function judge(instance: Instance, snapshot: Snapshot, { name, status, rollback_if: rule }: Release): Promise<void> {
+async function judge(
+  instance: Instance,
+  snapshot: Snapshot,
+  { name, status, rollback_if: rule }: Release,
+): Promise<void> {
   if (status !== 'canary' || rule === undefined) return;
   const { ports, emitter } = instance;
   const [reason] = (await readComparisons(ports, snapshot, name)).flatMap((each) => breachOf(rule, each) ?? []);

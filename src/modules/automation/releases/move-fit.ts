@@ -56,7 +56,8 @@ export async function decide(
   for (const [i, each] of first.entries())
     if ('checkedBy' in each) asked.set(each.checkedBy, [...(asked.get(each.checkedBy) ?? []), tasks[i]!.id]);
   const verdicts = new Map<string, Refusal | null>();
-  for (const [agent, ids] of asked) for (const [id, verdict] of await verdictsOf(context, agent, ids)) verdicts.set(id, verdict);
+  for (const [agent, ids] of asked)
+    for (const [id, verdict] of await verdictsOf(context, agent, ids)) verdicts.set(id, verdict);
   return first.map((each, i) => {
     if (!('checkedBy' in each)) return each;
     const verdict = verdicts.get(tasks[i]!.id);
@@ -75,7 +76,11 @@ async function verdictsOf({ checker, signal }: MoveContext, agent: AgentRecord, 
   }
 }
 
-async function decideOne(context: MoveContext, task: Candidate, ofOwner: Decision | undefined): Promise<Decision | Pending> {
+async function decideOne(
+  context: MoveContext,
+  task: Candidate,
+  ofOwner: Decision | undefined,
+): Promise<Decision | Pending> {
   const { instance, from, isForced, checker } = context;
   const { id, capability, undoes } = task;
   if (task.status === 'running') return stays('running', 'an attempt is running. Repeat the move when it waits');
@@ -92,11 +97,13 @@ async function decideOne(context: MoveContext, task: Candidate, ofOwner: Decisio
   const { to } = target;
   const history = await instance.ports.workflows.find(undoes ?? id);
   const version = history && versionOf(history, capability);
-  const versionsAt = ({ capabilities }: AgentRecord) => capabilities.find(({ name }) => name === capability)!.workflow_versions;
+  const versionsAt = ({ capabilities }: AgentRecord) =>
+    capabilities.find(({ name }) => name === capability)!.workflow_versions;
   const agents = target.agents.filter((agent) => version === undefined || versionsAt(agent)?.includes(version));
   if (agents.length === 0) return stays('no_target', `the target lacks version '${version}' of the workflow`);
   if (isForced) return { to };
-  if (to === undefined) return stays('unproven', 'the agents that take new work name no release, so their code may differ');
+  if (to === undefined)
+    return stays('unproven', 'the agents that take new work name no release, so their code may differ');
   if (undoes !== undefined) return stays('unproven', 'compensation cannot be checked');
   const isWorkflow = versionsAt(agents[0]!) !== undefined;
   if (task.attempt > 0 && (!isWorkflow || version === undefined))
@@ -104,7 +111,10 @@ async function decideOne(context: MoveContext, task: Candidate, ofOwner: Decisio
   if (!isWorkflow) return (await inputRefusal(instance, task, agents)) ?? { to };
   const checkedBy = agents.find(checker.canCheck);
   if (checkedBy !== undefined) return { checkedBy };
-  return stays('unproven', `an HTTP agent cannot check its code. Run 'muster release move ${from} --to ${to} --code FILE'`);
+  return stays(
+    'unproven',
+    `an HTTP agent cannot check its code. Run 'muster release move ${from} --to ${to} --code FILE'`,
+  );
 }
 
 function targetOf(
@@ -118,11 +128,15 @@ function targetOf(
       requires.every((tag) => agent.tags.includes(tag)),
   );
   const to = named ?? standingOf(capability, fitting, records).current;
-  if (to === from) return stays('no_target', `'${from}' is the current release of '${capability}'. Name another target`);
+  if (to === from)
+    return stays('no_target', `'${from}' is the current release of '${capability}'. Name another target`);
   const ofTarget = fitting.filter((agent) => releaseOf(agent) === to);
   if (ofTarget.length > 0) return { to, agents: ofTarget };
   const tags = requires.length === 0 ? '' : ` with the tags ${requires.join(', ')}`;
-  return stays('no_target', `no ready agent${to === undefined ? '' : ` of release '${to}'`}${tags} offers '${capability}'`);
+  return stays(
+    'no_target',
+    `no ready agent${to === undefined ? '' : ` of release '${to}'`}${tags} offers '${capability}'`,
+  );
 }
 
 /** For a plain handler that has not started. */

@@ -25,7 +25,11 @@ export async function moveRelease(
   instance: Instance,
   from: string,
   given: Options,
-  { actor, checker, signal }: { readonly actor: string; readonly checker: Checker; readonly signal?: AbortSignal | undefined },
+  {
+    actor,
+    checker,
+    signal,
+  }: { readonly actor: string; readonly checker: Checker; readonly signal?: AbortSignal | undefined },
 ): Promise<MoveReport> {
   validate(releaseName, from, 'The release');
   const options = validate(moveOptions, given, 'The move');
@@ -71,7 +75,10 @@ function selected(all: ReadonlyMap<string, Candidate>, from: string, ids: Option
   if (ids === undefined) return [...all.values()];
   const unknown = ids.find((id) => !all.has(id));
   if (unknown !== undefined)
-    throw InvalidInput(`The id '${unknown}'`, `no unfinished task of release '${from}' has it. Run 'muster task show ${unknown}'`);
+    throw InvalidInput(
+      `The id '${unknown}'`,
+      `no unfinished task of release '${from}' has it. Run 'muster task show ${unknown}'`,
+    );
   const named = new Set(ids);
   const isSelected = (task: Candidate | undefined): boolean =>
     task !== undefined && (named.has(task.id) || isSelected(all.get(task.owner ?? '')));
@@ -87,7 +94,8 @@ async function moveAll(context: MoveContext, tasks: readonly Candidate[], isDryR
   const decided = new Map<string, Decision>();
   const record = ({ id, capability }: Candidate, decision: Decision): void => {
     decided.set(id, decision);
-    if ('to' in decision) return void moved.set(decision.to ?? NO_RELEASE, (moved.get(decision.to ?? NO_RELEASE) ?? 0) + 1);
+    if ('to' in decision)
+      return void moved.set(decision.to ?? NO_RELEASE, (moved.get(decision.to ?? NO_RELEASE) ?? 0) + 1);
     stayed[decision.reason] = (stayed[decision.reason] ?? 0) + 1;
     if (listed.length < MAX_LISTED) listed.push({ id, capability, ...decision });
   };
@@ -96,13 +104,19 @@ async function moveAll(context: MoveContext, tasks: readonly Candidate[], isDryR
     for (const batch of batches(level)) {
       context.signal?.throwIfAborted();
       const decisions = await decide(context, batch, ({ owner = '' }) => decided.get(owner));
-      const applied = isDryRun ? decisions : await Promise.all(batch.map((task, i) => apply(context, task, decisions[i]!)));
+      const applied = isDryRun
+        ? decisions
+        : await Promise.all(batch.map((task, i) => apply(context, task, decisions[i]!)));
       for (const [i, task] of batch.entries()) record(task, applied[i]!);
     }
   return { release: context.from, dry_run: isDryRun, moved: Object.fromEntries(moved), stayed, tasks: listed };
 }
 
-async function apply({ instance, from }: MoveContext, { id, attempt }: Candidate, decision: Decision): Promise<Decision> {
+async function apply(
+  { instance, from }: MoveContext,
+  { id, attempt }: Candidate,
+  decision: Decision,
+): Promise<Decision> {
   if (!('to' in decision)) return decision;
   const { outcome, ready } = await instance.ports.tasks.repin({ id, from, to: decision.to, attempt });
   instance.taskCommands.release(ready);

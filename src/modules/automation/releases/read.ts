@@ -41,7 +41,11 @@ export async function readRelease(stores: Source, name: string): Promise<Release
 }
 
 /** Empty unless the release is a canary. */
-export async function readComparisons(stores: Source, { records, agents }: Snapshot, name: string): Promise<Comparison[]> {
+export async function readComparisons(
+  stores: Source,
+  { records, agents }: Snapshot,
+  name: string,
+): Promise<Comparison[]> {
   const record = records.find((each) => each.name === name)!;
   const against = new Map(
     record.capabilities.flatMap((capability) => {

@@ -24,7 +24,8 @@ function roleText({ status, percent, agents, capabilities, current_for: own }: R
 
 export function releaseText(release: Release): string {
   const { rolled_back: back, percent } = release;
-  if (back !== undefined) return `${roleText(release)}; rolled back by ${back.by}${back.reason ? `: ${back.reason}` : ''}`;
+  if (back !== undefined)
+    return `${roleText(release)}; rolled back by ${back.by}${back.reason ? `: ${back.reason}` : ''}`;
   return percent === 0 ? `${roleText(release)}; held back` : roleText(release);
 }
 

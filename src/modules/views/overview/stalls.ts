@@ -15,7 +15,10 @@ export interface Stall {
   readonly free: readonly string[];
 }
 
-type Seen = Pick<Fleet, 'nowMs' | 'broker' | 'agents' | 'waiting' | 'paused' | 'breakers' | 'successes' | 'reserved' | 'routes'>;
+type Seen = Pick<
+  Fleet,
+  'nowMs' | 'broker' | 'agents' | 'waiting' | 'paused' | 'breakers' | 'successes' | 'reserved' | 'routes'
+>;
 
 /** Reads the slots reserved for P0 tasks, by agent, but only for capabilities that may be stalled. */
 export async function readReserved(
@@ -29,7 +32,17 @@ export async function readReserved(
 }
 
 /** A capability that completes tasks is never stalled: even with a backlog, slots are briefly free between tasks. */
-export function stallsOf({ nowMs, broker, agents, waiting, paused, breakers, successes, reserved, routes = [] }: Seen): Stall[] {
+export function stallsOf({
+  nowMs,
+  broker,
+  agents,
+  waiting,
+  paused,
+  breakers,
+  successes,
+  reserved,
+  routes = [],
+}: Seen): Stall[] {
   if (broker !== 'ready') return [];
   const open = new Set(breakers.filter(({ state }) => state && state.state !== 'closed').map(({ name }) => name));
   return [...waiting].flatMap(([capability, { since }]) => {

@@ -202,6 +202,9 @@ it('performs every read and every administrative operation above maxmemory', asy
   await w.until('task.approved', { task: risky });
   await call('callApprovalWrong', { reason }, { task_id: risky });
   await call('setRouting', { mode: 'off' });
+  await call('promoteRelease', { percent: 10 }, { release: 'one' });
+  await call('moveRelease', {}, { release: 'one' });
+  await call('rollBackRelease', { reason }, { release: 'one' });
   await call('pauseQueue', { reason });
   await call('setTaskPriority', { priority: 'P1' });
   await call('raiseBudget', { limits: { usd: 2 } });

@@ -33,6 +33,8 @@ export interface PlanInput {
   readonly isForcedByName?: boolean | undefined;
   /** Online agents that offer its capability. */
   readonly offering: number;
+  /** The release that the task stays pinned to. */
+  readonly release?: string | undefined;
   /** Number of failed dependents that the replay revives, or undefined if they were not counted. */
   readonly revives: number | undefined;
   /** Current time, ms. */
@@ -112,7 +114,11 @@ export function planLetter(seen: PlanInput): Planned {
     letter.source !== 'subscription' &&
     letter.source !== 'submit' &&
     letter.source !== 'result'
-      ? [`no online agent offers '${letter.capability}', so the task will wait`]
+      ? [
+          seen.release === undefined
+            ? `no online agent offers '${letter.capability}', so the task will wait`
+            : `its release '${seen.release}' has no agent, so the task will wait; --current-release avoids that`,
+        ]
       : []),
   ];
   const plan = { notes, revives, liftsDeadline };

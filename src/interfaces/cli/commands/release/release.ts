@@ -8,7 +8,13 @@ import { moveRelease as move } from '../../../../modules/automation/releases/mov
 import type { Checker } from '../../../../modules/automation/releases/move-fit.js';
 import { failuresText, moveText, releaseText, stayGroups } from '../../../../modules/automation/releases/text.js';
 import { checked, perform } from '../../../operations/operation.js';
-import { listReleases, moveRelease, promoteRelease, rollBackRelease, showRelease } from '../../../operations/releases.js';
+import {
+  listReleases,
+  moveRelease,
+  promoteRelease,
+  rollBackRelease,
+  showRelease,
+} from '../../../operations/releases.js';
 import { type Output, pairs, table } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
@@ -44,7 +50,9 @@ export function releaseShow(output: Output, [release]: Args): Promise<number> {
   const given = checked(showRelease, { release }, 'The release');
   return withStores(async (stores) => {
     const shown = await showRelease.run(stores, given);
-    const limits = Object.entries(shown.rollback_if ?? {}).map(([name, value]) => `${name.replaceAll('_', ' ')} ${value}`);
+    const limits = Object.entries(shown.rollback_if ?? {}).map(
+      ([name, value]) => `${name.replaceAll('_', ' ')} ${value}`,
+    );
     output.result(shown, () => [
       ...pairs([
         ['release', shown.name],
@@ -66,7 +74,9 @@ function comparisonLines(name: string, comparisons: readonly Comparison[]): read
     String(side.requests),
     failuresText(side),
     side.median_ms === undefined ? '-' : formatDuration(side.median_ms),
-    Object.entries(side.cost).map(([unit, amount]) => `${Number(amount.toPrecision(3))} ${unit}`).join(', ') || '-',
+    Object.entries(side.cost)
+      .map(([unit, amount]) => `${Number(amount.toPrecision(3))} ${unit}`)
+      .join(', ') || '-',
   ];
   return table(
     ['capability', 'release', 'requests', 'failed', 'median', 'cost per request'],
@@ -90,7 +100,11 @@ export function releasePromote(output: Output, [release]: Args, options: Options
     min_requests: number('minRequests'),
   };
   const hasRule = Object.values(rule).some((value) => value !== undefined);
-  const given = checked(promoteRelease, { release, percent: number('percent'), ...(hasRule && { rollback_if: rule }) }, 'The promotion');
+  const given = checked(
+    promoteRelease,
+    { release, percent: number('percent'), ...(hasRule && { rollback_if: rule }) },
+    'The promotion',
+  );
   return withClient(async (client) => report(output, await perform(promoteRelease, cliCaller(client), given)));
 }
 
@@ -103,18 +117,30 @@ function report(output: Output, release: Release): number {
   const { name, status, percent, pinned } = release;
   output.result(release, () => `${name} (${status}): ${releaseText(release)}`);
   if (status === 'canary') output.note(`'muster release show ${name}' compares it with the current release.`);
-  else if (status === 'current' && percent < 100) output.note('Start an agent of an earlier release, which then takes over.');
+  else if (status === 'current' && percent < 100)
+    output.note('Start an agent of an earlier release, which then takes over.');
   else if (percent === 0 && pinned > 0)
-    output.note(`It keeps ${count(pinned, 'pinned task')}. 'muster release move ${name}' moves those that fit the current release.`);
+    output.note(
+      `It keeps ${count(pinned, 'pinned task')}. 'muster release move ${name}' moves those that fit the current release.`,
+    );
   return EXITS.ok.code;
 }
 
 export function releaseMove(output: Output, [word]: Args, options: Options): Promise<number> {
-  const typed = { release: word, to: text(options, 'to'), ids: options.id, force: text(options, 'force'), dry_run: options.dryRun };
+  const typed = {
+    release: word,
+    to: text(options, 'to'),
+    ids: options.id,
+    force: text(options, 'force'),
+    dry_run: options.dryRun,
+  };
   const given = checked(moveRelease, typed, 'The move');
   const code = text(options, 'code');
   if (code !== undefined && (given.to === undefined || !code.endsWith('.py')))
-    throw InvalidInput('--code', 'it needs a Python file, and --to with the release of that file. A TypeScript agent checks its own code');
+    throw InvalidInput(
+      '--code',
+      'it needs a Python file, and --to with the release of that file. A TypeScript agent checks its own code',
+    );
   const file = code === undefined ? undefined : findFile(code);
   return withClient(async (client) => {
     const caller = cliCaller(client);
@@ -122,7 +148,10 @@ export function releaseMove(output: Output, [word]: Args, options: Options): Pro
     const done =
       file === undefined
         ? await perform(moveRelease, caller, given)
-        : await move(client.instance, release, rest, { actor: caller.actor, checker: fileChecker(client, file, options) });
+        : await move(client.instance, release, rest, {
+            actor: caller.actor,
+            checker: fileChecker(client, file, options),
+          });
     output.redactedResult(done, moveLines);
     return Object.keys(done.stayed).length === 0 ? EXITS.ok.code : EXITS.failed.code;
   });
@@ -141,10 +170,12 @@ const fileChecker = ({ instance }: Client, file: string, options: Options): Chec
 function moveLines(done: MoveReport): string[] {
   const groups = stayGroups(done);
   return [
-    ...groups.slice(0, MAX_GROUPS).flatMap(({ capability, reason, message, ids }) => [
-      `${count(ids.length, 'task')} of ${capability} (${reason}): ${message}`,
-      `  ${list(ids)}`,
-    ]),
+    ...groups
+      .slice(0, MAX_GROUPS)
+      .flatMap(({ capability, reason, message, ids }) => [
+        `${count(ids.length, 'task')} of ${capability} (${reason}): ${message}`,
+        `  ${list(ids)}`,
+      ]),
     ...(groups.length > MAX_GROUPS ? [`${count(groups.length - MAX_GROUPS, 'more cause')}; --json lists them.`] : []),
     moveText(done),
   ];

@@ -24,7 +24,11 @@ async function check({ file, options }: CheckJob): Promise<CheckReport> {
   const query = recordQueryOf(options);
   const offers = await loadWorkflows(file);
   return withRecords(options, (source) =>
-    checkRecords(offers, source, { query, release: releaseOf(options), onWorkflow: (progress) => send({ kind: 'progress', progress }) }),
+    checkRecords(offers, source, {
+      query,
+      release: releaseOf(options),
+      onWorkflow: (progress) => send({ kind: 'progress', progress }),
+    }),
   );
 }
 

@@ -59,7 +59,12 @@ export async function runPythonCheck(
   const records = await openRecords(options);
   try {
     output.note(`Reading workflows from ${records.description}`);
-    const checking = checkPythonFile(file, records.source, { query, release: releaseOf(options), onWorkflow, python: text(options, 'python') });
+    const checking = checkPythonFile(file, records.source, {
+      query,
+      release: releaseOf(options),
+      onWorkflow,
+      python: text(options, 'python'),
+    });
     return await exitOnInterrupt(listenForInterrupt(), checking, () => undefined);
   } finally {
     await records.close();

@@ -24,7 +24,8 @@ export function recordQueryOf(options: Options): Pick<RecordQuery, 'types' | 'te
 }
 
 /** Code that is deployed under the name of a release receives the work that is pinned to it. */
-export const releaseOf = (options: Options): string | undefined => text(options, 'release') ?? fromEnvironment('MUSTER_RELEASE');
+export const releaseOf = (options: Options): string | undefined =>
+  text(options, 'release') ?? fromEnvironment('MUSTER_RELEASE');
 
 /** The first of: --from, --api, REDIS_URL, MUSTER_API_URL, and the servers of `muster up`. The caller applies recordQueryOf(). */
 export async function openRecords(options: Options): Promise<OpenRecords> {

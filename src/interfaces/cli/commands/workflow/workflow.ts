@@ -95,7 +95,9 @@ export async function follow(output: Output, client: Client, id: string, timeout
 }
 
 export async function workflowList(output: Output, _: Args, options: Options): Promise<number> {
-  const filter = Object.fromEntries(['type', 'status', 'tenant', 'version', 'release'].map((name) => [name, text(options, name)]));
+  const filter = Object.fromEntries(
+    ['type', 'status', 'tenant', 'version', 'release'].map((name) => [name, text(options, name)]),
+  );
   const given = checked(listWorkflows, { ...pageOf(options, 1000), ...filter }, 'The query');
   return withStores(async (stores) => {
     let page = await listWorkflows.run(stores, given);

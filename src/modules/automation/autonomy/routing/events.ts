@@ -6,7 +6,12 @@ const subject = ({ capability, label }: { readonly capability: string; readonly 
 
 export const routingEvents = {
   /** Routing of `least-connections` tasks to the best-performing agents was switched on or off. */
-  'routing.changed': event<{ readonly capability: string; readonly label?: string; readonly used: boolean; readonly faster: number }>({
+  'routing.changed': event<{
+    readonly capability: string;
+    readonly label?: string;
+    readonly used: boolean;
+    readonly faster: number;
+  }>({
     level: 'info',
     message: (e) =>
       e.used

@@ -50,7 +50,9 @@ export interface RoutingStats {
   readonly learned: Sums;
   readonly others: Sums;
   /** The tasks that have the label of `routeBy` count here instead, in a comparison per value. The latest is last. */
-  readonly byLabel?: { readonly label: string; readonly values: readonly (readonly [string, RoutingStats])[] } | undefined;
+  readonly byLabel?:
+    | { readonly label: string; readonly values: readonly (readonly [string, RoutingStats])[] }
+    | undefined;
 }
 
 const NOTHING: Sums = { n: 0, ok: 0, log: 0, cost: 0, squares: 0 };
@@ -72,7 +74,9 @@ export interface Outcome {
 
 /** Another label discards what was learned by the values of the earlier one. */
 export const withLabel = (stats: RoutingStats, label: string | undefined): RoutingStats =>
-  label === stats.byLabel?.label ? stats : { ...stats, byLabel: label === undefined ? undefined : { label, values: [] } };
+  label === stats.byLabel?.label
+    ? stats
+    : { ...stats, byLabel: label === undefined ? undefined : { label, values: [] } };
 
 /** Every comparison of a capability. `label`, such as 'language=go', is unset for the tasks that lack the label. */
 export function comparisonsOf(stats: RoutingStats): { readonly label?: string; readonly stats: RoutingStats }[] {

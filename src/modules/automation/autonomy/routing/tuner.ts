@@ -6,7 +6,18 @@ import { repeat, type Service } from '../../../../base/async/service.js';
 import { agentOf } from '../../../../base/instances.js';
 import type { AgentRecord } from '../../../../core/queue/registry/contract.js';
 import { undoneBy } from '../../../../core/queue/tasks/rules/of-workflow.js';
-import { comparisonsOf, decide, EMPTY_STATS, fasterOf, learnedOf, learnOutcome, mapComparisons, type Outcome, type RoutingStats, withLabel } from './rules.js';
+import {
+  comparisonsOf,
+  decide,
+  EMPTY_STATS,
+  fasterOf,
+  learnedOf,
+  learnOutcome,
+  mapComparisons,
+  type Outcome,
+  type RoutingStats,
+  withLabel,
+} from './rules.js';
 import type { Choice } from './store.js';
 
 const INTERVAL_MS = 2000;
@@ -31,12 +42,17 @@ export function routingTuner(instance: Instance): Service {
       }
       const mode = modes.get(capability)?.mode ?? 'auto';
       const next = mapComparisons(after, mode === 'auto' ? decide : (one) => ({ ...one, used: false }));
-      await ports.routing.saveStats(capability, next, mode === 'off' ? { share: 'off', costs: new Map() } : learnedOf(next));
+      await ports.routing.saveStats(
+        capability,
+        next,
+        mode === 'off' ? { share: 'off', costs: new Map() } : learnedOf(next),
+      );
       if (mode !== 'auto') continue;
       const decided = comparisonsOf(next);
       for (const [i, { stats, ...label }] of comparisonsOf(after).entries()) {
         const { used } = decided[i]!.stats;
-        if (used !== stats.used) emitter.emit('routing.changed', { capability, ...label, used, faster: fasterOf(stats) ?? 1 });
+        if (used !== stats.used)
+          emitter.emit('routing.changed', { capability, ...label, used, faster: fasterOf(stats) ?? 1 });
       }
     }
   };
@@ -46,7 +62,9 @@ export function routingTuner(instance: Instance): Service {
 /** The label in use stays while an agent names it, or none runs, so that a deployment discards nothing. */
 function labelOf(agents: readonly AgentRecord[], capability: string, inUse: string | undefined): string | undefined {
   const online = agents.filter(({ status }) => status !== 'offline');
-  const named = online.flatMap(({ capabilities }) => capabilities.find(({ name }) => name === capability)?.route_by ?? []);
+  const named = online.flatMap(
+    ({ capabilities }) => capabilities.find(({ name }) => name === capability)?.route_by ?? [],
+  );
   return online.length === 0 || named.includes(inUse!) ? inUse : named.sort()[0];
 }
 

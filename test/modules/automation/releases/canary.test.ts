@@ -1,0 +1,103 @@
+// Canaries, rollbacks and the end of a release, on virtual time.
+import { agent, type Context, capability, NonRetryableError, workflow } from 'muster';
+import { DAY, delay, HOUR, start, useManualWorld, world } from '../../../core/runtime/agent/manual-workflows.js';
+
+useManualWorld();
+
+const running = new Map<string, { stop(): Promise<unknown> }>();
+const stop = async (release: string): Promise<void> => {
+  await world.until(running.get(release)!.stop());
+  running.delete(release);
+};
+afterEach(async () => {
+  for (const release of [...running.keys()]) await stop(release);
+});
+
+interface Behaviour {
+  readonly ms?: number;
+  readonly usd?: number;
+  readonly fails?: boolean;
+}
+
+/** A child spends the money, so that only the cost of the whole request shows it. */
+async function deploy(release: string, { ms = 100, usd = 0.01, fails = false }: Behaviour = {}): Promise<void> {
+  const offers = [
+    workflow(capability('answer', { breaker: false }), async (_, flow) => {
+      await flow.task('ask', 'ask', {});
+      await flow.step('think', () => delay(ms));
+      if (fails) throw new NonRetryableError('broken');
+      return release;
+    }),
+    capability('ask').handle((_, context: Context) => context.spend({ usd }).then(() => null)),
+    workflow('refund', (_, flow) => flow.approval('ok')),
+  ];
+  running.set(release, await agent(`agent-${release}`, offers, { release, concurrency: 100 }).start(world.client));
+}
+
+async function requests(count: number): Promise<unknown[]> {
+  const one = async () => (await world.client.outcome(await world.client.submit('answer', {}))).output;
+  return world.until(Promise.all(Array.from({ length: count }, one)));
+}
+
+const statuses = async () =>
+  Object.fromEntries((await world.client.releases.list()).map((each) => [each.name, each.status]));
+const rollbackIf = { maxExtraFailures: 5, maxDurationRatio: 2, maxCostRatio: 1.5, minRequests: 8 };
+
+it.each<[Behaviour, RegExp | undefined]>([
+  [{ ms: 150, usd: 0.012 }, undefined],
+  [{ fails: true }, /in answer, (\d+) of \1 requests failed, against 0 of/],
+  [{ ms: 5000 }, /in answer, the median request took/],
+  [{ usd: 0.03 }, /in answer, a request cost 0.03 usd, against 0.01/],
+])('judges a canary with %j', async (behaviour, reason) => {
+  await deploy('r1');
+  await world.client.releases.promote('r2', { percent: 50, rollbackIf });
+  expect(await statuses()).toEqual({ r1: 'current', r2: 'standby' });
+  await deploy('r2', behaviour);
+  await requests(50);
+  await world.advance(15_000);
+  const canary = await world.client.releases.get('r2');
+  if (reason === undefined) {
+    expect(canary.comparisons[0]).toMatchObject({
+      against: 'r1',
+      canary: { cost: { usd: 0.012 } },
+      current: { failed: 0 },
+    });
+    return expect(await statuses()).toEqual({ r1: 'current', r2: 'canary' });
+  }
+  expect(canary).toMatchObject({
+    status: 'retired',
+    rolled_back: { by: 'manager', reason: expect.stringMatching(reason) },
+  });
+  expect(new Set(await requests(10))).toEqual(new Set(['r1']));
+});
+
+it('needs the earlier release again after a rollback', async () => {
+  await deploy('r1');
+  await deploy('r2');
+  await stop('r1');
+  expect(await statuses()).toEqual({ r1: 'retired', r2: 'current' });
+  await world.client.releases.rollback('r2');
+  expect(await statuses()).toEqual({ r1: 'standby', r2: 'current' });
+  await deploy('r1');
+  expect(await statuses()).toEqual({ r1: 'current', r2: 'retired' });
+});
+
+it('removes only the releases that have long had no agent and no work', async () => {
+  await deploy('waits');
+  await start('refund');
+  for (const release of ['unused', 'idle', 'newest']) await deploy(release);
+  for (const release of ['waits', 'unused', 'newest']) await stop(release);
+  await world.advance(6 * DAY);
+  expect(await statuses()).toHaveProperty('unused');
+  await world.advance(DAY + 2 * HOUR);
+  expect(await statuses()).toEqual({ waits: 'stranded', idle: 'current', newest: 'standby' });
+});
+
+it('refuses what is probably a mistake', async () => {
+  const { releases } = world.client;
+  await expect(releases.promote('typo')).rejects.toMatchObject({ code: 'RELEASE_NOT_FOUND' });
+  await expect(releases.rollback('typo')).rejects.toMatchObject({ code: 'RELEASE_NOT_FOUND' });
+  await expect(releases.promote('r2', { rollbackIf })).rejects.toThrow('only a canary');
+  await expect(releases.promote('r2', { percent: 5, rollbackIf: { minRequests: 5 } })).rejects.toThrow('needs a limit');
+  expect(await releases.list()).toEqual([]);
+});

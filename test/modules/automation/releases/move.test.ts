@@ -1,0 +1,121 @@
+// A move takes only the work that fits, in the state in which it was checked.
+import { type AgentOptions, agent, capability, type Flow, type Offer, workflow } from 'muster';
+import { z } from 'zod';
+import { moveRelease } from '../../../../src/modules/automation/releases/move.js';
+import {
+  DAY,
+  final,
+  outcome,
+  result,
+  start,
+  useManualWorld,
+  world,
+} from '../../../core/runtime/agent/manual-workflows.js';
+
+useManualWorld();
+
+const running: { stop(): Promise<unknown> }[] = [];
+let effects: string[] = [];
+const stopAll = async (): Promise<void> => {
+  for (const each of running.splice(0)) await world.until(each.stop());
+};
+afterEach(async () => {
+  effects = [];
+  await stopAll();
+});
+
+async function deploy(release: string, offers: Offer[], options: AgentOptions = {}): Promise<void> {
+  running.push(await agent(`agent-${release}`, offers, { release, concurrency: 20, ...options }).start(world.client));
+  await world.advance(1000);
+}
+
+/** The check runs on real time, so the clock must stand still. */
+const move = (options = {}) => world.client.releases.move('r1', options);
+const reasons = ({ tasks }: Awaited<ReturnType<typeof move>>) =>
+  tasks.map(({ capability, reason }) => `${capability} ${reason}`).sort();
+const approve = (id: string) => world.until(world.client.approve(id));
+
+function order(release: string, stepFor: (kind: string) => string, options = {}): Offer {
+  const code = async ({ kind }: { kind: string }, flow: Flow) => {
+    await flow.step(stepFor(kind), () => void effects.push(`book ${kind}`), {
+      undo: () => void effects.push(`undo on ${release}`),
+    });
+    await flow.approval('ship');
+    if (kind === 'failing') throw final('out of stock');
+    return release;
+  };
+  return workflow(capability('order', { input: z.object({ kind: z.string() }) }), code, options);
+}
+
+it('moves the workflows that fit with their compensation, and repeats no effect', async () => {
+  await deploy('r1', [order('r1', () => 'book')]);
+  const [same, failing, renamed] = [
+    await start('order', { kind: 'same' }),
+    await start('order', { kind: 'failing' }),
+    await start('order', { kind: 'renamed' }),
+  ];
+  await deploy('r2', [order('r2', (kind) => (kind === 'renamed' ? 'reserve' : 'book'))]);
+  const planned = await move({ dryRun: true });
+  expect((await world.client.releases.get('r1')).pinned).toBe(6);
+  const done = await move();
+  expect(done).toEqual({ ...planned, dry_run: false });
+  expect([done.moved, reasons(done)]).toEqual([{ r2: 4 }, ['order follows', 'order misfit']]);
+  for (const id of [same, failing, renamed]) await approve(id);
+  expect([await result(same), await result(renamed), (await outcome(failing)).status]).toEqual(['r2', 'r1', 'dead']);
+  await world.advance(5000);
+  expect(effects).toEqual(['book same', 'book failing', 'book renamed', 'undo on r2']);
+  expect(await world.client.releases.get('r1')).toMatchObject({ can_shut_down: true });
+}, 30_000);
+
+it('moves an unstarted child only with its parent, and only if the target accepts its input', async () => {
+  const code = (release: string, input: z.ZodType, question: string) => [
+    workflow('parent', async (given: { asks?: boolean }, flow) => {
+      const later = { notBefore: flow.startedAt.getTime() + DAY };
+      const children = ['plain', 'nested'].map((to) => flow.task(to, to, { size: 1 }, later));
+      return Promise.all([...children, given.asks && flow.approval('ok', { question })]);
+    }),
+    capability('plain', { input: z.object({ size: z.number() }) }).handle(() => release),
+    workflow(capability('nested', { input }), async () => release),
+  ];
+  await deploy('r1', code('r1', z.object({ size: z.number() }), 'Go?'));
+  const id = await start('parent');
+  await start('parent', { asks: true });
+  await deploy('r2', code('r2', z.object({ size: z.number().refine((size) => size > 1) }), 'Stop?'));
+  expect(reasons(await move())).toEqual(['nested follows', 'nested misfit', 'parent misfit', 'plain follows']);
+  expect(await result(id)).toEqual(['r2', 'r1', null]);
+}, 30_000);
+
+it('leaves a workflow that has run since its check', async () => {
+  const code = workflow('order', (_, flow) => flow.approval('first').then(() => flow.approval('second')));
+  await deploy('r1', [code]);
+  const id = await start('order');
+  await deploy('r2', [code]);
+  const check = async () => {
+    await approve(id);
+    await world.advance(5000);
+    return { [id]: null };
+  };
+  const done = await moveRelease(
+    world.client.instance,
+    'r1',
+    {},
+    { actor: 'ops', checker: { canCheck: () => true, check } },
+  );
+  expect([reasons(done), (await world.client.task(id))?.release]).toEqual([['order changed'], 'r1']);
+});
+
+it('forces a handler to move, but no task to a release that could not run it', async () => {
+  const waits = (release: string) =>
+    capability('mail').handle((_, context) => context.approval('send').then(() => release));
+  await deploy('r1', [waits('r1'), order('r1', () => 'book')], { tags: ['eu'] });
+  const mail = await start('mail');
+  await start('mail', {}, { requires: ['eu'] });
+  await start('order', { kind: 'same' });
+  expect(reasons(await move({ ids: [mail] }))).toEqual(['mail no_target']);
+  await deploy('r2', [waits('r2'), order('r2', () => 'book', { version: '2' })]);
+  expect(reasons(await move({ ids: [mail] }))).toEqual(['mail unproven']);
+  expect(reasons(await move({ force: 'reviewed' }))).toEqual(['mail no_target', 'order follows', 'order no_target']);
+  await approve(mail);
+  expect(await result(mail)).toBe('r2');
+  await expect(move({ ids: [mail] })).rejects.toThrow('no unfinished task');
+});
