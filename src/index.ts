@@ -109,6 +109,8 @@ export type {
 } from './modules/automation/notifications/contract.js';
 export { merge } from './modules/automation/patterns/merge.js';
 export { patterns } from './modules/automation/patterns/offer.js';
+export type { MoveOptions, PromoteOptions, Releases } from './modules/automation/releases/client.js';
+export type { MoveReport, Release, ReleaseDetails } from './modules/automation/releases/contract.js';
 export type { Coordination, Split, SplitOptions, SyncOptions } from './modules/collaboration/coordination/client.js';
 export type { ReadOptions, Session, SessionOptions, Sessions } from './modules/collaboration/sessions/client.js';
 export type {

@@ -17,6 +17,13 @@ export const rejected = (problem: string): Judgement => ({
 });
 const untried = (why: string): Judgement => ({ findings: [], gaps: [{ kind: 'unrecorded', message: why }] });
 
+/** Only the input is real here, so another error may be due to a missing label or dependency. */
+function judgeError(error: unknown): Judgement {
+  const message = shortened(errorMessage(error), 600);
+  if (propertyOf(error, 'code') === 'INVALID_INPUT') return rejected(message);
+  return untried(`the code throws before its first step: ${message}`);
+}
+
 /** One judgement for each input. Equal inputs run once. */
 export async function tryInputs(
   code: Code,
@@ -85,11 +92,7 @@ class InputTrial implements Case {
   }
 
   onEnded(failure?: { readonly error: unknown }): void {
-    if (failure === undefined) return this.#end(FITS);
-    const message = shortened(errorMessage(failure.error), 600);
-    // Only the input is real here, so another error may be due to a missing label or dependency.
-    const isRejected = propertyOf(failure.error, 'code') === 'INVALID_INPUT';
-    this.#end(isRejected ? rejected(message) : untried(`the code throws before its first step: ${message}`));
+    this.#end(failure === undefined ? FITS : judgeError(failure.error));
   }
 
   #end(judgement: Judgement): void {

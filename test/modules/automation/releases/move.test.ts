@@ -70,7 +70,7 @@ it('moves the workflows that fit with their compensation, and repeats no effect'
 it('moves an unstarted child only with its parent, and only if the target accepts its input', async () => {
   const code = (release: string, input: z.ZodType, question: string) => [
     workflow('parent', async (given: { asks?: boolean }, flow) => {
-      const later = { notBefore: flow.startedAt.getTime() + DAY };
+      const later = { delayMs: DAY };
       const children = ['plain', 'nested'].map((to) => flow.task(to, to, { size: 1 }, later));
       return Promise.all([...children, given.asks && flow.approval('ok', { question })]);
     }),
