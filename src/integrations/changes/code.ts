@@ -8,7 +8,7 @@ import type { RecordQuery } from '../../core/runtime/workflows/record.js';
 import { WORKFLOW_TAG } from '../../core/runtime/workflows/rules.js';
 import type { Code, Sandbox } from './sandbox.js';
 
-export function codeOf(offers: readonly Offer[]): Code {
+export function codeOf(offers: readonly Offer[], { needsWorkflow = true } = {}): Code {
   const workflows = new Map<string, Offer>();
   for (const offer of offers.filter(({ record }) => record.tags.includes(WORKFLOW_TAG))) {
     // A plain handler with that tag, or the engine of an earlier release, would run its steps.
@@ -21,12 +21,12 @@ export function codeOf(offers: readonly Offer[]): Code {
       throw InvalidInput('The code', `it has two workflows named '${offer.name}'. List the older one in 'previous'`);
     workflows.set(offer.name, offer);
   }
-  if (workflows.size === 0)
+  if (workflows.size === 0 && needsWorkflow)
     throw InvalidInput('The code', 'it has no workflow. Plain handlers cannot be replayed safely');
   return {
     versions: new Map([...workflows].map(([name, { record }]) => [name, record.workflow_versions!])),
     handlers: offers.flatMap(({ name }) => (workflows.has(name) ? [] : name)),
-    schemas: new Map(offers.map(({ name, record }) => [name, record.parameters])),
+    accepts: new Map(offers.map(({ name, accepts }) => [name, accepts])),
     start: (sandbox, concurrency) =>
       agent(
         'trial',

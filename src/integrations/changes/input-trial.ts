@@ -9,7 +9,7 @@ import { type Case, type Code, Sandbox } from './sandbox.js';
 export type Judgement = Pick<CheckedWorkflow, 'findings' | 'gaps'>;
 
 const MAX_AWAIT_MS = 10_000;
-const FITS: Judgement = { findings: [], gaps: [] };
+export const FITS: Judgement = { findings: [], gaps: [] };
 
 export const rejected = (problem: string): Judgement => ({
   findings: [{ kind: 'input', message: `the code rejects the input, so the task would fail: ${problem}` }],

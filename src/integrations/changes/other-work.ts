@@ -1,10 +1,9 @@
 // Judges the work that a check cannot replay: workflows that the code lacks, tasks without a history, and schedules.
-import { compileSchema, isUnchecked } from '../../base/json/schema.js';
 import { list } from '../../core/queue/tasks/rules/why-snapshot.js';
 import type { Survey, SurveyedWork } from '../../core/runtime/workflows/survey.js';
 import type { Items } from './check-summary.js';
 import type { FindingGroup, FindingKind } from './contract.js';
-import { type Judgement, rejected, tryInputs } from './input-trial.js';
+import { FITS, type Judgement, rejected, tryInputs } from './input-trial.js';
 import type { Code } from './sandbox.js';
 
 const finding = (message: string): Judgement => ({ findings: [{ kind: 'stranded', message }], gaps: [] });
@@ -29,14 +28,11 @@ export async function judgeSurveyed(
   return rest.count === 0 ? tried : [...tried, [rest, judgeOtherWork(code, rest, agents)]];
 }
 
-/** A plain handler cannot run here. Its published schema may accept more than it does, so only a rejection counts. */
-function bySchema({ schemas }: Code, type: string, inputs: readonly unknown[]): (Judgement | undefined)[] {
-  if (!schemas?.has(type)) return [];
-  const check = compileSchema(JSON.stringify(schemas.get(type)));
-  return inputs.map((input) => {
-    const problems = check(input);
-    return problems.length === 0 || isUnchecked(problems) ? undefined : rejected(problems.join('; '));
-  });
+/** A plain handler cannot run here, but its schema can. */
+function bySchema(code: Code, type: string, inputs: readonly unknown[]): Judgement[] {
+  const accepts = code.accepts?.get(type);
+  if (accepts === undefined) return [];
+  return inputs.map((input) => (accepts(input) ? FITS : rejected(`it does not match the schema of '${type}'`)));
 }
 
 export function judgeOtherWork(

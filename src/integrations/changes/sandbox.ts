@@ -16,6 +16,7 @@ import { openBudget } from '../../core/queue/budgets/open.js';
 import type { TaskMessage, TaskOutcome } from '../../core/queue/tasks/contract.js';
 import { withInputOffloaded } from '../../core/queue/tasks/large-input.js';
 import { oversize, prepareForeign } from '../../core/queue/tasks/prepare.js';
+import type { Offer } from '../../core/runtime/agent/capability.js';
 import type { Trial } from '../../core/runtime/agent/durable/trial.js';
 import { WorkflowFull } from '../../core/runtime/workflows/errors.js';
 import type { Entry } from '../../core/runtime/workflows/history.js';
@@ -39,8 +40,8 @@ export interface Code {
   readonly versions: ReadonlyMap<string, readonly string[]>;
   /** The names of its other capabilities. Unset if they are unknown. */
   readonly handlers?: readonly string[];
-  /** By name: the JSON Schemas of their inputs. */
-  readonly schemas?: ReadonlyMap<string, object>;
+  /** By name: whether a capability accepts an input. Unset if that is unknown. */
+  readonly accepts?: ReadonlyMap<string, Offer['accepts']>;
   /** Its agent may have further workflows. */
   readonly isPartial?: boolean | undefined;
   /** Offers them in a sandbox, for this many tasks concurrently. */

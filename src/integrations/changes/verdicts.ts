@@ -6,7 +6,8 @@ import type { Offer } from '../../core/runtime/agent/capability.js';
 import type { RecordSource } from '../../core/runtime/workflows/record.js';
 import { storedRecords } from '../../core/runtime/workflows/stored-records.js';
 import { checkRequest, type Verdicts } from '../../modules/automation/releases/contract.js';
-import { type CheckRecordsOptions, checkRecords } from './check.js';
+import { type CheckRecordsOptions, checkCode } from './check.js';
+import { codeOf } from './code.js';
 import { shortened } from './entries.js';
 import type { Judgement } from './input-trial.js';
 
@@ -62,5 +63,7 @@ export function checkOwnCode(
   signal: AbortSignal,
 ): Promise<Verdicts> {
   const { ids } = validate(checkRequest, request, 'The request');
-  return verdictsOf(instance, ids, (source, options) => checkRecords(offers, source, { ...options, signal }));
+  return verdictsOf(instance, ids, (source, options) =>
+    checkCode(codeOf(offers, { needsWorkflow: false }), source, { ...options, signal }),
+  );
 }

@@ -1,7 +1,7 @@
 // Operations on releases. They declare no `changes`, because the module writes the journal entries itself.
 import { z } from 'zod';
+import { releaseName } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
-import { releaseName } from '../../core/queue/releases/contract.js';
 import {
   moveOptions,
   moveReport,

@@ -1,7 +1,6 @@
 // Schemas of the state of releases, of the comparison of a canary, and of the result of a move.
 import { z } from 'zod';
-import { taskId } from '../../../base/names.js';
-import { releaseName } from '../../../core/queue/releases/contract.js';
+import { releaseName, taskId } from '../../../base/names.js';
 
 const factor = z.number().min(1).max(1000).optional();
 

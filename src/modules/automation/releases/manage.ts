@@ -2,10 +2,10 @@
 import type { z } from 'zod';
 import type { Instance } from '../../../app/instance.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { releaseName } from '../../../base/names.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { type JournalAction, recorded } from '../../../core/queue/journal/record.js';
-import { releaseName } from '../../../core/queue/releases/contract.js';
 import { promotion, type Release } from './contract.js';
 import { ReleaseNotFound } from './errors.js';
 import { type Note, noteText } from './note.js';

@@ -108,7 +108,8 @@ async function decideOne(
   const isWorkflow = versionsAt(agents[0]!) !== undefined;
   if (task.attempt > 0 && (!isWorkflow || version === undefined))
     return stays('unproven', 'a plain handler or a graph that has started cannot be replayed without its effects');
-  if (!isWorkflow) return (await inputRefusal(instance, task, agents)) ?? { to };
+  if (!isWorkflow && agents.every(({ kind }) => kind !== 'full'))
+    return (await inputRefusal(instance, task, agents)) ?? { to };
   const checkedBy = agents.find(checker.canCheck);
   if (checkedBy !== undefined) return { checkedBy };
   return stays(
@@ -139,7 +140,7 @@ function targetOf(
   );
 }
 
-/** For a plain handler that has not started. */
+/** For a plain handler of an HTTP agent, which has published its schema. */
 async function inputRefusal(
   { ports, values }: Instance,
   { id, capability }: Candidate,

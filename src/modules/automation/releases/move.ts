@@ -5,9 +5,9 @@
 import type { z } from 'zod';
 import type { Instance } from '../../../app/instance.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { releaseName } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { recorded } from '../../../core/queue/journal/record.js';
-import { releaseName } from '../../../core/queue/releases/contract.js';
 import { undoneBy } from '../../../core/queue/tasks/rules/of-workflow.js';
 import { type MoveReport, moveOptions, type Stay } from './contract.js';
 import { ReleaseNotFound, ReleaseNotReady } from './errors.js';
