@@ -15,6 +15,8 @@ const EXTENDED = [
   'protocol/clients.test.ts',
   'faults/backup-restore.test.ts',
   'access/permissions.live.test.ts',
+  // Starts Python four times.
+  'python/changes/move.test.ts',
 ];
 
 /** In `npm test`, with the unit tests. */

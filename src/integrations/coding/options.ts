@@ -136,6 +136,7 @@ const any = z.unknown().optional();
 export const passedOn = {
   description: any,
   costEstimate: any,
+  routeBy: any,
   tags: any,
   timeoutMs: any,
   retry: any,

@@ -102,8 +102,8 @@ export function Releases() {
 function Move({ report, apply }: { readonly report: MoveReport; readonly apply: () => Promise<void> }) {
   const groups = stayGroups(report).slice(0, MAX_GROUPS);
   return (
-    <>
-      <h3>Work of {report.release}</h3>
+    <section>
+      <h2>Work of {report.release}</h2>
       <p class="actions left">
         {moveText(report)}{' '}
         {report.dry_run && Object.keys(report.moved).length > 0 && <Action label="Move" main run={apply} />}
@@ -130,7 +130,7 @@ function Move({ report, apply }: { readonly report: MoveReport; readonly apply: 
           ))}
         </Table>
       )}
-    </>
+    </section>
   );
 }
 
@@ -148,8 +148,8 @@ function Canary({ name }: { readonly name: string }) {
     </tr>
   );
   return (
-    <>
-      <h3>Canary {name}</h3>
+    <section>
+      <h2>Canary {name}</h2>
       {data.comparisons.length === 0 ? (
         <p class="soft">No request has finished since the canary began.</p>
       ) : (
@@ -170,6 +170,6 @@ function Canary({ name }: { readonly name: string }) {
           ])}
         </Table>
       )}
-    </>
+    </section>
   );
 }

@@ -42,7 +42,7 @@ it('counts each item once, and finds those that a deployment strands, also in an
     const dropped = optional.filter((each) => !offered.includes(each)).map(({ name }) => name);
     for (const report of [await check(kept!, ...offered), await checkRecords([kept!, ...offered], exported)]) {
       expect(report.findings.map(({ type }) => type).sort()).toEqual(dropped.sort());
-      const fits = dropped.includes('refund') ? 1 : 2;
+      const fits = 3 - dropped.filter((name) => name !== 'mail').length;
       expect(report).toMatchObject({
         complete: false,
         fits,

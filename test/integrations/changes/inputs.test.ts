@@ -43,15 +43,15 @@ it('tries the inputs of schedules and of plain handlers', async () => {
 });
 
 it('leaves out pinned work, unless the code is deployed as its release or the work is named', async () => {
-  const release = (step: string) =>
-    workflow('order', (_, flow) => flow.step(step, () => 1).then(() => flow.approval('ok')));
-  const old = await agent('old', release('book'), { release: 'r1' }).start(world.client);
+  const release = (version: string) =>
+    workflow('order', (_, flow) => flow.step('book', () => 1).then(() => flow.approval('ok')), { version });
+  const old = await agent('old', release('1'), { release: 'r1' }).start(world.client);
   const id = await start('order');
-  const report = await check(release('renamed'));
+  const report = await check(release('2'));
   expect(report).toMatchObject({ safe: true, complete: true, pinned: { r1: 1 } });
   expect(report.text).toContain("pinned to release 'r1'");
   for (const options of [{ release: 'r1' }, { ids: [id] }])
-    expect((await check(release('renamed'), options)).safe).toBe(false);
+    expect((await check(release('2'), options)).safe).toBe(false);
   await world.until(old.stop());
 });
 

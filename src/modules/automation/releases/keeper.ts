@@ -29,11 +29,17 @@ export function releaseKeeper(instance: Instance): Service {
     }
   };
 
-  const turn = async (signal: AbortSignal): Promise<void> => {
-    if (!instance.isLeader) return unusedSince.clear();
+  const turn = async (signal: AbortSignal): Promise<number> => {
+    if (!instance.isLeader) {
+      unusedSince.clear();
+      return INTERVAL_MS;
+    }
+    const began = ports.clock.monotonic();
     const snapshot = await readSnapshot(ports);
     for (const release of snapshot.releases) if (!signal.aborted) await judge(instance, snapshot, release);
     if (!signal.aborted) await removeUnused(snapshot);
+    // In a busy fleet, comparisons take at most a tenth of the time.
+    return Math.max(INTERVAL_MS, 9 * (ports.clock.monotonic() - began));
   };
   return repeat('releases', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
 }

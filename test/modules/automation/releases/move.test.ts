@@ -11,6 +11,7 @@ import {
   useManualWorld,
   world,
 } from '../../../core/runtime/agent/manual-workflows.js';
+import { eventually } from '../../../support/eventually.js';
 
 useManualWorld();
 
@@ -29,8 +30,20 @@ async function deploy(release: string, offers: Offer[], options: AgentOptions = 
   await world.advance(1000);
 }
 
-/** The check runs on real time, so the clock must stand still. */
-const move = (options = {}) => world.client.releases.move('r1', options);
+/** The check takes real time, during which until() would skip to the timeout of its request. */
+async function move(options = {}) {
+  const moving = world.client.releases.move('r1', options);
+  let isSettled = false;
+  const settled = (): void => {
+    isSettled = true;
+  };
+  moving.then(settled, settled);
+  await eventually(
+    () => world.advance(10),
+    () => isSettled,
+  );
+  return moving;
+}
 const reasons = ({ tasks }: Awaited<ReturnType<typeof move>>) =>
   tasks.map(({ capability, reason }) => `${capability} ${reason}`).sort();
 const approve = (id: string) => world.until(world.client.approve(id));
