@@ -37,6 +37,7 @@ const LAYERS = [
   'integrations/chat/conversations',
   ...below('modules/tenancy', 'server-users exposure tenants/erased.ts'),
   ...below('modules/automation', 'triggers autonomy releases'),
+  'modules/database',
   ...below('modules/views', 'overview search approvals'),
   'modules/automation/notifications',
   ...below('modules/views', 'executions details'),

@@ -8,6 +8,7 @@ import { countLimited } from '../../core/queue/limits/backlog.js';
 import { inspecting, statesOf } from '../../core/queue/subscriptions/operate.js';
 import { readAutonomy } from '../../modules/automation/autonomy/read.js';
 import { readReleases } from '../../modules/automation/releases/read.js';
+import { readOutbox } from '../../modules/database/outbox/state.js';
 import { countUnpublished } from '../../modules/views/overview/load.js';
 import type { GaugeSources } from '../catalog.js';
 import type { Instance } from '../instance.js';
@@ -125,6 +126,9 @@ export async function metricsOf(
           limits: () => ports.limits.list(),
           autonomy: async () => readAutonomy(ports.autonomy, ports.clock.now(), 2),
           ...(ports.storageUse !== undefined && { storage: ports.storageUse }),
+          ...(instance.config.MUSTER_OUTBOX_URL !== undefined && {
+            outbox: async () => (await readOutbox(instance.config)).state,
+          }),
           memory: () => ports.overviews.memory(),
           problems: () => instance.failedChecks,
           activeLocks: () => ports.locks.count(),

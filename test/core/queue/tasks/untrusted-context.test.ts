@@ -146,6 +146,7 @@ describe('marked work', () => {
     triggers: 'get list',
     notifications: 'list',
     autonomy: 'shares rules routing',
+    releases: 'list get',
     workflows: 'createWorkflow getState list steps step updateState checkpoint send post postOrStart',
     coordination: 'sync split merge',
     budgets: 'get',

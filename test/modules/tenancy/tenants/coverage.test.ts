@@ -31,6 +31,7 @@ const REDIS = {
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
+    'releases releaseCapabilities pinned traits kinds routes',
   ),
   ofTheInstallation: words(
     'openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills unplacedOrder learned',
@@ -51,6 +52,8 @@ const POSTGRES = {
     'archived_trees archived_chunks archived_runs archived_terms',
   ),
   ofTheInstallation: words('journal_head versions installation archived_pieces'),
+  /** In the application's database. docs/guides/database.md says that an erasure does not cover them. */
+  ofTheApplication: words('outbox transactions'),
 };
 
 it('accounts for every Redis key', () => {

@@ -113,6 +113,7 @@ export function planLetter(seen: PlanInput): Planned {
     !isRunByManagers(letter.capability) &&
     letter.source !== 'subscription' &&
     letter.source !== 'submit' &&
+    letter.source !== 'outbox' &&
     letter.source !== 'result'
       ? [
           seen.release === undefined
