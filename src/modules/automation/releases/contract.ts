@@ -57,6 +57,7 @@ export const comparison = z.strictObject({
 export type Comparison = z.infer<typeof comparison>;
 
 export const releaseState = z.strictObject({
+  /** As its agents state it. */
   name: z.string(),
   status: z.enum(['current', 'canary', 'standby', 'draining', 'stranded', 'retired']).meta({
     description:
@@ -68,8 +69,11 @@ export const releaseState = z.strictObject({
   pinned: z.int().meta({ description: 'The number of unfinished tasks that are pinned to it.' }),
   capabilities: z.array(z.string()).meta({ description: 'All that it has offered.' }),
   current_for: z.array(z.string()).meta({ description: 'The capabilities whose current release it is.' }),
+  /** When its first agent joined, or it was first promoted. */
   first_seen_at: z.string(),
+  /** The limits of a canary. */
   rollback_if: rollbackRule.optional(),
+  /** Set from a rollback until the next promotion. */
   rolled_back: z.strictObject({ by: z.string(), at: z.string(), reason: z.string().optional() }).optional(),
 });
 export type Release = z.infer<typeof releaseState>;
@@ -95,7 +99,9 @@ export const stay = z.strictObject({
 export type Stay = z.infer<typeof stay>;
 
 export const moveReport = z.strictObject({
+  /** The release that the tasks were pinned to. */
   release: z.string(),
+  /** If true, nothing was changed. */
   dry_run: z.boolean(),
   moved: z
     .record(z.string(), z.int())
