@@ -777,6 +777,9 @@ describe('every operation', () => {
     expect((await call('rollBackRelease', { path, body: {} })).body.can_shut_down).toBe(true);
     expect((await call('showRelease', { path })).body.comparisons).toEqual([]);
     expect((await call('moveRelease', { path, body: {} })).body.moved).toEqual({});
+    expect((await call('showRelease', { path: { release: 'r2' } })).body.code).toBe('RELEASE_NOT_FOUND');
+    await call('promoteRelease', { path: { release: 'r2' }, body: { percent: 0 } });
+    expect((await call('moveRelease', { path, body: { to: 'r2' } })).body.code).toBe('RELEASE_NOT_READY');
   });
 
   it('webhooks', async () => {
