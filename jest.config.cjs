@@ -21,6 +21,8 @@ const EXTENDED = [
   // The longest scenarios of the reference agents.
   'samples/reference/((pr|request-to)-deployment.live|project-commands).test.ts',
   'e2e/research.test.ts',
+  // Starts Python four times.
+  'python/changes/move.test.ts',
 ];
 
 /** In `npm test`, with the unit tests. */

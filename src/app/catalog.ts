@@ -55,6 +55,9 @@ import * as notificationErrors from '../modules/automation/notifications/errors.
 import { notificationEvents } from '../modules/automation/notifications/events.js';
 import { notificationKeys } from '../modules/automation/notifications/keys.js';
 import * as patternErrors from '../modules/automation/patterns/errors.js';
+import * as releaseErrors from '../modules/automation/releases/errors.js';
+import { releaseEvents } from '../modules/automation/releases/events.js';
+import type * as releaseMetrics from '../modules/automation/releases/metrics.js';
 import * as triggerErrors from '../modules/automation/triggers/errors.js';
 import { triggerEvents } from '../modules/automation/triggers/events.js';
 import { triggerKeys } from '../modules/automation/triggers/keys.js';
@@ -114,6 +117,7 @@ const errors = [
   threadErrors,
   conversationErrors,
   riskErrors,
+  releaseErrors,
   workflowErrors,
   patternErrors,
   triggerErrors,
@@ -171,6 +175,7 @@ export const EVENTS = {
   ...autonomyEvents,
   ...riskEvents,
   ...routingEvents,
+  ...releaseEvents,
   ...graphEvents,
   ...coordinationEvents,
   ...triggerEvents,
@@ -225,6 +230,7 @@ export function loadMetrics(): { readonly metrics: readonly MetricSpec[]; readon
     require('../modules/collaboration/threads/metrics.js'),
     require('../modules/collaboration/handoffs/metrics.js'),
     require('../modules/automation/autonomy/metrics.js'),
+    require('../modules/automation/releases/metrics.js'),
     require('../core/runtime/workflows/metrics.js'),
     require('../integrations/langgraph/graphs/metrics.js'),
     require('../modules/automation/triggers/metrics.js'),
@@ -254,6 +260,7 @@ export interface GaugeSources
     eventMetrics.EventSources,
     subscriptionMetrics.SubscriptionSources,
     autonomyMetrics.AutonomySources,
+    releaseMetrics.ReleaseSources,
     triggerMetrics.TriggerSources,
     outboxMetrics.OutboxSources,
     generalMetrics.GeneralSources {}

@@ -31,6 +31,7 @@ import { registerOpen } from './commands/open/definition.js';
 import { registerPatterns } from './commands/pattern/definition.js';
 import { registerPurge } from './commands/purge/definition.js';
 import { registerQueues } from './commands/queue/definition.js';
+import { registerReleases } from './commands/release/definition.js';
 import { registerRequest } from './commands/request/definition.js';
 import { registerRun } from './commands/run/definition.js';
 import { registerRuns } from './commands/runs/definition.js';
@@ -71,6 +72,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerSearch,
     registerApprovals,
     registerAgents,
+    registerReleases,
     registerQueues,
     registerEvents,
     registerSubscriptions,

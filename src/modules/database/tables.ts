@@ -62,7 +62,7 @@ export function openDatabase(config: Config, url: string, { onlyReads = false } 
   const postgres: Postgres = new client.Postgres({
     url,
     tls: clientTls(config),
-    name: 'muster outbox',
+    name: 'muster-outbox',
     prefix,
     onlyReads,
   });

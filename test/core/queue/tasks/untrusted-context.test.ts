@@ -136,7 +136,7 @@ describe('marked work', () => {
   /** Every other method of the SDK must be refused. List a new method here only if it is no operator action. */
   const OPEN: Readonly<Record<string, string>> = {
     client: `onBehalfOf submit run result outcome stream logs streamToken streamResponse runOutcome approvals costs task
-      tasks getReadyTasks tree runState agents request ask gather broadcast publish subscribe breaker close`,
+      tasks getReadyTasks tree runState agents request ask gather broadcast publish subscribe breaker close transaction`,
     schedules: 'get list moments',
     limits: 'get list',
     locks: 'acquire get list',
@@ -146,6 +146,7 @@ describe('marked work', () => {
     triggers: 'get list',
     notifications: 'list',
     autonomy: 'shares rules routing',
+    releases: 'list get',
     workflows: 'createWorkflow getState list steps step updateState checkpoint send post postOrStart',
     coordination: 'sync split merge',
     budgets: 'get',
