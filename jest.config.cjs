@@ -10,7 +10,7 @@ const EXTENDED = [
   'chaos/(chaos|cluster).test.ts',
   '.*/mutants.test.ts',
   // Packaging and deployment.
-  'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
+  'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package|runtimes).test.ts',
   'deploy/',
   'protocol/clients.test.ts',
   'faults/backup-restore.test.ts',
@@ -70,6 +70,7 @@ const common = {
     '^muster$': '<rootDir>/src/index.ts',
     '^muster/chat$': '<rootDir>/src/integrations/chat/index.ts',
     '^muster/chat/browser$': '<rootDir>/src/integrations/chat/browser/index.ts',
+    '^muster/client$': '<rootDir>/src/interfaces/client/index.ts',
     '^muster/coding$': '<rootDir>/src/integrations/coding/index.ts',
     '^muster/a2a$': '<rootDir>/src/integrations/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/integrations/ai/index.ts',

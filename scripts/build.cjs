@@ -14,6 +14,7 @@ const {
   writeFileSync,
 } = require('node:fs');
 const { dirname, join, posix, sep } = require('node:path');
+const { buildForBundlers } = require('./build-bundler.cjs');
 const { buildDashboard } = require('./build-dashboard.cjs');
 
 const root = join(__dirname, '..');
@@ -34,6 +35,7 @@ try {
   buildDashboard(join(fresh, 'interfaces/dashboard'));
   forwardPrograms();
   forwardEntryPoints();
+  buildForBundlers(src, fresh);
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
 } finally {

@@ -9,6 +9,7 @@ import { API, ModifierFlags, SymbolFlags, TypeFlags } from 'typescript/unstable/
 const PAGES = [
   ['sdk', 'SDK reference', ['muster'], 'guides/tasks'],
   ['sdk-features', 'SDK reference: feature APIs', []],
+  ['sdk-client', 'SDK reference: muster/client', ['muster/client'], 'guides/application'],
   ['sdk-ai', 'SDK reference: muster/ai', ['muster/ai'], 'integrations/ai-sdk'],
   ['sdk-chat', 'SDK reference: muster/chat', ['muster/chat', 'muster/chat/browser'], 'guides/chat'],
   ['sdk-coding', 'SDK reference: muster/coding', ['muster/coding'], 'guides/coding-agents'],

@@ -7,6 +7,8 @@ export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOption
 export { type ConnectOptions, connect } from './app/client/connect.js';
 export { serve } from './app/client/serve.js';
 export type { Manager } from './app/manager/manager.js';
+export type { Logger } from './app/telemetry/app-logger.js';
+export type { MetricsRegistry } from './app/telemetry/app-registry.js';
 export type { RetryPolicy } from './base/async/retry.js';
 export type { DefaultsLevel } from './base/defaults.js';
 export { MusterError } from './base/errors/muster-error.js';
@@ -17,6 +19,7 @@ export {
   RetryAfterError,
   type RetryErrorOptions,
 } from './base/errors/retry-errors.js';
+export type { HandlerCall, HandlerOutcome, Middleware } from './base/middleware.js';
 export type { Priority, PriorityInput } from './base/priority.js';
 export type { CreatedTenant, NewTenant, Tenant, TenantChanges } from './core/ports/tenants/contract.js';
 export type { BallotSpec, Vote, VoteOptions } from './core/ports/votes/contract.js';
@@ -39,9 +42,9 @@ export type { NamedLimit } from './core/queue/limits/uses.js';
 export type { LockOptions, LockQuery, Locks } from './core/queue/locks/client.js';
 export type { Lock, LockMode } from './core/queue/locks/contract.js';
 export type { HeldLock } from './core/queue/locks/keeper.js';
+export { applyEntries } from './core/queue/output/apply-entries.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './core/queue/output/contract.js';
 export type { LogLine, LogOptions } from './core/queue/output/logs/contract.js';
-export { applyEntries } from './core/queue/output/rules.js';
 export type { StreamResponseOptions, StreamTokenOptions } from './core/queue/output/web/contract.js';
 export type {
   AgentCard,

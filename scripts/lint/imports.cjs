@@ -43,7 +43,7 @@ const LAYERS = [
   ...below('app', 'telemetry manager client agent'),
   ...below('integrations', 'ai chat changes a2a repositories coding'),
   ...below('samples', 'planner reference'),
-  ...below('interfaces', 'http-agents operations api dashboard mcp local testing cli'),
+  ...below('interfaces', 'client http-agents operations api dashboard mcp local testing cli'),
   'index.ts',
   // Last, because its packages are optional and nothing may load it.
   'integrations/langgraph',

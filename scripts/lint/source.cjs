@@ -9,6 +9,8 @@ const DASHBOARD = 'interfaces/dashboard/';
 const CLOCKS = [
   'base/time/clock.ts',
   DASHBOARD,
+  // Runs where Node's modules do not exist.
+  'interfaces/client/transport.ts',
   // Times shown in a terminal or parsed from user input ('in 10 minutes') use the local clock.
   ...['demo', 'doctor', 'journal', 'submit'].map((name) => `interfaces/cli/commands/${name}/${name}.ts`),
 ];
@@ -41,6 +43,7 @@ const BARE_ERRORS = [
   'base/bus/socket.ts',
   'base/redis/cluster.ts',
   'base/redis/stall-tolerant-redis.ts',
+  'app/telemetry/grpc-exporter.ts',
   'app/telemetry/tracing-sdk.ts',
   // The AI SDK passes their text to the model as the result of a tool.
   'integrations/ai/stand-ins.ts',

@@ -6,6 +6,7 @@ import { reportFailure } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import type { Bus, OutgoingMessage } from '../base/bus/port.js';
 import { Closed } from '../base/errors/errors.js';
+import type { Middleware } from '../base/middleware.js';
 import { readCapabilities } from '../base/names.js';
 import type { ClientTls } from '../base/net/tls.js';
 import type { Postgres } from '../base/postgres/client.js';
@@ -72,6 +73,12 @@ export interface ProcessPorts {
   readonly observe: (emitter: Emitter) => void;
   /** A destination for log lines besides stderr. */
   readonly logSink?: LogSink;
+  /** The application's middleware; undefined if it has none. */
+  readonly middleware?: readonly Middleware[] | undefined;
+  /** Adds an agent's slots to the application's metrics. Returns a function that removes them. */
+  readonly measureSlots?:
+    | ((agent: { id: string; capacity: number; onBusy(listener: (busy: number) => void): void }) => Cancel)
+    | undefined;
   /** The number of spans that could not be exported; undefined without tracing. */
   readonly lostSpans?: () => number;
   /** Bytes in use, by store; undefined in memory. */

@@ -10,6 +10,7 @@ const entries = {
   muster: 'src/index.ts',
   'muster/chat': 'src/integrations/chat/index.ts',
   'muster/chat/browser': 'src/integrations/chat/browser/index.ts',
+  'muster/client': 'src/interfaces/client/index.ts',
   'muster/coding': 'src/integrations/coding/index.ts',
   'muster/a2a': 'src/integrations/a2a/index.ts',
   'muster/ai': 'src/integrations/ai/index.ts',

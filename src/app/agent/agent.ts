@@ -63,7 +63,7 @@ export class RunningAgent {
   /** `since`: by the monotonic clock. */
   #grace: { readonly since: number; readonly ms: number } | undefined;
   readonly #stopRequested = new AbortController();
-  #onBusy: ((busy: number) => void) | undefined;
+  readonly #busyListeners: ((busy: number) => void)[] = [];
   #rejoining = false;
   #joinedAt = 0;
   /** Counts the pause and drain notifications received. */
@@ -113,6 +113,7 @@ export class RunningAgent {
         taskCommands: instance.taskCommands,
         clock: ports.clock,
         random: ports.random,
+        middleware: ports.middleware,
         emitter,
         workspaceRoot: config.WORKSPACE_DIR,
         defaults,
@@ -125,7 +126,9 @@ export class RunningAgent {
         assigns: () => instance.dispatcher.assigns,
         clientFor: (...about) => this.client.onBehalfOf(...about),
       },
-      onBusy: (busy) => this.#onBusy?.(busy),
+      onBusy: (busy) => {
+        for (const listener of this.#busyListeners) listener(busy);
+      },
     });
     this.#draining = new Draining(id, { instance, intake: this.#intake });
     this.#lease = new Lease({
@@ -189,6 +192,7 @@ export class RunningAgent {
     const { ports, outcomes, mailbox, config } = this.#instance;
     const names = [...this.#offers.keys()];
     this.#lease.prepare();
+    if (ports.measureSlots !== undefined) this.#offs.push(ports.measureSlots(this));
     await whileJoining(ports, this.id, names, async () => {
       await declareAgentQueues(this.#instance, this.id, names);
       this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
@@ -345,7 +349,7 @@ export class RunningAgent {
 
   /** Calls the listener with the number of running tasks whenever it changes. Used to measure utilisation. */
   onBusy(listener: (busy: number) => void): void {
-    this.#onBusy = listener;
+    this.#busyListeners.push(listener);
   }
 
   /** The number of running tasks. */

@@ -1,5 +1,6 @@
 // agent(): defines an agent and starts it.
 
+import '../client/all-parts.js';
 import { defaultsLevel } from '../../base/defaults.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { agentName } from '../../base/names.js';
@@ -55,7 +56,7 @@ export function agent(
     }
     checkOptions('start', over, CONNECT_OPTIONS);
     const config = configOf(over);
-    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id);
+    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over);
     try {
       const instance = await Instance.open(ports, config, id);
       watchOffers(instance);

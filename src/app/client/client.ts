@@ -54,9 +54,10 @@ import { findOrSurvivor, orSurvivor } from '../../core/queue/tasks/merged.js';
 import { carriedBy, type Origin } from '../../core/queue/tasks/origin.js';
 import { originOfParent } from '../../core/queue/tasks/parent.js';
 import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
+import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results.js';
 import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import type { TaskTree } from '../../core/queue/tasks/tree-view/contract.js';
-import { checkInput, failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/typed.js';
+import { checkInput } from '../../core/queue/tasks/typed.js';
 import { CallerMark } from '../../core/queue/tasks/untrusted/caller.js';
 import { markOfResult, type Untrusted } from '../../core/queue/tasks/untrusted/contract.js';
 import { findGuard } from '../../core/queue/tasks/untrusted/guard.js';
@@ -252,6 +253,7 @@ export class Client {
         submit: (capability, input, options) => this.submit(capability, input, options),
         marks: this.marks,
         origin: this.#origin,
+        sent: (change) => this.#sent(change),
       });
     }
     return this.#workflows;
@@ -405,7 +407,7 @@ export class Client {
         hasBudget: (spec.budget ?? after?.[0]) !== undefined,
       });
       const how = { idempotencyKey, after: after?.map(String), parent, ...carried };
-      const task = await submitTask(this.#instance, spec, this.#origin, how);
+      const task = await this.#sent(submitTask(this.#instance, spec, this.#origin, how));
       if (!task.deduplicated) this.marks.recordStarted([task.id]);
       return task;
     };
@@ -447,7 +449,7 @@ export class Client {
     };
     return submitSpan(about, ports.random, async (traceparent) => {
       const from = { ...origin, traceparent, ...carriedBy(origin, carried) };
-      const { run, tasks } = await taskCommands.submissions.submitRun(checked, from);
+      const { run, tasks } = await this.#sent(taskCommands.submissions.submitRun(checked, from));
       this.marks.recordStarted(tasks);
       submittedRun(run);
       for (const [i, task] of tasks.entries()) this.#instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);
@@ -557,9 +559,11 @@ export class Client {
         task: (await ports.tasks.survivorOf(String(task))) ?? String(task),
       });
     return orSurvivor(ports.tasks, String(task), (id) =>
-      options.tree === true
-        ? taskCommands.trees.cancelTask(id, this.identity)
-        : taskCommands.cancel(id, 'cancelled_by_request', undefined, this.identity),
+      this.#sent<Cancelled>(
+        options.tree === true
+          ? taskCommands.trees.cancelTask(id, this.identity)
+          : taskCommands.cancel(id, 'cancelled_by_request', undefined, this.identity),
+      ),
     );
   }
 
@@ -571,7 +575,9 @@ export class Client {
     requireTrusted(this.marks.mark, 'setPriority');
     const { taskCommands, ports } = this.#instance;
     const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
-    return orSurvivor(ports.tasks, String(task), (id) => taskCommands.setPriority(id, wanted, this.identity));
+    return orSurvivor(ports.tasks, String(task), (id) =>
+      this.#sent(taskCommands.setPriority(id, wanted, this.identity)),
+    );
   }
 
   /**
@@ -580,7 +586,7 @@ export class Client {
    */
   async cancelRun(run: RunHandle | string): Promise<number> {
     await requireOwnWork(this.#instance.ports.tasks, this.marks, { run: runIdOf(run) });
-    return (await this.#instance.taskCommands.trees.cancelRun(runIdOf(run), this.identity)).cancelled;
+    return (await this.#sent(this.#instance.taskCommands.trees.cancelRun(runIdOf(run), this.identity))).cancelled;
   }
 
   /**
@@ -603,7 +609,7 @@ export class Client {
     const byAgent = this.#participant.isAgent && { isByAgent: true };
     const answer = { by: this.identity, ...options, ...byAgent };
     const approve = (): Promise<boolean> =>
-      orSurvivor(ports.tasks, id, (found) => taskCommands.approvals.approve(found, answer));
+      orSurvivor(ports.tasks, id, (found) => this.#sent(taskCommands.approvals.approve(found, answer)));
     if (!isTracing()) return approve();
     const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
     if (stored === undefined) return approve();
@@ -621,7 +627,7 @@ export class Client {
     checkOptions('refuse', options, { reason: true, key: true, by: true, byLabel: true, question: true });
     const { taskCommands, ports } = this.#instance;
     return orSurvivor(ports.tasks, String(task), (id) =>
-      taskCommands.approvals.refuse(id, { by: this.identity, ...options }),
+      this.#sent(taskCommands.approvals.refuse(id, { by: this.identity, ...options })),
     );
   }
 
@@ -879,7 +885,10 @@ export class Client {
     this.#checkOpen();
     checkOptions('subscribe', options, { durable: true, concurrency: true, retry: true, replace: true, root: true });
     const { root, durable } = options;
-    const hear: TopicHandler = this.marks.listener(handler as TopicHandler, {
+    const { wrapHandler } =
+      require('../../core/queue/subscriptions/handler.js') as typeof import('../../core/queue/subscriptions/handler.js');
+    const wrapped = wrapHandler(this.#instance.ports.middleware, handler as TopicHandler, () => this.marks.tenant);
+    const hear: TopicHandler = this.marks.listener(wrapped, {
       isShared: durable !== undefined,
       tenantOf: (event) => tenantPassedOn(event, this.#instance.modules.eventNames),
     });
@@ -902,6 +911,16 @@ export class Client {
     // An agent stops its listeners after its tasks, and the client of a handler closes nothing.
     if (listeners.isEmpty || agentId !== undefined || this.#origin !== undefined) return this.#close();
     return excusingCaller(listeners.stop().then(this.#close));
+  }
+
+  /**
+   * For a change that may make tasks ready: also waits until their messages have left, since the caller may be frozen
+   * or exit next. The process of a handler stays alive, and so does one in memory.
+   */
+  #sent<T>(change: Promise<T>): Promise<T> {
+    const { dispatcher, ports } = this.#instance;
+    if (this.#origin !== undefined || ports.bus.hasUnwritten === undefined) return change;
+    return change.then((result) => dispatcher.sent().then(() => result));
   }
 
   #checkOpen(): void {

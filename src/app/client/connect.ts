@@ -5,13 +5,16 @@ import type { Redis } from 'ioredis';
 import { absentBus } from '../../base/bus/absent-bus.js';
 import { openBus } from '../../base/bus/bus.js';
 import { type DefaultsLevel, defaultsLevel } from '../../base/defaults.js';
+import { InvalidConfig } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { warnOnce } from '../../base/errors/warn-once.js';
 import { clientTls } from '../../base/net/tls.js';
 import { openPostgres } from '../../base/postgres/client.js';
-import { type Config, loadConfig, settings } from '../../base/process/config.js';
+import { type Config, loadConfig, SHARED_NAMES, settings } from '../../base/process/config.js';
 import { UNSUBSCRIBED } from '../../base/redis/channels.js';
 import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
 import type { LogSink } from '../../base/telemetry/log-sink.js';
+import { isTracing } from '../../base/telemetry/tracing.js';
 import { type Cancel, systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
@@ -25,17 +28,20 @@ import { keysFor } from '../catalog.js';
 import { Instance, type Ports } from '../instance.js';
 import type { Manager } from '../manager/manager.js';
 import { redisStores } from '../stores.js';
+import { sinkOf } from '../telemetry/app-logger.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { Client } from './client.js';
+import { type Hooks, readHooks } from './hooks.js';
 import { checkFallback, reportFallback } from './memory-fallback.js';
 import { openPartitions } from './partitions.js';
+import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
 import { storageUse } from './storage-use.js';
 
-export interface ConnectOptions {
+export interface ConnectOptions extends Hooks {
   /** Settings by their names in docs/reference/settings.md. They override environment variables. */
-  readonly settings?: Partial<Record<keyof Config, string | number>>;
+  readonly settings?: Partial<Record<keyof Config | 'MUSTER_AMQP_URL' | 'MUSTER_REDIS_URL', string | number>>;
   /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
   readonly memory?: boolean;
   /** The level of defaults of this client and the agents that start on it. Overrides MUSTER_DEFAULTS and the project. */
@@ -59,10 +65,14 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
 }
 
 /** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */
-export async function openClient(config: Config, options: Pick<ConnectOptions, 'name' | 'memory'>): Promise<Client> {
-  const ports = await openPorts(config, options.name ?? 'client', options.memory);
+export async function openClient(
+  config: Config,
+  options: Pick<ConnectOptions, 'name' | 'memory'> & Hooks,
+): Promise<Client> {
+  const name = options.name ?? 'client';
+  const ports = await openPorts(config, name, options.memory, 'client', name, options);
   try {
-    const instance = await Instance.open(ports, config, options.name ?? 'client');
+    const instance = await Instance.open(ports, config, name);
     watchOffers(instance);
     const close = async (): Promise<void> => {
       off();
@@ -105,6 +115,9 @@ export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = {
   name: true,
   signals: true,
   defaults: true,
+  middleware: true,
+  logger: true,
+  metrics: true,
 };
 
 export function configOf({ settings: given = {}, signals, defaults }: ConnectOptions): Config {
@@ -112,11 +125,22 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
   const derived = { source: true, file: true, defaultsFrom: true, keepsAnswers: true };
-  checkOptions<object>('connect: settings', own, { ...settings.shape, ...derived });
+  checkOptions<object>('connect: settings', own, {
+    ...settings.shape,
+    ...derived,
+    MUSTER_AMQP_URL: true,
+    MUSTER_REDIS_URL: true,
+  });
   const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
   const set = Object.entries(all).filter(([, value]) => value !== undefined);
   if (defaults !== undefined) set.push(['MUSTER_DEFAULTS', validate(defaultsLevel, defaults, "The option 'defaults'")]);
-  return loadConfig({ ...process.env, ...Object.fromEntries(set.map(([name, value]) => [name, String(value)])) });
+  // An address among the options overrides both of its variables.
+  const overridden = SHARED_NAMES.filter((name) => given[name] !== undefined).map((name) => [`MUSTER_${name}`, '']);
+  return loadConfig({
+    ...process.env,
+    ...Object.fromEntries(overridden),
+    ...Object.fromEntries(set.map(([name, value]) => [name, String(value)])),
+  });
 }
 
 /**
@@ -129,18 +153,27 @@ export async function openPorts(
   memory = false,
   component = 'client',
   service = name,
+  hooks: Hooks = {},
 ): Promise<Ports> {
+  const { middleware, logger, metrics: registry } = readHooks(hooks);
   const isFallback = !memory && config.REDIS_URL === undefined;
   if (isFallback) checkFallback(config);
+  if ((memory || isFallback) && parts.memory === undefined)
+    throw InvalidConfig(
+      `${memory ? 'Memory was requested' : 'AMQP_URL and REDIS_URL are not set'}, but this bundle has no agent and cannot run in memory: set both URLs, or ${ADD_PARTS}`,
+    );
+  const metrics = registry && (await import('../telemetry/app-registry.js')).registerMetrics(registry, systemClock);
   const mode = traceMode(config);
   const tracing = mode === 'none' ? undefined : await openTracing(config, mode, service);
   const level = logLevelOf(config);
-  const logSink = level === 'silent' ? undefined : await openSink(config, component);
+  const loki = level === 'silent' ? undefined : await openSink(config, component);
+  const logSink = logger === undefined ? loki : sinkOf(logger, loki);
   const log = createLog({ level, also: logSink });
   const wanted = logged(level);
   const observe = (emitter: Emitter): void => {
     if (level !== 'silent') emitter.on(log, wanted);
     if (mode !== 'none') emitter.on(traceEvents, tracedEvents);
+    if (metrics !== undefined) emitter.on(metrics.listener);
   };
   const closeTelemetry = async (): Promise<void> => {
     await Promise.all([tracing?.shutdown(), logSink?.close()]);
@@ -156,6 +189,8 @@ export async function openPorts(
       ...ports,
       ...(tracing === undefined ? {} : { lostSpans: () => tracing.lost() }),
       logSink,
+      middleware,
+      measureSlots: metrics?.measureSlots,
       // Memoized: in memory, closing counts users.
       close() {
         closing ??= ports.close().then(closeTelemetry);
@@ -169,9 +204,16 @@ export async function openPorts(
   }
 }
 
+const ADD_PARTS = "add `import 'muster/all'` to the program";
+
 /** OpenTelemetry is loaded only if it is used. */
-async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: string): Promise<Tracing> {
-  const { startTracing } = await import('../telemetry/tracing-sdk.js');
+async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: string): Promise<Tracing | undefined> {
+  if (parts.tracing === undefined) {
+    if (!isTracing())
+      warnOnce(`This bundle has no exporter of traces. Register your own OpenTelemetry SDK, or ${ADD_PARTS}`);
+    return undefined;
+  }
+  const { startTracing } = await parts.tracing();
   return startTracing({
     mode,
     serviceName: `muster-${name}`,
@@ -183,7 +225,11 @@ async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: 
 /** pino-loki is loaded only if it is used. */
 async function openSink(config: Config, component: string): Promise<LogSink | undefined> {
   if (config.MUSTER_LOKI_URL === undefined) return undefined;
-  const { openLoki } = await import('../telemetry/loki.js');
+  if (parts.loki === undefined) {
+    warnOnce(`This bundle cannot send logs to Loki. Unset MUSTER_LOKI_URL, or ${ADD_PARTS}`);
+    return undefined;
+  }
+  const { openLoki } = await parts.loki();
   return openLoki({ url: config.MUSTER_LOKI_URL, env: config.MUSTER_ENV, component });
 }
 
@@ -196,8 +242,9 @@ function traceMode(config: Config): Config['MUSTER_TRACES'] {
 /** In-memory mode also runs a manager, without which nothing would be retried, scheduled or rescued. */
 async function openMemoryPorts(config: Config, observe: (emitter: Emitter) => void): Promise<Ports> {
   // Loaded only if used: a process with servers does not need them.
-  const { memoryPorts, portsOf } = await import('../memory-stores.js');
-  const { startManager } = await import('../manager/manager.js');
+  const loaded = await parts.memory!();
+  const { memoryPorts, portsOf } = loaded.stores;
+  const { startManager } = loaded.manager;
   const ports = memoryPorts(config.MUSTER_PREFIX, {
     retentionMs: config.MUSTER_RETENTION_MS,
     threadIdleMs: config.MUSTER_THREAD_IDLE_MS,

@@ -1,5 +1,6 @@
 // serve(): runs a manager in this process. Any number of managers can run, and any of them may die.
 
+import './all-parts.js';
 import { checkOptions } from '../../base/validation/options.js';
 import type { Manager } from '../manager/manager.js';
 import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts } from './connect.js';
@@ -17,7 +18,7 @@ export async function serve(options: ConnectOptions & { readonly metricsPort?: n
   const config = configOf(options);
   // Imported only here, so that agents and clients, which use the same package, start faster.
   const { startManager } = await import('../manager/manager.js');
-  const ports = await openPorts(config, 'manager', options.memory, 'manager');
+  const ports = await openPorts(config, 'manager', options.memory, 'manager', 'manager', options);
   try {
     let off = (): void => undefined;
     const manager = await startManager(ports, config, options.metricsPort ?? config.MUSTER_METRICS_PORT, async () => {

@@ -28,6 +28,8 @@ export interface MetricsOptions {
 
 export interface Metrics {
   readonly registry: Exposition;
+  /** The metrics of prom-client, by name. */
+  readonly all: ReadonlyMap<string, object>;
   /** For `Emitter.on`. */
   readonly listener: EventListener;
 }
@@ -74,6 +76,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
   if (options.processMetrics !== false) addProcessMetrics(prom, registry);
   return {
     registry: exposition(registry),
+    all: metrics,
     listener: function metrics(record) {
       (counts[record.event] as ((record: EventRecord, meter: Meter) => void) | undefined)?.(record, meter);
     },

@@ -1,5 +1,7 @@
 // Delivers notifications from in-memory stores asynchronously, as a Redis connection does.
+
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { nextMicrotask } from './event-loop.js';
 
 /**
  * The returned function calls a listener after the current call has returned, in the asynchronous context in which the
@@ -7,5 +9,5 @@ import { AsyncLocalStorage } from 'node:async_hooks';
  */
 export function notifyLater(): (listener: () => void) => void {
   const inOwnContext = AsyncLocalStorage.snapshot();
-  return (listener) => inOwnContext(queueMicrotask, listener);
+  return (listener) => inOwnContext(nextMicrotask, listener);
 }

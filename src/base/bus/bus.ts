@@ -18,6 +18,7 @@ import { Inspector } from './inspector.js';
 import type { PublishLimits } from './pending.js';
 import type { Bus, BusState, ConsumeOptions, Delivery } from './port.js';
 import { Publisher } from './publisher.js';
+import { reconnectionWait } from './reconnection-wait.js';
 import { Sender } from './sender.js';
 import { QueueSuspensions } from './suspensions.js';
 import { within } from './within.js';
@@ -210,7 +211,8 @@ export async function openBus(options: BusOptions): Promise<Bus> {
   }
 
   let closing: Promise<void> | undefined;
-  return {
+  let waitForReconnection: (() => Promise<void>) | undefined;
+  const bus: Bus = {
     get state() {
       return state;
     },
@@ -218,6 +220,11 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
+    reconnected() {
+      waitForReconnection ??= reconnectionWait(bus, clock);
+      return waitForReconnection();
+    },
+    hasUnwritten: () => publisher.hasUnwritten || sender.hasUnwritten,
     declare: (topology, how) => declarer.declare(topology, how),
     forget: (topology) => declarer.forget(topology),
     unbind: (bindings, taps) => declarer.unbind(bindings, taps),
@@ -248,6 +255,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       return closing;
     },
   };
+  return bus;
 }
 
 /** The user name in the URLs, if it is the same in all of them. */

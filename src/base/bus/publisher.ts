@@ -51,6 +51,8 @@ export class Publisher {
   #pending = 0;
   #pendingBytes = 0;
   #marks = 0;
+  /** The messages whose exchange is being looked up. */
+  #finding = 0;
   #tick: Cancel | undefined;
   #onDrained: (() => void) | undefined;
   #opening = false;
@@ -77,6 +79,11 @@ export class Publisher {
     this.#stalls = new StallDetector({ connection, clock, inFlight: this.#inFlight, onStalled });
   }
 
+  /** A full window does not count, because under load it may never empty. */
+  get hasUnwritten(): boolean {
+    return this.#finding > 0 || (this.#inFlight.size < this.#window && this.#waiting.some(({ settled }) => !settled));
+  }
+
   publish(message: OutgoingMessage): Promise<void> {
     if (this.#declarer.knowsExchange(message.exchange)) return this.#accept(message);
     return this.#findThenPublish(message);
@@ -84,7 +91,11 @@ export class Publisher {
 
   async #findThenPublish(message: OutgoingMessage): Promise<void> {
     if (this.#closed) throw Closed('The bus');
-    if (await this.#declarer.findExchange(message.exchange)) return this.#accept(message);
+    this.#finding += 1;
+    const exists = await this.#declarer.findExchange(message.exchange).finally(() => {
+      this.#finding -= 1;
+    });
+    if (exists) return this.#accept(message);
     throw Unroutable(message.exchange, message.routingKey);
   }
 

@@ -78,6 +78,10 @@ export class Sender {
     void work.finally(() => this.#inProgress.delete(work));
   }
 
+  get hasUnwritten(): boolean {
+    return this.#inProgress.size > 0;
+  }
+
   /** Resolves once every message given to send() is sent or has failed. */
   async flush(): Promise<void> {
     while (this.#inProgress.size > 0) await Promise.all(this.#inProgress);

@@ -155,6 +155,12 @@ export const PackageMissing = defineError(
   (feature: string, name: string, packages: string) =>
     `${feature} needs the package ${name}, an optional dependency that is not installed. Next: npm install ${packages}`,
 );
+export const ApiUnavailable = defineError(
+  'API_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (url: string, why: string) =>
+    `The HTTP API at ${url} is unavailable: ${why}. The call may have been applied. Check the address, and repeat a submission only with the same idempotency key.`,
+);
 export const NotSupported = defineError(
   'NOT_SUPPORTED',
   { status: 501, retryable: false },

@@ -1,6 +1,5 @@
 // Finds values that JSON cannot represent or silently changes: JSON.stringify throws for a BigInt or a cycle, a Map
 // becomes {}, and NaN becomes null. Dead-letter fingerprints hash the messages here, so do not reword them.
-import { types } from 'node:util';
 
 /** Deeper values are either cyclic or rejected as too deep. */
 const MAX_DEPTH = 64;
@@ -32,17 +31,19 @@ function lossIn(value: unknown, depth: number, nulls: boolean): Loss | undefined
   if (typeof value !== 'object' && typeof value !== 'bigint') return undefined;
   if (value === null) return undefined;
   if (isPlain(value) && depth <= MAX_DEPTH) return lossInside(value, depth, nulls);
-  if (types.isDate(value))
-    return nulls && Number.isNaN(value.getTime()) ? lost('an invalid Date is null in JSON') : undefined;
+  // Not util.types, which `muster/client` cannot load. Unlike instanceof, this also works for values of another realm.
+  const kind = Object.prototype.toString.call(value);
+  if (kind === '[object Date]')
+    return nulls && Number.isNaN((value as Date).getTime()) ? lost('an invalid Date is null in JSON') : undefined;
   // The value defines its own JSON. Some programs add toJSON to BigInt.
   if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
   if (typeof value === 'bigint')
     return lost('a BigInt has no JSON; write String(value), and read it with z.coerce.bigint()');
-  if (types.isSet(value)) return lost('a Set is {} in JSON; write an array, [...set]');
-  if (types.isMap(value)) return lost('a Map is {} in JSON; write Object.fromEntries(map)');
+  if (kind === '[object Set]') return lost('a Set is {} in JSON; write an array, [...set]');
+  if (kind === '[object Map]') return lost('a Map is {} in JSON; write Object.fromEntries(map)');
   if (depth > MAX_DEPTH) return TOO_DEEP;
   // Skipped for speed: a typed array may have a million numbers.
-  if (types.isTypedArray(value)) return undefined;
+  if (ArrayBuffer.isView(value)) return undefined;
   return lossInside(value, depth, nulls);
 }
 

@@ -65,7 +65,10 @@ export const settings = z.object({
     .string()
     .regex(/^amqps?:\/\//, 'must begin with amqp:// or amqps://')
     .optional()
-    .meta({ description: 'RabbitMQ URL. Several comma-separated URLs are tried in random order.' }),
+    .meta({
+      description:
+        'RabbitMQ URL. Several comma-separated URLs are tried in random order. MUSTER_AMQP_URL overrides it.',
+    }),
   REDIS_URL: z
     .string()
     .regex(
@@ -79,7 +82,7 @@ export const settings = z.object({
     .optional()
     .meta({
       description:
-        'Redis URL: a single server or a cluster node. Several nodes: `redis+cluster://host:port,host:port`. Sentinels: `redis+sentinel://host:port,host:port/name`.',
+        'Redis URL: a single server or a cluster node. Several nodes: `redis+cluster://host:port,host:port`. Sentinels: `redis+sentinel://host:port,host:port/name`. MUSTER_REDIS_URL overrides it.',
     }),
   MUSTER_DEFAULTS: defaultsLevel.default(BASE_LEVEL).meta({
     description:
@@ -557,6 +560,9 @@ export function breakerRules(config: Config): BreakerRules {
   };
 }
 
+/** An application may use these variables for its own servers, so the same names with MUSTER_ override them. */
+export const SHARED_NAMES = ['AMQP_URL', 'REDIS_URL'] as const;
+
 const REQUIRED_TOGETHER = [
   ['AMQP_URL', 'REDIS_URL'],
   ['MUSTER_USER', 'MUSTER_PASSWORD'],
@@ -584,6 +590,13 @@ export function loadConfig(
     const value = cleaned(name, environment[name]);
     if (value !== undefined) given[name] = value;
   }
+  const ownNames = new Map<unknown, string>();
+  for (const name of SHARED_NAMES) {
+    const value = cleaned(name, environment[`MUSTER_${name}`]);
+    if (value === undefined) continue;
+    given[name] = value;
+    ownNames.set(name, `MUSTER_${name}`);
+  }
   const hasAddress = given.AMQP_URL !== undefined || given.REDIS_URL !== undefined;
   const file = hasAddress ? undefined : findSettingsFile(directory ?? process.cwd());
   const chosen = findLevel(environment, directory);
@@ -593,7 +606,9 @@ export function loadConfig(
   // `jitless`: settings are read once, so compiling a parser for them takes longer than it saves.
   const parsed = settings.safeParse(merged, { error: explain, jitless: true });
   if (!parsed.success) {
-    const problems = problemsOf(parsed.error.issues).join('; ');
+    const problems = problemsOf(
+      parsed.error.issues.map((issue) => ({ ...issue, path: issue.path.map((part) => ownNames.get(part) ?? part) })),
+    ).join('; ');
     const isFromFile = file !== undefined && parsed.error.issues.some(({ path }) => !(String(path[0]) in given));
     throw InvalidConfig(isFromFile ? `${problems} (from ${file})` : problems);
   }
@@ -604,7 +619,13 @@ export function loadConfig(
     const missing = pair.filter((name) => config[name] === undefined);
     if (set.length > 0 && missing.length > 0) {
       const only = `only ${set.join(' and ')} ${set.length > 1 ? 'are' : 'is'} set`;
-      throw InvalidConfig(`${pair.join(' and ')} must be set together, but ${only}: set ${missing.join(' and ')} too`);
+      const isShared = pair[0] === 'AMQP_URL' && ownNames.size === 0;
+      const instead = isShared
+        ? `. If ${set[0]} belongs to another program, set MUSTER_AMQP_URL and MUSTER_REDIS_URL`
+        : '';
+      throw InvalidConfig(
+        `${pair.join(' and ')} must be set together, but ${only}: set ${missing.join(' and ')} too${instead}`,
+      );
     }
   }
   for (const name of ['AMQP_URL', 'REDIS_URL', 'MUSTER_MANAGEMENT_URL', 'MUSTER_LLM_URL'] as const)

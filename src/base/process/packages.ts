@@ -23,12 +23,12 @@ export const OPTIONAL_PACKAGES = {
   'Sending traces': [
     '@opentelemetry/core',
     '@opentelemetry/exporter-jaeger',
-    '@opentelemetry/exporter-trace-otlp-grpc',
     '@opentelemetry/exporter-trace-otlp-http',
     '@opentelemetry/exporter-trace-otlp-proto',
+    '@opentelemetry/otlp-transformer',
     '@opentelemetry/resources',
-    '@opentelemetry/sdk-node',
     '@opentelemetry/sdk-trace-base',
+    '@opentelemetry/sdk-trace-node',
   ],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 

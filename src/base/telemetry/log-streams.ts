@@ -10,6 +10,7 @@ export function both(
   second: LogSink | undefined,
 ): import('pino').DestinationStream {
   if (second === undefined) return first;
+  if (second.replacesStderr === true) return second;
   return {
     write(line) {
       first.write(line);

@@ -2,6 +2,7 @@
 //
 // Invariant: only the conversation whose result the chat's function returns receives it. Its position would not identify
 // that conversation, since a deployment may add a call before it, or reorder those that write to one stream.
+import { nextTurn } from '../../base/async/event-loop.js';
 
 export class AnswerKey {
   #isAvailable = false;
@@ -17,7 +18,7 @@ export class AnswerKey {
   async take(): Promise<string | undefined> {
     this.#hasRivals = ++this.#waiting > 1;
     // streamText() may call its model before the function has returned, or beside another streamText().
-    await new Promise(setImmediate);
+    await nextTurn();
     this.#waiting -= 1;
     const isAnswer = this.#isAvailable && !this.#hasRivals;
     this.#isAvailable = false;

@@ -1,5 +1,6 @@
 // Wraps a language model, so that each of its calls is a step.
 
+import { nextTurn } from '../../base/async/event-loop.js';
 import { type RetryPolicy, retryPolicy } from '../../base/async/retry.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
@@ -225,7 +226,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       if (hasFailed) {
         // Only a part reaches onError. The error of a stream would discard it while the SDK is still processing it.
         yield { type: 'error', error };
-        await new Promise(setImmediate);
+        await nextTurn();
       }
       throw streamErrorOf(error);
     }

@@ -1,7 +1,7 @@
 // Takes the application's UI message chunks to the task's stream: divides them into units (shown.ts), skips those that a
 // replay repeats, and gives tool calls the ids that they have in the stream.
 import { crc32 } from 'node:zlib';
-import { afterMicrotasks } from '../../base/async/after-microtasks.js';
+import { afterMicrotasks } from '../../base/async/event-loop.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { StepRun } from '../../core/queue/output/segments.js';
 import type { Attempt, RunWatcher } from '../../core/runtime/agent/attempt/attempt.js';

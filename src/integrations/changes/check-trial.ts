@@ -2,6 +2,7 @@
 //
 // A step that would run behind the history gets a placeholder for its result, so that the check finds the later ones too.
 
+import { nextMicrotask } from '../../base/async/event-loop.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
 import { type Cancel, systemClock } from '../../base/time/clock.js';
@@ -297,7 +298,7 @@ export class CheckTrial implements Case {
     this.#cancelTimer?.();
     const activity = ++this.#activity;
     // The engine has not finished its turn yet.
-    queueMicrotask(async () => {
+    nextMicrotask(async () => {
       if (activity === this.#activity) await this.#execution?.caughtUp();
       if (activity === this.#activity && this.#resolve !== undefined) this.#onQuiet();
     });

@@ -4,9 +4,11 @@
 // around it. It numbers them in the order of their calls. Invariant: the open questions of one node, or the tasks and
 // subgraphs that ask them, were begun together. No timer or I/O has then decided their order.
 // A slow branch may first ask in a later run. Unless its question is compared then, it may not draw another's number.
+
 import { AsyncLocalStorageProviderSingleton as Configs } from '@langchain/core/singletons';
 import { GraphInterrupt } from '@langchain/langgraph';
 import { ContextVariable } from '../../base/async/context-variable.js';
+import { afterMicrotasks } from '../../base/async/event-loop.js';
 import { NotSupported } from '../../base/errors/errors.js';
 import { branchOfCaller, isSameBranch } from './branches.js';
 
@@ -151,7 +153,7 @@ function thisTick(): Tick {
   if (tick === undefined) {
     tick = {};
     // It runs once the queue of microtasks is empty.
-    queueMicrotask(() => process.nextTick(() => (tick = undefined)));
+    afterMicrotasks(() => (tick = undefined));
   }
   return tick;
 }

@@ -1,8 +1,9 @@
 // Invariant: a graph is not invoked again while one of its nodes is running or its result is being stored. With defaults
 // 0.3, neither a failure nor a suspension ends the attempt then. The next run would repeat the node's effects.
-import { setImmediate as nextTurn } from 'node:timers/promises';
+
 import { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import { isGraphBubbleUp } from '@langchain/langgraph';
+import { nextTurn } from '../../base/async/event-loop.js';
 import { sleep } from '../../base/time/clock.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import type { AttemptSaver } from './attempt-saver.js';

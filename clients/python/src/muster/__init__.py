@@ -8,6 +8,7 @@ from ._flow import Flow
 from ._limits import Limit
 from ._locks import Lock
 from ._messaging import Gathered
+from ._middleware import HandlerCall, HandlerOutcome
 from ._operating import Approval, Explanation
 from ._options import Breaker, Retry, TaskOptions, Unique
 from ._recent import RecentOutcome, describe_outcomes
@@ -47,6 +48,8 @@ __all__ = [
     "Explanation",
     "Flow",
     "Gathered",
+    "HandlerCall",
+    "HandlerOutcome",
     "Limit",
     "Lock",
     "LockHeld",

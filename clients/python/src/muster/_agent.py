@@ -303,7 +303,8 @@ class Agent(Listeners):
         capabilities = [offer.record for offer in self._offers.values()]
         card = {**self._card, **present(defaults=chosen_level(self._defaults)), "process_id": _process_id(os.getpid())}
         transport = Transport(find_endpoint(self._url, self._api_key), _STARTUP_RETRY, self.id)
-        session = Session(transport, {**card, "capacity": self._concurrency, "capabilities": capabilities})
+        card = {**card, "capacity": self._concurrency, "capabilities": capabilities}
+        session = Session(transport, card, tuple(self._middleware))
         try:
             await self._processes.start(transport.endpoint, self.id)
             await self._subscribe(session)

@@ -14,6 +14,7 @@ from ._blocking import Blocking
 from ._client import AsyncClient, Client
 from ._hints import hints_of
 from ._jobs import Jobs
+from ._middleware import HandlerCall, through_middleware
 from ._session import Session, survive
 from ._signature import call_function, is_async
 from ._threads import Message, message_of
@@ -42,7 +43,11 @@ class Handler:
         self.hint = hints.get(names[0], Any)
         self._takes_client = len(names) == 2
 
-    async def __call__(self, value: object, client: AsyncClient) -> Any:
+    async def call(self, session: Session, call: HandlerCall, value: object) -> Any:
+        """Calls the function inside the agent's middleware."""
+        return await through_middleware(session.middleware, call, lambda: self._invoke(value, client_of(session)))
+
+    async def _invoke(self, value: object, client: AsyncClient) -> Any:
         given = client if self._is_async else Client._within(Blocking(client, asyncio.get_running_loop()), client)
         bound = functools.partial(self.function, value, *([given] if self._takes_client else []))
         return await call_function(bound, inspect.iscoroutinefunction(self.function))
@@ -91,8 +96,9 @@ async def receive_messages(handler: Handler, session: Session, jobs: Jobs) -> No
     async def deliver(record: Mapping[str, Any]) -> None:
         Delivery(record, session.defaults).enter()
         message = message_of(record)
+        call = HandlerCall("message", message.thread, message.id, 1, record.get("tenant"), message)
         try:
-            if (text := await handler(message, client)) is not None:
+            if (text := await handler.call(session, call, message)) is not None:
                 await reply(message, text)
             await client.threads.read(message)
         except Exception as error:
@@ -112,8 +118,9 @@ async def answer_votes(handler: Handler, session: Session, jobs: Jobs) -> None:
         Delivery(record, session.defaults).enter()
         vote = vote_of(record)
         skip_for: float = _RETRY
+        call = HandlerCall("vote", vote.question, vote.id, 1, record.get("tenant"), vote)
         try:
-            if (ballot := await handler(vote, client)) is None:
+            if (ballot := await handler.call(session, call, vote)) is None:
                 skip_for += max(0, vote.closes_at.timestamp() - time.time())
             else:
                 await client.votes.cast(vote, ("yes" if ballot else "no") if isinstance(ballot, bool) else ballot)

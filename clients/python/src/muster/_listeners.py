@@ -6,11 +6,13 @@ from typing import Any, TypeVar
 
 from ._delivery import Handler, answer_votes, receive_messages
 from ._jobs import Jobs
+from ._middleware import Middleware
 from ._options import Retry
 from ._session import Session
 from ._subscription import Event, Subscription
 
 F = TypeVar("F", bound=Callable[..., Any])
+M = TypeVar("M", bound=Middleware)
 
 
 class Listeners:
@@ -21,6 +23,18 @@ class Listeners:
         self._subscriptions: dict[str, Subscription] = {}
         self._on_message: Handler | None = None
         self._on_vote: Handler | None = None
+        self._middleware: list[Middleware] = []
+
+    def middleware(self, function: M, /) -> M:
+        """Wraps every handler of the agent in an `async def` of a HandlerCall and `call_next`. The first is outermost.
+
+        `await call_next()` runs the handler and returns its HandlerOutcome, without raising. If the middleware raises,
+        the call fails with that exception.
+        """
+        if self._serving is not None:
+            raise RuntimeError("The agent is already running. Next: add the middleware before starting it.")
+        self._middleware.append(function)
+        return function
 
     def on(
         self,

@@ -167,7 +167,7 @@ class Responder:
         attempt.enter()
         try:
             with span(f"serve {action}", attempt.task["traceparent"], {"muster.request.id": attempt.id}):
-                return {"status": "success", "result": await self._offers[action].invoke(attempt)}
+                return {"status": "success", "result": await self._offers[action].call(attempt)}
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt | GeneratorExit):
                 raise

@@ -1,10 +1,11 @@
 """An agent's registration with the API."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._defaults import BASE_LEVEL
+from ._middleware import Middleware
 from ._transport import Transport, log, segment
 from .errors import AgentNotFound, AgentReplaced, Forbidden, InvalidInput, MusterError, Unauthenticated
 
@@ -25,8 +26,9 @@ async def survive(error: MusterError) -> None:
 class Session:
     """Makes calls as one process of an agent. `instance` changes if the agent has to register again."""
 
-    def __init__(self, transport: Transport, card: Mapping[str, Any]) -> None:
+    def __init__(self, transport: Transport, card: Mapping[str, Any], middleware: Sequence[Middleware] = ()) -> None:
         self.transport = transport
+        self.middleware = middleware
         self.agent_id: str = card["agent_id"]
         self.path = f"/agents/{segment(self.agent_id)}"
         self.instance = ""

@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, TypeVar, get_args, get_origin
 
-from ._delivery import Handler, client_of
+from ._delivery import Handler
 from ._failure import error_record, failure_of
 from ._jobs import Jobs
 from ._json import present
+from ._middleware import HandlerCall
 from ._options import Retry
 from ._schema import schema_of
 from ._session import Session, survive
@@ -185,7 +186,8 @@ class Subscription:
                 data = self._data.parse(fields.get("data") if is_published else fields, f"The event '{topic}'")
                 by = event.get("by") if is_published else None
                 value = Event(topic, data, parse_instant(event["at"]), by, delivery["id"], attempt)
-                await self._handler(value if self._takes_event else data, client_of(session))
+                call = HandlerCall("event", topic, value.id, attempt, event.get("tenant"), value)
+                await self._handler.call(session, call, value if self._takes_event else data)
         except Exception as error:
             text = "'%s' failed on the event '%s'. Its id is %s, and this was attempt %d."
             log.warning(text, self._handler.name, topic, delivery["id"], attempt, exc_info=error)

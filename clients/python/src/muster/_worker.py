@@ -9,6 +9,7 @@ from typing import Any
 from ._attempt import Attempt, Failed, Stopping
 from ._blocking import cancel
 from ._failure import error_record, failure_of
+from ._middleware import HandlerCall, HandlerOutcome, through_middleware
 from ._results import Results
 from ._session import Session, survive
 from ._tracing import span
@@ -35,6 +36,34 @@ class Offer:
     invoke: Invoke
     """Returns the result as JSON. Raises Suspended if the API has already ended the attempt."""
     timeout: float | None = None
+
+    async def call(self, attempt: Attempt) -> Any:
+        """Invokes the handler inside the agent's middleware."""
+        if not attempt.session.middleware:
+            return await self.invoke(attempt)
+        task = attempt.task
+        is_workflow = "workflow" in self.record.get("tags", ())
+        call = HandlerCall(
+            "request" if attempt.requester is not None else "workflow" if is_workflow else "task",
+            task["capability"],
+            attempt.id,
+            task["attempt"],
+            task.get("tenant"),
+            task.get("parameters"),
+        )
+        chain = attempt.session.middleware
+        return await through_middleware(chain, call, lambda: self.invoke(attempt), lambda: _interruption(attempt))
+
+
+def _interruption(attempt: Attempt) -> HandlerOutcome | None:
+    if not attempt.aborted.done():
+        return None
+    reason = attempt.aborted.result()
+    if isinstance(reason, Suspended):
+        return HandlerOutcome("suspended")
+    if isinstance(reason, Failed):
+        return HandlerOutcome("failed", error=reason.args[0])
+    return HandlerOutcome("failed" if isinstance(reason, TaskTimeout) else "aborted", error=reason)
 
 
 class FailedElsewhere(MusterError):
@@ -201,7 +230,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
             attempt.limit(timeout)
         attributes = {"muster.task.id": attempt.id, "muster.task.attempt": task["attempt"]}
         with span(f"process {name}", task["traceparent"], attributes):
-            return {"end": "complete", "output": await offer.invoke(attempt)}
+            return {"end": "complete", "output": await offer.call(attempt)}
     except Suspended:
         return None
     except FailedElsewhere as failure:

@@ -1,21 +1,7 @@
-// Pure rules of streamed output: applying entries, cursors, sizes and retention.
+// Pure rules of streamed output: cursors, sizes and retention.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
-import type { ChunkEntry, StreamEntry } from './contract.js';
 import type { ItemsRecord, OutputRecord } from './store.js';
-
-/** The chunks that remain after these entries, in order. `before`: the result for the entries before them. */
-export function applyEntries<Chunk>(
-  entries: Iterable<StreamEntry<Chunk>>,
-  before: readonly ChunkEntry<Chunk>[] = [],
-): ChunkEntry<Chunk>[] {
-  let chunks = [...before];
-  for (const entry of entries) {
-    if (entry.type === 'chunk') chunks.push(entry);
-    if (entry.type === 'reset') chunks = chunks.filter(({ segment }) => !entry.discard.includes(segment));
-  }
-  return chunks;
-}
 
 /** What an item counts towards the limit of its task besides its JSON, so that tiny chunks cannot fill the store. */
 export const ITEM_OVERHEAD = 32;

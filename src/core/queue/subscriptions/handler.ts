@@ -1,8 +1,10 @@
 // Calls the handler of a subscription for one message, in a span of its own.
+
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput, Malformed } from '../../../base/errors/errors.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import { deliverySpan } from '../../spans.js';
 import type { TopicEvent, TopicHandler } from '../events/topics.js';
 import { failureOf } from '../tasks/attempts/settle.js';
@@ -29,6 +31,28 @@ export function deliveryOf(event: TopicEvent): EventDelivery {
   const found = deliveries.get(event);
   if (found === undefined) throw InvalidInput('The event', 'pass the object that the handler received, not a copy');
   return { id: idOf(found.message), attempt: found.attempt, signal: found.signal };
+}
+
+/** The handler inside the application's middleware. `tenant` is read in the context of each call. */
+export function wrapHandler(
+  middleware: readonly Middleware[] | undefined,
+  handler: TopicHandler,
+  tenant: () => string | undefined,
+): TopicHandler {
+  if (middleware === undefined) return handler;
+  return (event) => {
+    const { id, attempt, signal } = deliveryOf(event);
+    const describe = (): HandlerCall => ({
+      kind: 'event',
+      name: event.event,
+      id,
+      attempt,
+      tenant: tenant(),
+      input: event,
+    });
+    // All events of a subscription share the signal, so a listener for each would leak.
+    return throughMiddleware(middleware, describe, () => handler(event), { signal, onEnd: () => undefined });
+  };
 }
 
 /** Muster's own events, and those of earlier versions, have no message id. */

@@ -9,7 +9,6 @@ import { extended } from '../../../base/extended.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityInput } from '../../../base/priority.js';
-import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { submitSpan, submittedRun } from '../../spans.js';
@@ -25,37 +24,13 @@ import {
   taskMessage,
   type Uniqueness,
 } from './contract.js';
+import { TaskHandle } from './handle.js';
 import { survivorsOf } from './merged.js';
+import { toFields, uniquenessOf } from './option-fields.js';
 import { carriedBy, type Origin } from './origin.js';
 import { originOfParent } from './parent.js';
 
-/** A submitted task. `Out` is the type of its result. */
-export class TaskHandle<Out = unknown, Chunk = unknown> {
-  /** The task id. For a task in a run, it has the form `<run>.<key>`. */
-  readonly id: string;
-  /** Carries the result type for the type checker. Not set at runtime. */
-  declare readonly output?: Out;
-  /** The same for the type of its chunks. */
-  declare readonly chunk?: Chunk;
-
-  /** True if nothing was stored because this existing task holds the same `unique` key. */
-  readonly deduplicated: boolean;
-
-  constructor(id: string, deduplicated = false) {
-    this.id = id;
-    this.deduplicated = deduplicated;
-  }
-
-  /** Returns the task id. */
-  toString(): string {
-    return this.id;
-  }
-
-  /** Returns the task id. */
-  toJSON(): string {
-    return this.id;
-  }
-}
+export { TaskHandle, uniquenessOf };
 
 /** Merges a burst of submissions into one task, which runs with the latest input. */
 export interface DebounceOptions {
@@ -168,36 +143,6 @@ export interface SubmitOptions {
   readonly detached?: boolean;
 }
 
-const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
-  priority: true,
-  after: true,
-  dependencies: true,
-  onFailure: true,
-  key: true,
-  timeoutMs: true,
-  deadlineAt: true,
-  deadlineMs: true,
-  notBefore: true,
-  delayMs: true,
-  requiresApproval: true,
-  risk: true,
-  assignedTo: true,
-  route: true,
-  limits: true,
-  locks: true,
-  tenant: true,
-  orderKey: true,
-  retry: true,
-  idempotencyKey: true,
-  unique: true,
-  budget: true,
-  labels: true,
-  parent: true,
-  step: true,
-  detached: true,
-  onBudgetSpent: true,
-};
-
 export interface ApproveOptions {
   /** Approve only the approval that the handler requested under this key. */
   readonly key?: string;
@@ -237,41 +182,7 @@ export interface RunHandle {
 
 /** Throws INVALID_INPUT, listing all invalid options. */
 export function toSpec(capability: string, input: unknown, options: SubmitOptions): SingleTaskSpec {
-  checkOptions('submit', options, SUBMIT_OPTIONS, 'strict');
-  if (options.unique !== undefined && options.after !== undefined && options.after.length > 0) {
-    throw InvalidInput('The task', "tasks of a run cannot be 'unique': use 'key' instead");
-  }
-  const constraints = {
-    ...(options.timeoutMs === undefined ? {} : { timeout: options.timeoutMs / 1000 }),
-    ...(options.requiresApproval === undefined ? {} : { requires_approval: options.requiresApproval }),
-    ...(options.risk === undefined ? {} : { risk: options.risk }),
-  };
-  const spec = {
-    capability,
-    parameters: input ?? {},
-    key: options.key,
-    on_failure: options.onFailure,
-    priority: options.priority,
-    assigned_to: options.assignedTo,
-    route: options.route,
-    limits: options.limits,
-    locks: options.locks,
-    tenant: options.tenant,
-    order_key: options.orderKey,
-    retry: options.retry,
-    not_before: isoOf(options.notBefore),
-    unique: uniquenessOf(options.unique),
-    budget: options.budget,
-    labels: options.labels,
-    step: options.step,
-    detached: options.detached,
-    on_budget_spent: options.onBudgetSpent,
-    deadline_at: isoOf(options.deadlineAt),
-    delay_ms: options.delayMs,
-    deadline_ms: options.deadlineMs,
-    constraints: Object.keys(constraints).length === 0 ? undefined : constraints,
-  };
-  const checked = validate(singleTaskSpec, spec, 'The task');
+  const checked = validate(singleTaskSpec, toFields(capability, input, options), 'The task');
   const named = Object.entries(options.dependencies ?? {}).map(([key, task]) => ({ key, task: String(task) }));
   if (named.length === 0) return checked;
   if (options.after?.length) throw InvalidInput('The task', "it has both 'after' and 'dependencies': use one of them");
@@ -284,23 +195,6 @@ export const rootOptions = ({ budget, on_budget_spent, labels }: RootFields): Su
   onBudgetSpent: on_budget_spent,
   labels,
 });
-
-/** Renames the debounce options to their wire fields. The schema rejects anything else that is invalid. */
-export function uniquenessOf(unique: SubmitOptions['unique']): unknown {
-  if (typeof unique !== 'object' || unique === null) return unique;
-  const { debounceMs, maxWaitMs, ...rest } = unique as Partial<DebounceOptions>;
-  return {
-    ...rest,
-    ...(debounceMs !== undefined && { debounce_ms: debounceMs }),
-    ...(maxWaitMs !== undefined && { max_wait_ms: maxWaitMs }),
-  };
-}
-
-/** JavaScript callers may pass a string, which the schema then validates as a timestamp. */
-function isoOf(moment: Date | string | undefined): string | undefined {
-  if (moment === undefined) return undefined;
-  return moment instanceof Date && !Number.isNaN(moment.getTime()) ? moment.toISOString() : String(moment);
-}
 
 /**
  * Stores and dispatches a task. Once this resolves, the task cannot be lost. `after` lists task ids of the run to join.

@@ -12,6 +12,7 @@ import { Closed, NotSupported, TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord, propertyOf, withoutStack } from '../../../base/errors/record.js';
 import { adviceOf } from '../../../base/errors/retry-advice.js';
 import { encodeResult } from '../../../base/json/encode.js';
+import { type HandlerCall, interruptionBy, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import { toClass } from '../../../base/priority.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import { type Cancel, isoTime } from '../../../base/time/clock.js';
@@ -31,6 +32,7 @@ export interface ResponderDeps extends RequestContextDeps {
   readonly bus: Bus;
   readonly prefix: string;
   readonly losses: Losses;
+  readonly middleware?: readonly Middleware[] | undefined;
   readonly offers: ReadonlyMap<string, Offer>;
   /** How many requests are handled concurrently, and how many more of priority P0. */
   readonly maxConcurrent: number;
@@ -192,7 +194,16 @@ export class Responder {
   async #invoke(offer: Offer, { event, terms }: Request, context: RequestContext): Promise<Outcome> {
     try {
       context.checkGuard();
-      const result = (await runAs(context.work, () => offer.invoke(event.parameters, context))) ?? null;
+      const { middleware } = this.#deps;
+      const { action: name, parameters: input } = event;
+      const describe = (): HandlerCall => {
+        const { id, attempt, tenant } = context;
+        return { kind: 'request', name, id, attempt, tenant, input };
+      };
+      const invoke = () => offer.invoke(input, context);
+      const interruption = middleware && interruptionBy(context.signal);
+      const result =
+        (await runAs(context.work, () => throughMiddleware(middleware, describe, invoke, interruption))) ?? null;
       return { status: 'success', result: result as ResponseEvent['result'] };
     } catch (error) {
       const record = { ...withoutStack(redactError(errorRecord(error))) };

@@ -78,6 +78,8 @@ export interface Conversation extends Omit<SubmitOptions, 'idempotencyKey' | 'un
 }
 
 export interface WorkflowsDeps extends Participant {
+  /** Also waits until the messages of the tasks that `change` has made ready have left this process. */
+  readonly sent: <T>(change: Promise<T>) => Promise<T>;
   readonly submit: (capability: string, input: unknown, options: SubmitOptions) => Promise<TaskHandle>;
   readonly marks: CallerMark;
   /** Set for an HTTP caller. */
@@ -100,9 +102,11 @@ export class Workflows {
   readonly #submit: WorkflowsDeps['submit'];
   readonly #marks: CallerMark;
   readonly #origin: WorkflowsDeps['origin'];
+  readonly #sent: WorkflowsDeps['sent'];
 
   /** Use client.workflows. */
-  constructor(instance: CoreInstance, { identity, isAgent, submit, marks, origin }: WorkflowsDeps) {
+  constructor(instance: CoreInstance, { identity, isAgent, submit, marks, origin, sent }: WorkflowsDeps) {
+    this.#sent = sent;
     this.#instance = instance;
     this.#identity = identity;
     this.#isAgent = isAgent;
@@ -314,7 +318,7 @@ export class Workflows {
   async send(workflow: WorkflowRef, event: string, data: unknown = null): Promise<boolean> {
     const topic = checkedTopic(event, 'The event');
     await this.#requireOwnTask(idOf(workflow));
-    return sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, ...this.#sender });
+    return this.#sent(sendMessage(this.#instance, idOf(workflow), { to: 'event', topic, data, ...this.#sender }));
   }
 
   /**
@@ -330,7 +334,7 @@ export class Workflows {
     checkOptions('workflows.post', options, { idempotencyKey: true });
     const key = validate(messageKey.optional(), options.idempotencyKey, 'The idempotency key');
     const topic = checkedTopic(inbox, 'The inbox');
-    return sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, ...this.#sender, key });
+    return this.#sent(sendMessage(this.#instance, idOf(workflow), { to: 'inbox', topic, data, ...this.#sender, key }));
   }
 
   /**

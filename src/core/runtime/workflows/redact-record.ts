@@ -1,6 +1,6 @@
 // Hides the secrets in a record for a viewer. It keeps what a replay needs to follow the history, such as the names of steps
 // and locks, even if a name resembles a secret. Every other field is redacted as in the viewer's other responses.
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { nextTurn } from '../../../base/async/event-loop.js';
 import { REDACTED, redactLabels, redactPayload, redactText } from '../../../base/telemetry/redact.js';
 import type { EncodedValue, Entry } from './history.js';
 import type { ExportedWorkflow, WorkflowRecord } from './record.js';

@@ -45,6 +45,13 @@ export const PriceUnknown = defineError(
     `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens: ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
 );
 
+export const PriceNotListed = defineError(
+  'PRICE_UNKNOWN',
+  { status: 409, retryable: false },
+  (model: string) =>
+    `The price of the model '${model}' is unknown. State it in USD per million tokens: priceOf(model, tokens, { prices: { '${model}': { input: 1, output: 4 } } }).`,
+);
+
 /** No tool has been called, so a retry is safe. */
 export const McpUnavailable = defineError(
   'MCP_UNAVAILABLE',

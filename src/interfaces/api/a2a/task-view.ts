@@ -2,9 +2,9 @@
 import { type Task as A2aTask, type Artifact, type Message, type Part, Role, type TaskStatus } from '@a2a-js/sdk';
 import type { Instance } from '../../../app/instance.js';
 import { errorRecord } from '../../../base/errors/record.js';
+import { applyEntries } from '../../../core/queue/output/apply-entries.js';
 import type { StreamEntry } from '../../../core/queue/output/contract.js';
 import { type Projection, projectEntries } from '../../../core/queue/output/projections.js';
-import { applyEntries } from '../../../core/queue/output/rules.js';
 import { readStreamPages } from '../../../core/queue/output/stream.js';
 import { isFinal, type Task } from '../../../core/queue/tasks/contract.js';
 import { TaskNotFound } from '../../../core/queue/tasks/errors.js';

@@ -15,11 +15,19 @@ import { longPoll, waitQuery } from '../long-poll.js';
 import { type Call, ok, type RouteResponse, route } from '../route.js';
 
 const outcome = gives('Outcome', taskOutcome);
-const pendingTask = gives('PendingTask', z.strictObject({ id: taskId, status: taskState }));
+const pendingTask = gives(
+  'PendingTask',
+  z.strictObject({ id: taskId, status: taskState.exclude(['completed', 'dead', 'cancelled']) }),
+);
 const runOutcome = gives('RunOutcome', z.strictObject({ run: runId, status: z.enum(['completed', 'failed']) }));
 const pendingRun = gives(
   'PendingRun',
-  z.strictObject({ run: runId, status: run.shape.status, done: z.int(), total: z.int() }),
+  z.strictObject({
+    run: runId,
+    status: run.shape.status.exclude(['completed', 'failed']),
+    done: z.int(),
+    total: z.int(),
+  }),
 );
 
 export const taskResult = route({

@@ -4,7 +4,8 @@ import { Client, type TaskHandle } from '../../../app/client/client.js';
 import { Instance } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
-import { TimedOut } from '../../../base/errors/errors.js';
+import { isNextTickFake, nextTurn } from '../../../base/async/event-loop.js';
+import { NotSupported, TimedOut } from '../../../base/errors/errors.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
 import { FastForward } from './fast-forward.js';
@@ -34,6 +35,11 @@ export class ManualWorld {
 
   /** Opens a world with a manager and no agents. */
   static async open(clock = new ManualClock()): Promise<ManualWorld> {
+    if (isNextTickFake)
+      throw NotSupported(
+        'ManualWorld cannot run, because fake timers had replaced process.nextTick when Muster was loaded',
+        "Install them after the imports, or add doNotFake: ['nextTick'] to their options",
+      );
     const world = new MemoryWorld({ clock });
     const config = isolatedConfig({ MUSTER_LOG_LEVEL: 'silent' });
     const managerPorts = portsOf(world);
@@ -81,7 +87,7 @@ export class ManualWorld {
     const end = start + (limitMs ?? MAX_WAIT_MS);
     this.#time.wake();
     for (let steps = 0; ; steps++) {
-      await flushPromises();
+      await nextTurn();
       const found = await find();
       if (found !== undefined) return found;
       const elapsedMs = this.clock.now() - start;
@@ -95,10 +101,10 @@ export class ManualWorld {
   async advance(ms: number): Promise<void> {
     const end = this.clock.now() + ms;
     this.#time.wake();
-    await flushPromises();
+    await nextTurn();
     while (this.clock.now() < end) {
       this.#time.step(end, { awaitsPromise: false });
-      await flushPromises();
+      await nextTurn();
     }
   }
 
@@ -115,9 +121,4 @@ function neverSettled(subject: string, elapsedMs: number, hasDeadline: boolean):
     : ' No timer is pending. Check that an agent offers the capability, and that the test sends the event or approval' +
       ' that the task waits for.';
   return error;
-}
-
-/** Resolves when all promises that can continue have done so. */
-function flushPromises(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

@@ -4,6 +4,7 @@
 
 import type { Client } from '../../../app/client/client.js';
 import type { Ports } from '../../../app/instance.js';
+import { nextTurn } from '../../../base/async/event-loop.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { BreakerStore } from '../../../core/queue/breakers/store.js';
@@ -141,7 +142,7 @@ async function pass(world: SimulatedWorld, until: number): Promise<void> {
   await drained();
   for (let steps = 1; world.time.step(until); steps++) {
     await drained();
-    if (steps % YIELD_EVERY_STEPS === 0) await new Promise((resolve) => setImmediate(resolve));
+    if (steps % YIELD_EVERY_STEPS === 0) await nextTurn();
   }
 }
 

@@ -1,5 +1,6 @@
 // Virtual time: it jumps from one timer to the next. Timers that are due at the same time fire in the order in which
 // they were set.
+import { nextTick } from '../../../base/async/event-loop.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 
 interface Timer {
@@ -91,5 +92,5 @@ function isBefore(a: Timer, b: Timer): boolean {
  * runs the next tick after all other microtasks.
  */
 export function drained(): Promise<void> {
-  return new Promise((resolve) => process.nextTick(resolve));
+  return new Promise((resolve) => nextTick(resolve));
 }

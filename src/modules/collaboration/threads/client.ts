@@ -5,6 +5,7 @@ import type { Instance } from '../../../app/instance.js';
 import type { Call, Calls } from '../../../base/calls.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { asJson } from '../../../base/json/encode.js';
+import { type HandlerCall, throughMiddleware } from '../../../base/middleware.js';
 import { MAX_PARTICIPANTS, readMessageId, toMessageId } from '../../../base/names.js';
 import { listLimit } from '../../../base/paging.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
@@ -200,7 +201,18 @@ export class Threads {
    */
   async listen(handler: (message: Message) => void | Promise<void>): Promise<{ cancel(): void }> {
     const { identity, marks } = this.#deps;
-    const deliver = marks.listener((message: MessageRecord) => handler(this.#message(message)));
+    const deliver = marks.listener((record: MessageRecord) => {
+      const input = this.#message(record);
+      const describe = (): HandlerCall => ({
+        kind: 'message',
+        name: input.thread,
+        id: input.id,
+        attempt: 1,
+        tenant: marks.tenant,
+        input,
+      });
+      return throughMiddleware(this.#instance.ports.middleware, describe, () => handler(input));
+    });
     return this.#instance.listeners.listen(deliver, (counted) => new Inbox(this.#instance, identity, counted));
   }
 

@@ -6,6 +6,7 @@ import { onAbort } from '../../../base/async/on-abort.js';
 import { reportFailure } from '../../../base/async/service.js';
 import type { Call, Calls } from '../../../base/calls.js';
 import { digestOf } from '../../../base/json/digest.js';
+import { type HandlerCall, throughMiddleware } from '../../../base/middleware.js';
 import { listLimit } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
@@ -158,7 +159,17 @@ export class Votes {
     handler: (vote: Vote) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
   ): Promise<{ cancel(): void }> {
     const ask = this.#deps.marks.listener(async (vote: StoredVote) => {
-      const ballot = await handler(toVote(vote));
+      const input = toVote(vote);
+      const { tenant } = this.#deps.marks;
+      const describe = (): HandlerCall => ({
+        kind: 'vote',
+        name: input.question,
+        id: input.id,
+        attempt: 1,
+        tenant,
+        input,
+      });
+      const ballot = await throughMiddleware(this.#instance.ports.middleware, describe, () => handler(input));
       if (ballot === undefined) return;
       await this.cast(vote, ballot).catch((error) => {
         // The other voters decided the vote in the meantime.

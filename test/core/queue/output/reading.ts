@@ -1,7 +1,7 @@
 // Readers for tests of streams.
 import type { Client } from '../../../../src/app/client/client.js';
+import { applyEntries } from '../../../../src/core/queue/output/apply-entries.js';
 import type { StreamEntry, StreamOptions } from '../../../../src/core/queue/output/contract.js';
-import { applyEntries } from '../../../../src/core/queue/output/rules.js';
 
 export async function entriesOf(client: Client, task: unknown, options?: StreamOptions): Promise<StreamEntry[]> {
   const entries: StreamEntry[] = [];

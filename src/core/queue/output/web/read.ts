@@ -1,10 +1,11 @@
 // Reads the stream of a task as one message of the AI SDK.
+
+import { applyEntries } from '../apply-entries.js';
 import type { EndEntry, StreamEntry } from '../contract.js';
 import type { End } from '../ending.js';
 import { GAP, LOST } from '../markers.js';
 import { APPLICATION_USER, type Projection, projectEntries } from '../projections.js';
 import type { OutputSource, ReadOptions } from '../reader.js';
-import { applyEntries } from '../rules.js';
 import { readStreamPages } from '../stream.js';
 import { Assembler } from './assembler.js';
 import type { UiContent } from './builder.js';

@@ -2,6 +2,7 @@
 // steps the task is republished, and the claim drops the duplicate. A task that cannot be published stays due in the
 // store, and a manager's relay (relay() below) publishes it later. takers.ts has the rule for agents that do not claim.
 
+import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
 import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
@@ -15,10 +16,11 @@ import {
   taskKey,
   taskQueue,
 } from '../../../../base/bus/topology.js';
+import { within } from '../../../../base/bus/within.js';
 import { agentOf, BUS_ONLY } from '../../../../base/instances.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { PRIORITIES, toClass } from '../../../../base/priority.js';
-import type { Clock } from '../../../../base/time/clock.js';
+import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import { dispatchSpan } from '../../../spans.js';
 import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
@@ -44,6 +46,9 @@ const RELAY_BATCH = 256;
 const NO_SLOT_MS = 300;
 /** After this many retries the task is left to the relays. A task that a relay cannot publish becomes due again. */
 const LAST_TRY = 4;
+/** How long sent() waits at most, and how often it checks meanwhile. */
+const SENT_MS = 1000;
+const SENT_POLL_MS = 2;
 
 export interface DispatcherDeps {
   readonly bus: Bus;
@@ -86,6 +91,8 @@ export class Dispatcher {
   #idle: (() => void)[] = [];
   #capacityWaiters: (() => void)[] = [];
   readonly #ladder = new Memoized(() => this.#deps.bus.declare(ladderTopology(this.#deps.prefix)));
+  /** The latest search for a free agent, until it ends. The store ends them in order. */
+  #reserving: Promise<unknown> | undefined;
   #stopped = false;
 
   constructor(deps: DispatcherDeps) {
@@ -207,7 +214,7 @@ export class Dispatcher {
   }
 
   async #publish(task: Sending, tries: number): Promise<void> {
-    const { bus, agents, clock, prefix, emitter, cloudEvents } = this.#deps;
+    const { bus, clock, prefix, emitter, cloudEvents } = this.#deps;
     const mayHaveMessage = tries === 0 && (task.hasMessage === true || task.elsewhere === true);
     if (mayHaveMessage && (await this.#hasEarlierMessage(task))) return this.queued(task);
     // On a retry the broker may already have the message, so it is marked as a copy.
@@ -217,7 +224,7 @@ export class Dispatcher {
     const isAddressed = task.assignedTo !== undefined || task.leastConnections === true;
     if (isAddressed || task.elsewhere === true) {
       const { assignedTo: agent } = task;
-      const choice = agent === undefined ? await agents.reserve(task.capability, task.id, task.isLost) : { agent };
+      const choice = agent === undefined ? await this.#reserve(task) : { agent };
       if ('agent' in choice) {
         exchange = exchangeName(prefix, 'agent');
         routingKey = choice.agent;
@@ -253,6 +260,16 @@ export class Dispatcher {
     this.#confirmations.add(messageOf(task, task.checks));
   }
 
+  #reserve({ capability, id, isLost }: Sending): ReturnType<AgentStore['reserve']> {
+    const reserving = this.#deps.agents.reserve(capability, id, isLost);
+    const ended = (): void => {
+      if (this.#reserving === reserving) this.#reserving = undefined;
+    };
+    this.#reserving = reserving;
+    reserving.then(ended, ended);
+    return reserving;
+  }
+
   /** Whether an eager agent could run the task from a message that RabbitMQ already has. */
   async #hasEarlierMessage(task: Sending): Promise<boolean> {
     const { registry, tasks, bus, prefix } = this.#deps;
@@ -282,6 +299,21 @@ export class Dispatcher {
       else if (this.#active < MAX_ACTIVE) this.#start(task, tries + 1);
       else (error === undefined ? this.#retries : this.#waiting).push({ task, tries: tries + 1 });
     });
+  }
+
+  /**
+   * Resolves once the messages of the tasks passed in so far have left this process, or after SENT_MS. The process may
+   * then be frozen or exit without delaying them. It does not wait for confirms, which take several times as long as a
+   * submission. Never rejects.
+   */
+  async sent(): Promise<void> {
+    const { bus, clock } = this.#deps;
+    if (bus.hasUnwritten === undefined) return;
+    const deadline = clock.monotonic() + SENT_MS;
+    if (this.#reserving !== undefined) await within(clock, SENT_MS, this.#reserving);
+    // Packs, assignments and socket writes are gathered until the end of the tick.
+    await nextTurn();
+    while (bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline) await sleep(clock, SENT_POLL_MS);
   }
 
   /** Resolves once every task passed in so far has been confirmed or abandoned. */

@@ -2,6 +2,7 @@
 // that share one Redis. test/core/queue/tasks/store.suite.ts runs the same tests on it and on the Redis store.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { nextMicrotask } from '../../../../base/async/event-loop.js';
 import { StoreUnavailable } from '../../../../base/errors/errors.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Purge, Reviewed } from '../../../ports/retention/contract.js';
@@ -189,7 +190,7 @@ export class MemoryTaskWorld {
     const listeners = this.#listeners.get(instance) ?? [];
     for (const listener of listeners) {
       const copy = structuredClone(notice);
-      queueMicrotask(() => {
+      nextMicrotask(() => {
         if (this.#listeners.get(instance)?.has(listener)) listener(copy);
       });
     }

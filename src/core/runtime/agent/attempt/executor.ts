@@ -7,6 +7,7 @@ import { inBackground, reportFailure } from '../../../../base/async/service.js';
 import type { DefaultsLevel } from '../../../../base/defaults.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { encodeResult } from '../../../../base/json/encode.js';
+import { type HandlerCall, type Middleware, throughMiddleware } from '../../../../base/middleware.js';
 import type { Cancel, Random } from '../../../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../../queue/admission/before-handler.js';
 import { graceMsOf, hasGraceIfCancelled } from '../../../queue/admission/grace.js';
@@ -40,6 +41,7 @@ export interface ExecutorDeps extends AttemptDeps {
   readonly limitStore: LimitStore;
   readonly backup?: TaskBackup | undefined;
   readonly random: Random;
+  readonly middleware?: readonly Middleware[] | undefined;
   /** The agent's level, which may differ from that of a task. */
   readonly defaults: DefaultsLevel;
   readonly onEnded: (attempt: Attempt, end: Ending) => void;
@@ -104,11 +106,21 @@ export class Executor {
       if (offer.refusal !== undefined) return unstarted(failureOf(offer.refusal, this.#deps.clock.now()));
       if (task.grant.emitted) await this.#resumeStream(offer);
       const message = task.message.parameters_blob === undefined ? task.message : await this.#loadInput();
-      const returned = await offer.invoke(message.parameters ?? {}, this.attempt);
+      const returned = await this.#invoke(offer, message.parameters ?? {});
       return await this.#returned(returned);
     } catch (thrown) {
       return this.#threw(thrown);
     }
+  }
+
+  #invoke(offer: Offer, input: unknown): Promise<unknown> {
+    const { attempt } = this;
+    const { middleware } = this.#deps;
+    if (middleware === undefined) return offer.invoke(input, attempt);
+    const { capability: name, id, tenant } = attempt;
+    const kind = this.isWorkflow ? 'workflow' : 'task';
+    const describe = (): HandlerCall => ({ kind, name, id, attempt: attempt.attempt, tenant, input });
+    return Promise.resolve(throughMiddleware(middleware, describe, () => offer.invoke(input, attempt), this.#lifetime));
   }
 
   #announce(): void {

@@ -1,7 +1,7 @@
 // Records the waits of an attempt through any client, and which of them it has failed because of. A replay of dead
 // letters decides by these records whether the awaited work is still wanted.
 
-import { afterMicrotasks } from '../../../../base/async/after-microtasks.js';
+import { afterMicrotasks } from '../../../../base/async/event-loop.js';
 import { markHandled } from '../../../../base/async/mark-handled.js';
 import { untilStored } from '../../../../base/async/retry-call.js';
 import { inBackground } from '../../../../base/async/service.js';

@@ -1,7 +1,7 @@
 // Delivers the ends of steps to the code in the order of the history, one at a time. Between two deliveries the code
 // runs until it has to wait. The first run and every replay therefore see the same interleaving, and a race has the
 // same winner.
-import { afterMicrotasks } from '../../../../base/async/after-microtasks.js';
+import { afterMicrotasks, nextTurn } from '../../../../base/async/event-loop.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import { byPlace, type Numbered, placeOf, type Replayed, type StepEntry } from '../../workflows/history.js';
 
@@ -123,7 +123,7 @@ export class Deliveries {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
     if (this.#delivered % YIELD_EVERY === YIELD_EVERY - 1) {
-      setImmediate(this.#turn);
+      void nextTurn().then(this.#turn);
       return;
     }
     if (this.#busyMs >= YIELD_MS) {

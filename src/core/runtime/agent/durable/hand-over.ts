@@ -1,7 +1,7 @@
 // Hands a task over to another agent when its own agent stops. From then on no code starts at the top level, and the
 // attempt ends once the running steps are recorded, so that none is interrupted and runs twice.
 
-import { afterMicrotasks } from '../../../../base/async/after-microtasks.js';
+import { afterMicrotasks } from '../../../../base/async/event-loop.js';
 import { reportFailure } from '../../../../base/async/service.js';
 import type { Host } from './host.js';
 import type { Step } from './step.js';

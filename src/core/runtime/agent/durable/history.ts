@@ -2,6 +2,7 @@
 // history: an entry is added to it only after it is stored, at the position that the store gave it.
 
 import { hash } from 'node:crypto';
+import { nextMicrotask } from '../../../../base/async/event-loop.js';
 import { levelField } from '../../../../base/defaults.js';
 import type { HistoryMark } from '../../../ports/recovery/store.js';
 import { LeaseLost } from '../../../queue/tasks/errors.js';
@@ -205,7 +206,7 @@ export class History {
       if (this.#isWorking) return;
       this.#isWorking = true;
       // The code may begin more steps before it awaits one.
-      queueMicrotask(() => void this.#work());
+      nextMicrotask(() => void this.#work());
     });
   }
 

@@ -1,8 +1,8 @@
 // The sections that a workflow runs under locks. A section begins and ends with a step in the history, so a replay
 // takes no lock for a section that has ended. lock-tickets.ts holds the locks of the others.
 
-import { afterMicrotasks } from '../../../../base/async/after-microtasks.js';
 import { ContextVariable } from '../../../../base/async/context-variable.js';
+import { afterMicrotasks } from '../../../../base/async/event-loop.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import { checkAcquireOptions, type LockOptions } from '../../../queue/locks/client.js';
 import type { HeldLock, WorkflowLocks } from '../../../queue/locks/keeper.js';

@@ -1,6 +1,6 @@
 // Begins and resumes the waits of one attempt, and hands them to the sequencer.
 
-import { afterMicrotasks } from '../../../../base/async/after-microtasks.js';
+import { afterMicrotasks } from '../../../../base/async/event-loop.js';
 import { beginsWait } from '../../../queue/breakers/capability.js';
 import type { Numbered, WaitEntry } from '../../workflows/history.js';
 import type { Activity } from './activity.js';

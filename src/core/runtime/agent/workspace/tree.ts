@@ -1,8 +1,10 @@
 // Lists the files of a workspace, and finds what differs between two listings. File operations in this folder are
 // synchronous, which is several times faster for many small files and keeps a simulation on virtual time.
+
 import { hash } from 'node:crypto';
 import { type BigIntStats, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { join, posix } from 'node:path';
+import { nextTurn } from '../../../../base/async/event-loop.js';
 import { propertyOf } from '../../../../base/errors/record.js';
 import { systemClock } from '../../../../base/time/clock.js';
 
@@ -41,7 +43,7 @@ export function pacer(): () => Promise<void> | undefined {
   let since = performance.now();
   return () => {
     if (performance.now() - since < YIELD_AFTER_MS) return undefined;
-    return new Promise(setImmediate).then(() => {
+    return nextTurn().then(() => {
       since = performance.now();
     });
   };

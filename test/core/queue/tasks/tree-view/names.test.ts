@@ -1,9 +1,9 @@
 // The names of tasks in paths and errors.
 import fc from 'fast-check';
 import { normalizeMessage } from '../../../../../src/core/queue/dead-letters/rules/fingerprint.js';
+import { failureOfOutcome } from '../../../../../src/core/queue/tasks/results.js';
 import { shorten } from '../../../../../src/core/queue/tasks/rules/why-snapshot.js';
 import { joinPath, OMITTED, ownName } from '../../../../../src/core/queue/tasks/tree-view/names.js';
-import { failureOfOutcome } from '../../../../../src/core/queue/tasks/typed.js';
 import { anyText } from '../../../../support/any-text.js';
 
 const id = `key-${'3f'.repeat(20)}`;

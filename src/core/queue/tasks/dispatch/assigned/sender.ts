@@ -6,7 +6,9 @@
 //   (agent/intake/lost-claims.ts). If the agent is gone, a manager does so.
 // - Redis loses its latest writes, including the task. No queued message exists to restore it from, so this process
 //   keeps the task until it is durable, and stores it again if it is missing.
+
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { nextTick } from '../../../../../base/async/event-loop.js';
 import { InFlightMap } from '../../../../../base/async/in-flight-map.js';
 import { inBackground, reportFailure } from '../../../../../base/async/service.js';
 import type { Bus } from '../../../../../base/bus/port.js';
@@ -91,7 +93,7 @@ export class AssignedSender {
 
   send(task: AssignedTask): void {
     const { holder } = task.assigned;
-    if (this.#gathered.size === 0) process.nextTick(() => this.flush());
+    if (this.#gathered.size === 0) nextTick(() => this.flush());
     const gathered = this.#gathered.get(holder);
     if (gathered === undefined) this.#gathered.set(holder, [task]);
     else gathered.push(task);

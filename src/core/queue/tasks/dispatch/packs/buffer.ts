@@ -1,5 +1,6 @@
 // Buffers the unpacked tasks of one queue until a consumer in this process takes them. Like the broker, it limits each
 // consumer's unsettled deliveries to its prefetch.
+import { nextMicrotask } from '../../../../../base/async/event-loop.js';
 import type { Delivery } from '../../../../../base/bus/port.js';
 import type { Cancel, Clock } from '../../../../../base/time/clock.js';
 import type { PackedDelivery } from './delivery.js';
@@ -83,7 +84,7 @@ export class PackBuffer {
   deliverSoon(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    queueMicrotask(() => {
+    nextMicrotask(() => {
       this.#isScheduled = false;
       for (const [consumer, unsettled] of this.#consumers) this.#deliver(consumer, unsettled);
     });

@@ -1,5 +1,6 @@
 // Combines the task messages published to the same queue in one tick into packs (docs/internals/adr/0016). No task
 // waits for a pack to fill.
+import { nextTick } from '../../../../../base/async/event-loop.js';
 import type { Bus, OutgoingMessage } from '../../../../../base/bus/port.js';
 import { PACK_TASKS, pack } from './message.js';
 
@@ -36,7 +37,7 @@ export class Packer {
   #begin(routingKey: string): Gathered {
     const messages: OutgoingMessage[] = [];
     const isPublished = new Promise<boolean>((resolve) => {
-      process.nextTick(() => {
+      nextTick(() => {
         this.#open.delete(routingKey);
         resolve(messages.length > 1 && this.#publishPack(messages));
       });

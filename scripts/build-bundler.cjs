@@ -1,0 +1,39 @@
+// Writes dist/bundler/, which bundlers select through the condition "module" in package.json. They cannot remove unused
+// CommonJS, so these small ES modules let them omit what a program does not import. Node never loads this folder.
+const { mkdirSync, readdirSync, readFileSync, writeFileSync } = require('node:fs');
+const { join } = require('node:path');
+const { transformSync } = require('esbuild');
+
+/** Namespaces that contain zod's translations, which make up half of its size. */
+const UNUSED_OF_ZOD = ['locales', 'core', 'z', 'default'];
+
+exports.buildForBundlers = function buildForBundlers(src, dist) {
+  const folder = join(dist, 'bundler');
+  mkdirSync(folder);
+  const write = (name, text) => writeFileSync(join(folder, name), text);
+  write('package.json', '{ "sideEffects": false }\n');
+
+  // One module per source of exports: a bundler drops an unused module together with its imports.
+  const { code } = transformSync(readFileSync(join(src, 'index.ts'), 'utf8'), { loader: 'ts' });
+  const lines = [...code.matchAll(/^export \{([^}]+)\} from "\.\/(.+)\.js";$/gm)].map(([, list, path]) => {
+    const names = list.trim().replace(/\s+/g, ' ');
+    const name = `${path.replaceAll('/', '-')}.mjs`;
+    write(name, `import { ${names} } from '../${path}.js';\nexport { ${names} };\n`);
+    return `export { ${names} } from './${name}';\n`;
+  });
+  write('index.mjs', lines.join(''));
+
+  const members = Object.keys(require('zod').z).filter((name) => !UNUSED_OF_ZOD.includes(name));
+  const fields = members.map((name) => `  ${name}: zod.${name},\n`).join('');
+  write('zod.mjs', `import * as zod from 'zod';\nexport const z = {\n${fields}};\n`);
+
+  for (const file of readdirSync(dist, { recursive: true }))
+    if (file.endsWith('.js') && !file.includes('dashboard')) redirect(join(dist, file), 'zod', '#zod');
+  redirect(join(dist, 'app/client/connect.js'), './parts.js', '#parts');
+};
+
+function redirect(file, from, to) {
+  const text = readFileSync(file, 'utf8');
+  const changed = text.replace(`require("${from}")`, `require("${to}")`);
+  if (changed !== text) writeFileSync(file, changed);
+}

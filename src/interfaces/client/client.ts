@@ -1,0 +1,269 @@
+// The methods of `muster/client`. They have the names, results and errors of the SDK's Client.
+import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
+import { MusterError } from '../../base/errors/muster-error.js';
+import type { Priority, PriorityInput } from '../../base/priority.js';
+import { checkOptions } from '../../base/validation/options.js';
+import type { WaitOptions } from '../../base/waiting.js';
+import type { StreamEntry, StreamOptions } from '../../core/queue/output/contract.js';
+import type { StreamTokenOptions } from '../../core/queue/output/web/contract.js';
+import type { Topic } from '../../core/queue/subscriptions/topic.js';
+import type { Cancelled, CancelledTree } from '../../core/queue/tasks/cancellation/sweep.js';
+import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
+import type { ApproveOptions, RefuseOptions, RunHandle, SubmitOptions } from '../../core/queue/tasks/client.js';
+import type { Run, RunSpec, Task, TaskOutcome } from '../../core/queue/tasks/contract.js';
+import { WaitTimeout } from '../../core/queue/tasks/errors.js';
+import { TaskHandle } from '../../core/queue/tasks/handle.js';
+import { toFields } from '../../core/queue/tasks/option-fields.js';
+import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results.js';
+import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
+import type { WaitingApproval } from '../../core/queue/tasks/views/contract.js';
+import { readStream } from './stream.js';
+import { type HttpClientOptions, limited, Transport } from './transport.js';
+
+/** The options of the SDK's submit(), except `dependencies` and `transaction`. */
+export type HttpSubmitOptions = Omit<SubmitOptions, 'dependencies' | 'transaction'>;
+const SDK_ONLY = ['dependencies', 'transaction'];
+
+/** A task, run or workflow, or its id. */
+type Ref = string | { readonly id: string };
+
+/** Below the time for which platforms and proxies let a request wait. */
+const POLL_SECONDS = 20;
+const STATE_TIMEOUT_MS = 1000;
+
+const idOf = (ref: Ref): string => (typeof ref === 'string' ? ref : ref?.id);
+
+/** Throws INVALID_INPUT for a value that would leave its segment of the path. */
+function pathOf(kind: 'tasks' | 'runs' | 'workflows' | 'topics', ref: Ref, rest = ''): string {
+  const id = idOf(ref);
+  if (typeof id !== 'string' || /^\.*$/.test(id)) throw InvalidInput('The id', `'${id}' names nothing`);
+  return `/${kind}/${encodeURIComponent(id)}${rest}`;
+}
+
+/** Creates a client of the HTTP API. It opens no connection, and needs no closing. Throws INVALID_CONFIG. */
+export function createClient(options: HttpClientOptions): HttpClient {
+  return new HttpClient(options);
+}
+
+/** Submits and follows work through the HTTP API. Every call can also reject with API_UNAVAILABLE or FORBIDDEN. */
+export class HttpClient {
+  readonly #api: Transport;
+
+  /** Use createClient(). */
+  constructor(options: HttpClientOptions) {
+    this.#api = new Transport(options);
+  }
+
+  /**
+   * Submits a task. Once this resolves, the task is stored. Retries store it once, because a call without an
+   * `idempotencyKey` gets a random one. A task with `after` cannot have a key, and is not retried.
+   */
+  submit<In, Out, H, R, Chunk = unknown>(
+    capability: CapabilityContract<In, Out, H, R, Chunk>,
+    input: NoInfer<In>,
+    options?: HttpSubmitOptions,
+  ): Promise<TaskHandle<Out, Chunk>>;
+  submit(capability: string, input?: unknown, options?: HttpSubmitOptions): Promise<TaskHandle>;
+  async submit(
+    capability: string | { name: string },
+    input?: unknown,
+    options: HttpSubmitOptions = {},
+  ): Promise<TaskHandle> {
+    const named = typeof capability === 'string' ? { name: capability } : capability;
+    const fields = toFields(named.name, input, options);
+    const refused = SDK_ONLY.find((name) => Object(options)[name] !== undefined);
+    if (refused !== undefined)
+      throw NotSupported(`The HTTP API has no option '${refused}'`, 'Use connect() of the SDK');
+    const after = options.after?.length ? options.after.map(String) : undefined;
+    const { id, deduplicated } = await this.#api.call<TaskHandle>({
+      path: '/tasks',
+      body: { ...fields, key: after && options.key, after, parent: options.parent },
+      idempotencyKey: options.idempotencyKey ?? (after ? undefined : crypto.randomUUID()),
+    });
+    return withOutputTypes(new TaskHandle(id, deduplicated), named);
+  }
+
+  /** Submits a run atomically. */
+  run(spec: RunSpec): Promise<RunHandle> {
+    const hasName = (spec.id ?? spec.idempotency_key) !== undefined;
+    const idempotencyKey = hasName ? undefined : crypto.randomUUID();
+    return this.#api.call({ path: '/runs', body: spec, idempotencyKey, isRepeatable: true });
+  }
+
+  /** Waits for a task, and resolves to its handler's return value. Rejects with TASK_DEAD or TASK_CANCELLED. */
+  async result<Out = unknown>(task: TaskHandle<Out> | string, options?: WaitOptions | AbortSignal): Promise<Out> {
+    const outcome = await this.outcome(task, options);
+    if (outcome.status === 'completed') return outcome.output as Out;
+    throw failureOfOutcome(outcome);
+  }
+
+  /**
+   * Waits for a task and resolves to its outcome, even if it failed. Rejects with WAIT_TIMEOUT after `timeoutMs`, or
+   * with the signal's reason. Neither stops the task.
+   */
+  async outcome(task: TaskHandle | string, options?: WaitOptions | AbortSignal): Promise<TaskOutcome> {
+    return outcomeOf(task, await this.#wait('tasks', task, ['completed', 'dead', 'cancelled'], options));
+  }
+
+  /** Waits for all tasks of a run. Rejects like outcome(). */
+  runOutcome(run: RunHandle | string, options?: WaitOptions | AbortSignal): Promise<RunOutcome> {
+    return this.#wait('runs', run, ['completed', 'failed'], options);
+  }
+
+  async #wait<T extends { readonly status: string }>(
+    kind: 'tasks' | 'runs',
+    ref: Ref,
+    final: readonly string[],
+    given: WaitOptions | AbortSignal = {},
+  ): Promise<T> {
+    const options: WaitOptions = 'aborted' in Object(given) ? { signal: given as AbortSignal } : (given as WaitOptions);
+    checkOptions('result and outcome', options, { timeoutMs: true, signal: true }, 'strict');
+    const { timeoutMs, signal } = options;
+    if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs >= 0))
+      throw InvalidInput('The wait option', 'timeoutMs must be a number of milliseconds, such as 5000');
+    const path = pathOf(kind, ref, '/result');
+    const limit = limited(timeoutMs, signal);
+    try {
+      for (;;) {
+        const found = await this.#api.call<T>({ path, query: { wait: POLL_SECONDS }, signal: limit.signal });
+        if (final.includes(found.status)) return found;
+      }
+    } catch (error) {
+      if (!limit.signal.aborted || signal?.aborted) throw error;
+      throw WaitTimeout(idOf(ref), timeoutMs!, await this.#describe(ref), { details: { task: idOf(ref) } });
+    } finally {
+      limit.end();
+    }
+  }
+
+  /** The explanation of `muster task why`, with a short timeout, since the caller's has passed. */
+  #describe(ref: Ref): Promise<string> {
+    const { signal, end } = limited(STATE_TIMEOUT_MS, undefined);
+    return this.#api
+      .call<{ sentence: string }>({ path: pathOf('tasks', ref, '/why'), signal })
+      .then(
+        ({ sentence }) => sentence,
+        (error) => `Its state could not be read: ${error.message}`,
+      )
+      .finally(end);
+  }
+
+  /** The stored record of a task, or undefined if it does not exist or has expired. */
+  task(task: TaskHandle | string): Promise<Task | undefined> {
+    return this.#find('tasks', task);
+  }
+
+  /** The progress of a run, or undefined if it does not exist or has expired. */
+  runState(run: RunHandle | string): Promise<Run | undefined> {
+    return this.#find('runs', run);
+  }
+
+  async #find<T>(kind: 'tasks' | 'runs', ref: Ref): Promise<T | undefined> {
+    return this.#api.call<T>({ path: pathOf(kind, ref) }).catch((error) => {
+      if (error instanceof MusterError && error.code === 'TASK_NOT_FOUND') return undefined;
+      throw error;
+    });
+  }
+
+  /** Reads the chunks that a task emits until it has ended, and resumes after a lost connection. */
+  stream<Chunk = unknown>(
+    task: TaskHandle<unknown, Chunk> | string,
+    options?: StreamOptions & { readonly tree?: false },
+  ): AsyncGenerator<StreamEntry<Chunk>, void>;
+  stream(task: TaskHandle | RunHandle | string, options?: StreamOptions): AsyncGenerator<StreamEntry, void>;
+  stream(task: Ref, options: StreamOptions = {}): AsyncGenerator<StreamEntry, void> {
+    checkOptions('stream', options, { after: true, tree: true, signal: true }, 'strict');
+    return readStream(this.#api, pathOf('tasks', task, '/stream'), options);
+  }
+
+  /** Resolves to a token with which a browser can read the stream of this task, and do nothing else. */
+  async streamToken(task: TaskHandle | RunHandle | string, options: StreamTokenOptions = {}): Promise<string> {
+    const { expiresMs, ...rest } = options;
+    const path = pathOf('tasks', task, '/stream-token');
+    const body = { ...rest, expires_ms: expiresMs };
+    return (await this.#api.call<{ token: string }>({ path, body, isRepeatable: true })).token;
+  }
+
+  /** Cancels an unfinished task. With `tree`, also cancels its descendants. */
+  cancel(task: TaskHandle | string, options?: { readonly tree?: false }): Promise<Cancelled>;
+  cancel(task: TaskHandle | string, options: { readonly tree: true }): Promise<CancelledTree>;
+  cancel(task: TaskHandle | string, options?: { readonly tree?: boolean }): Promise<Cancelled>;
+  async cancel(task: TaskHandle | string, options: { readonly tree?: boolean } = {}): Promise<Cancelled> {
+    // Array methods pass an index here, as in tasks.map(cancel).
+    if (typeof options === 'object') checkOptions('cancel', options, { tree: true }, 'strict');
+    const path = pathOf('tasks', task, options.tree === true ? '/tree/cancel' : '/cancel');
+    const { cancelled, state, descendants } = await this.#api.call<CancelledTree>({ path, body: {} });
+    return { cancelled, state, ...(options.tree === true && { descendants }) };
+  }
+
+  /** Cancels the unfinished tasks of a run and their descendants. Resolves to the number of the run's own. */
+  cancelRun(run: RunHandle | string): Promise<number> {
+    return this.#change('runs', run, '/cancel', {}, 'cancelled');
+  }
+
+  /** Changes the priority of a task that has not started or is between attempts. Resolves to the previous one. */
+  setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+    return this.#change('tasks', task, '/priority', { priority }, 'previous');
+  }
+
+  /** Approves a task in the name of the API key. Resolves to false if the task was not waiting for it. */
+  approve(task: TaskHandle | string, options: Omit<ApproveOptions, 'by' | 'byLabel'> = {}): Promise<boolean> {
+    return this.#change('tasks', task, '/approve', options, 'approved');
+  }
+
+  /** Refuses the approval that a task is waiting for. Resolves to false if it was not waiting. */
+  refuse(task: TaskHandle | string, options: Omit<RefuseOptions, 'by' | 'byLabel'>): Promise<boolean> {
+    return this.#change('tasks', task, '/refuse', { ...options }, 'refused');
+  }
+
+  /** Lists up to `limit` (default 100) tasks that await approval, longest waiting first. */
+  async approvals(
+    options: { readonly tenant?: string; readonly limit?: number } = {},
+  ): Promise<readonly WaitingApproval[]> {
+    const query = { ...options, limit: options.limit ?? 100 };
+    return (await this.#api.call<{ items: WaitingApproval[] }>({ path: '/approvals', query })).items;
+  }
+
+  /** Publishes an event. Resolves once RabbitMQ has confirmed it. */
+  publish<In>(topic: Topic<In, unknown>, data: NoInfer<In>): Promise<void>;
+  publish(topic: string, data: unknown): Promise<void>;
+  async publish(topic: string | Topic, data: unknown): Promise<void> {
+    const path = pathOf('topics', typeof topic === 'object' ? topic.name : topic, '/events');
+    await this.#api.call({ path, body: { data } });
+  }
+
+  /** Events and messages for running workflows. */
+  readonly workflows = {
+    /** Sends an event that flow.event() receives. Resolves to false if the workflow already has one with this name. */
+    send: (workflow: Ref, event: string, data: unknown = null): Promise<boolean> =>
+      this.#change('workflows', workflow, '/events', { event, data }, 'sent'),
+
+    /** Appends a message to an inbox. Resolves to false if one with this `idempotencyKey` was already posted. */
+    post: async (
+      workflow: Ref,
+      inbox: string,
+      data: unknown = null,
+      options: { readonly idempotencyKey?: string } = {},
+    ): Promise<boolean> => {
+      checkOptions('workflows.post', options, { idempotencyKey: true }, 'strict');
+      const { posted } = await this.#api.call<{ posted: boolean }>({
+        path: pathOf('workflows', workflow, '/messages'),
+        body: { inbox, data },
+        idempotencyKey: options.idempotencyKey ?? crypto.randomUUID(),
+      });
+      // Only an earlier try of this call can have used a random key.
+      return posted || options.idempotencyKey === undefined;
+    },
+  };
+
+  /** Sends a change once, and resolves to one field of the response. */
+  async #change<T>(
+    kind: 'tasks' | 'runs' | 'workflows',
+    ref: Ref,
+    verb: string,
+    body: object,
+    field: string,
+  ): Promise<T> {
+    return (await this.#api.call<Record<string, T>>({ path: pathOf(kind, ref, verb), body }))[field]!;
+  }
+}
