@@ -2,6 +2,7 @@
 // CommonJS, so these small ES modules let them omit what a program does not import. Node never loads this folder.
 const { mkdirSync, readdirSync, readFileSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
+const { gzipSync } = require('node:zlib');
 const { transformSync } = require('esbuild');
 
 /** Namespaces that contain zod's translations, which make up half of its size. */
@@ -27,9 +28,15 @@ exports.buildForBundlers = function buildForBundlers(src, dist) {
   const fields = members.map((name) => `  ${name}: zod.${name},\n`).join('');
   write('zod.mjs', `import * as zod from 'zod';\nexport const z = {\n${fields}};\n`);
 
+  // The Lua scripts are the largest file, and no minifier looks into them.
+  const packed = gzipSync(JSON.stringify(require(join(dist, 'base/redis/lua.js')).TEXTS)).toString('base64');
+  const texts = `JSON.parse(require('node:zlib').gunzipSync(Buffer.from('${packed}', 'base64')))`;
+  write('lua.js', `const TEXTS = ${texts};\nexports.luaText = (path) => TEXTS[path];\n`);
+
   for (const file of readdirSync(dist, { recursive: true }))
     if (file.endsWith('.js') && !file.includes('dashboard')) redirect(join(dist, file), 'zod', '#zod');
   redirect(join(dist, 'app/client/connect.js'), './parts.js', '#parts');
+  redirect(join(dist, 'base/redis/script.js'), './lua.js', '#lua');
 };
 
 function redirect(file, from, to) {

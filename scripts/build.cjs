@@ -101,6 +101,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.luaText = luaText;
 const TEXTS = {
 ${texts.join('')}};
+exports.TEXTS = TEXTS;
 function luaText(path) {
   if (!Object.hasOwn(TEXTS, path)) throw new Error('The build has no Lua file ' + path);
   return TEXTS[path];

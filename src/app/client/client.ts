@@ -54,7 +54,7 @@ import { findOrSurvivor, orSurvivor } from '../../core/queue/tasks/merged.js';
 import { carriedBy, type Origin } from '../../core/queue/tasks/origin.js';
 import { originOfParent } from '../../core/queue/tasks/parent.js';
 import { validateRunSpec } from '../../core/queue/tasks/prepare.js';
-import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results.js';
+import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results/read.js';
 import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import type { TaskTree } from '../../core/queue/tasks/tree-view/contract.js';
 import { checkInput } from '../../core/queue/tasks/typed.js';

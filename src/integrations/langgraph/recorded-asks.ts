@@ -10,7 +10,7 @@ import { errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson } from '../../base/json/encode.js';
 import { runIdOfKey } from '../../core/queue/tasks/prepare.js';
-import { failureOfOutcome } from '../../core/queue/tasks/results.js';
+import { failureOfOutcome } from '../../core/queue/tasks/results/read.js';
 import type { Attempt } from '../../core/runtime/agent/attempt/attempt.js';
 import { submission } from '../../core/runtime/agent/durable/context-steps.js';
 import type { Execution } from '../../core/runtime/agent/durable/execution.js';

@@ -11,10 +11,10 @@ import type { Cancelled, CancelledTree } from '../../core/queue/tasks/cancellati
 import type { CapabilityContract } from '../../core/queue/tasks/capability-contract.js';
 import type { ApproveOptions, RefuseOptions, RunHandle, SubmitOptions } from '../../core/queue/tasks/client.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../../core/queue/tasks/contract.js';
-import { WaitTimeout } from '../../core/queue/tasks/errors.js';
 import { TaskHandle } from '../../core/queue/tasks/handle.js';
 import { toFields } from '../../core/queue/tasks/option-fields.js';
-import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results.js';
+import { WaitTimeout } from '../../core/queue/tasks/results/errors.js';
+import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/queue/tasks/results/read.js';
 import type { RunOutcome } from '../../core/queue/tasks/store-types.js';
 import type { WaitingApproval } from '../../core/queue/tasks/views/contract.js';
 import { readStream } from './stream.js';

@@ -1,6 +1,8 @@
 // Errors of tasks and runs.
 import { defineError } from '../../../base/errors/muster-error.js';
 
+export { TaskCancelled, TaskDead, WaitTimeout } from './results/errors.js';
+
 export const CyclicRun = defineError(
   'CYCLIC_RUN',
   { status: 422, retryable: false },
@@ -55,18 +57,6 @@ export const TaskNotFound = defineError(
   (id: string) =>
     `No task or run '${id}' is stored. It was never accepted, or its retention period has expired. Run 'muster task list' to see the stored tasks.`,
 );
-export const TaskDead = defineError(
-  'TASK_DEAD',
-  { status: 424, retryable: false },
-  (id: string, reason: string, message: string, name: string) =>
-    `Task '${name}' is dead (${reason}): ${message}. Run 'muster task why ${id}' for details and the next step.`,
-);
-export const TaskCancelled = defineError(
-  'TASK_CANCELLED',
-  { status: 409, retryable: false, exit: 'failed' },
-  (id: string, reason: string) =>
-    `Task '${id}' was cancelled (${reason}), so it has no result. If you need one, submit it again, with a new idempotency key if it had one.`,
-);
 export const TreeCancelled = defineError(
   'TREE_CANCELLED',
   { status: 409, retryable: false, exit: 'failed' },
@@ -78,12 +68,6 @@ export const ClaimReplaced = defineError(
   { status: 409, retryable: false },
   (id: string) =>
     `Agent '${id}' sent another claim, which replaces this one and receives its tasks. Nothing was lost. Keep one claim open at a time, and use 'max' to ask for several tasks.`,
-);
-export const WaitTimeout = defineError(
-  'WAIT_TIMEOUT',
-  { status: 504, retryable: true },
-  (id: string, timeoutMs: number, state: string) =>
-    `'${id}' did not finish within ${timeoutMs} ms and is still in progress. ${state} Wait for it again, or cancel it.`,
 );
 export const LeaseLost = defineError(
   'LEASE_LOST',

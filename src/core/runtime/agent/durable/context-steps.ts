@@ -11,7 +11,7 @@ import type { Vote } from '../../../ports/votes/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../../queue/tasks/client.js';
 import type { TaskMessage, TaskOutcome } from '../../../queue/tasks/contract.js';
 import { runIdOfKey } from '../../../queue/tasks/prepare.js';
-import { failureOfOutcome, outcomeOf } from '../../../queue/tasks/results.js';
+import { failureOfOutcome, outcomeOf } from '../../../queue/tasks/results/read.js';
 import type { RecentOutcome } from '../../outcomes/contract.js';
 import type { Context } from '../attempt/context.js';
 import { type AskCallerOptions, askCallerStep, withoutCaller } from './ask-caller.js';

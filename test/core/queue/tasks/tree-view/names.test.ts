@@ -1,7 +1,7 @@
 // The names of tasks in paths and errors.
 import fc from 'fast-check';
 import { normalizeMessage } from '../../../../../src/core/queue/dead-letters/rules/fingerprint.js';
-import { failureOfOutcome } from '../../../../../src/core/queue/tasks/results.js';
+import { failureOfOutcome } from '../../../../../src/core/queue/tasks/results/read.js';
 import { shorten } from '../../../../../src/core/queue/tasks/rules/why-snapshot.js';
 import { joinPath, OMITTED, ownName } from '../../../../../src/core/queue/tasks/tree-view/names.js';
 import { anyText } from '../../../../support/any-text.js';

@@ -1,10 +1,10 @@
 // Turns the outcome of a task into what its caller receives. `muster/client` shares it, so it may load neither zod nor a
 // module of Node.
-import { dateRestorer } from '../../../base/json/dates.js';
-import type { TaskOutcome } from './contract.js';
+import { dateRestorer } from '../../../../base/json/dates.js';
+import type { TaskOutcome } from '../contract.js';
+import type { TaskHandle } from '../handle.js';
+import type { Named } from '../typed.js';
 import { TaskCancelled, TaskDead } from './errors.js';
-import type { TaskHandle } from './handle.js';
-import type { Named } from './typed.js';
 
 /** The date restorer of each task whose result contains dates. */
 const dated = new WeakMap<TaskHandle, (output: unknown) => unknown>();

@@ -1,0 +1,48 @@
+// A process that ends or is thawed around a call. No manager runs, so nothing republishes a message that was not sent.
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { capability } from '../../../src/index.js';
+import { eventually } from '../../support/eventually.js';
+import { TcpProxy } from '../../support/tcp-proxy.js';
+import { World } from '../../support/world.js';
+
+let world: World;
+beforeAll(async () => {
+  world = await World.open();
+  await world.join('ann', [capability('greet').handle(() => 'hello')]);
+});
+afterAll(() => world.close());
+
+it.each([
+  ["client.submit('greet')"],
+  ["client.submit('greet', {}, { route: 'least-connections' })"],
+  ["client.run({ tasks: [{ capability: 'greet' }] }).then(({ tasks }) => tasks[0])"],
+  ["client.submit('greet', {}, { requiresApproval: true }).then((task) => client.approve(task).then(() => task))"],
+])('a task runs although its process exits right after %s', async (call) => {
+  const program = `require('muster').connect({ settings: ${JSON.stringify(world.settings)} }).then(async (client) => {
+    require('node:fs').writeSync(1, String(await ${call}));
+    process.exit();
+  })`;
+  const { stdout: id } = await promisify(execFile)(process.execPath, ['-e', program], {
+    cwd: join(__dirname, '../../..'),
+  });
+  expect(await world.client.result(id, { timeoutMs: 20_000 })).toBe('hello');
+});
+
+it('a submission waits for a connection that has just been lost', async () => {
+  const proxy = await TcpProxy.start(world.amqpUrl);
+  const client = await world.connect('thawed', { AMQP_URL: proxy.url });
+  proxy.refuse(true);
+  proxy.cut();
+  await eventually(
+    () => client.instance.ports.bus.state,
+    (state) => state === 'connecting',
+    { everyMs: 1 },
+  );
+  const submitted = client.submit('greet');
+  proxy.refuse(false);
+  expect(await client.result(await submitted)).toBe('hello');
+  await client.close();
+  await proxy.stop();
+});

@@ -1,0 +1,19 @@
+// A ManualWorld beside the fake timers of a test framework.
+import { agent, workflow } from '../../../src/index.js';
+import { ManualWorld } from '../../../src/interfaces/testing/index.js';
+
+afterEach(() => void jest.useRealTimers());
+
+it('runs a long workflow under fake timers', async () => {
+  jest.useFakeTimers();
+  const world = await ManualWorld.open();
+  const remind = workflow('remind', async (_, flow) => {
+    for (let i = 0; i < 300; i++) await flow.step(`step ${i}`, () => i);
+    await flow.sleep('a day', 86_400_000);
+    return 'reminded';
+  });
+  const running = await agent('ann', remind).start(world.client);
+  expect(await world.until(world.client.result(await world.client.submit(remind, {})))).toBe('reminded');
+  await world.until(running.stop());
+  await world.close();
+});
