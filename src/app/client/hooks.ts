@@ -1,5 +1,5 @@
 // The options with which an application plugs its own middleware, logger and metrics into Muster.
-import { InvalidInput } from '../../base/errors/errors.js';
+import { warnOnce } from '../../base/errors/warn-once.js';
 import type { Middleware } from '../../base/middleware.js';
 import { LOGGER_METHODS, type Logger } from '../telemetry/app-logger.js';
 import type { MetricsRegistry } from '../telemetry/app-registry.js';
@@ -16,14 +16,26 @@ export interface Hooks {
 const hasMethods = (value: unknown, names: readonly string[]): boolean =>
   names.every((name) => typeof Object(value)[name] === 'function');
 
-/** Throws INVALID_INPUT. `middleware` is undefined if there is none. */
+/** Warns instead of throwing, because programs pass their whole configuration, in which these names are common. */
+function usable<T>(name: string, value: T | undefined, isValid: boolean, wanted: string): T | undefined {
+  if (value === undefined || isValid) return value;
+  warnOnce(`The option '${name}' is ignored, because it is not ${wanted}`);
+  return undefined;
+}
+
+/** `middleware` is undefined if there is none. */
 export function readHooks({ middleware = [], logger, metrics }: Hooks) {
   const chain: readonly Middleware[] = [middleware].flat();
-  if (chain.some((one) => typeof one !== 'function'))
-    throw InvalidInput("The option 'middleware'", 'it must be a function (call, next), or an array of them');
-  if (logger !== undefined && !hasMethods(logger, LOGGER_METHODS))
-    throw InvalidInput("The option 'logger'", `it must have the methods ${LOGGER_METHODS.join(', ')}`);
-  if (metrics !== undefined && !hasMethods(metrics, ['registerMetric', 'removeSingleMetric']))
-    throw InvalidInput("The option 'metrics'", "it must be a Registry of prom-client, such as its export 'register'");
-  return { middleware: chain.length === 0 ? undefined : chain, logger, metrics };
+  const isChain = chain.every((one) => typeof one === 'function');
+  const isRegistry = hasMethods(metrics, ['registerMetric', 'removeSingleMetric']);
+  return {
+    middleware: usable(
+      'middleware',
+      chain.length === 0 ? undefined : chain,
+      isChain,
+      'a function or a list of functions',
+    ),
+    logger: usable('logger', logger, hasMethods(logger, LOGGER_METHODS), `an object with ${LOGGER_METHODS.join(', ')}`),
+    metrics: usable('metrics', metrics, isRegistry, 'a Registry of prom-client'),
+  };
 }

@@ -229,8 +229,15 @@ it('counts the work of several connections in one registry', async () => {
   expect(text).not.toContain('process_cpu');
 });
 
-it.each(['middleware', 'logger', 'metrics'])('refuses a wrong %s', async (name) => {
-  await expect(connect({ memory: true, [name]: {} })).rejects.toThrow(`The option '${name}'`);
+it.each(['middleware', 'logger', 'metrics'])('ignores an unrelated option named %s, with a warning', async (name) => {
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const client = await start(
+    { [name]: true },
+    capability('work').handle(() => 'done'),
+  );
+  expect(await client.result(await client.submit('work'))).toBe('done');
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining(`The option '${name}' is ignored`));
+  warn.mockRestore();
 });
 
 describe('MUSTER_REDIS_URL and MUSTER_AMQP_URL', () => {

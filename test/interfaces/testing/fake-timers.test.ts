@@ -1,4 +1,8 @@
-// A ManualWorld beside the fake timers of a test framework.
+/**
+ * A ManualWorld beside the fake timers of a test framework.
+ *
+ * @isolated It needs Jest's fake timers.
+ */
 import { agent, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 

@@ -28,7 +28,7 @@ class HandlerCall:
 
 @dataclass(frozen=True)
 class HandlerOutcome:
-    """How the call of a handler ended. "aborted": its task was cancelled, its agent is stopping, or a lease was lost."""
+    """How a handler's call ended. "aborted": its task was cancelled, its agent is stopping, or a lease was lost."""
 
     status: Literal["completed", "failed", "suspended", "aborted"]
     output: Any = None
@@ -61,7 +61,9 @@ async def through_middleware(
         except (KeyboardInterrupt, GeneratorExit):
             raise
         except BaseException as error:
-            ended.append(HandlerOutcome("aborted" if isinstance(error, asyncio.CancelledError) else "failed", error=error))
+            ended.append(
+                HandlerOutcome("aborted" if isinstance(error, asyncio.CancelledError) else "failed", error=error)
+            )
         if isinstance(ended[0].error, Suspended):
             return HandlerOutcome("suspended")
         return interruption() or ended[0]

@@ -126,6 +126,9 @@ async function startProcesses(
     ...(services !== undefined && { MUSTER_BLOBS: pathToFileURL(join(options.servicesDirectory, 'blobs')).href }),
     ...nonEmpty(process.env),
     ...addresses,
+    // Inherited values would override the fleet's addresses.
+    MUSTER_AMQP_URL: '',
+    MUSTER_REDIS_URL: '',
     ...(options.defaults && { MUSTER_DEFAULTS: options.defaults }),
     MUSTER_PREFIX: options.prefix,
     MUSTER_METRICS_PORT: '0',
