@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { EVENT_NAMES, errorTable, KEYS, keysFor } from '../../src/app/catalog.js';
-import { settings } from '../../src/base/process/config.js';
+import { SHARED_NAMES, settings } from '../../src/base/process/config.js';
 import { hashes } from '../../src/base/redis/fields.js';
 import { TASK_REASONS } from '../../src/core/queue/tasks/contract.js';
 import { DEFAULT_WEIGHTS, P0_RUN, starvationBound } from '../../src/core/queue/tasks/rules/class-order.js';
@@ -42,7 +42,7 @@ it('docs/reference/settings.md lists every setting with its default', () => {
 it('docs mention no unknown setting', () => {
   // The Python package reads three of these, and src/interfaces/local/install.ts the last.
   const others = ['MUSTER_API_URL', 'MUSTER_API_KEY', 'MUSTER_PROGRAM', 'MUSTER_INSTALL'];
-  const known = new Set([...Object.keys(settings.shape), ...others]);
+  const known = new Set([...Object.keys(settings.shape), ...SHARED_NAMES.map((name) => `MUSTER_${name}`), ...others]);
   const wrong = pages().flatMap((page) =>
     [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
       .map((match) => match[0])

@@ -65,7 +65,6 @@ it('ignores options meant for other components, and warns once', async () => {
     capability('a', { title: 'A' } as never);
     expect(warn.mock.calls.map(([text]) => text)).toEqual([
       'muster: connect ignores unknown options: database. Valid options are settings, memory, name, signals, defaults, middleware, logger, metrics',
-      "muster: The option 'logger' is ignored, because it is not an object with debug, info, warn, error",
       expect.stringMatching(
         /^muster: agent ignores unknown options: memory, database, logger. Valid options are name,/,
       ),
