@@ -1,5 +1,5 @@
-// Writes dist/bundler/, which bundlers select through the condition "module" in package.json. They cannot remove unused
-// CommonJS, so these small ES modules let them omit what a program does not import. Node never loads this folder.
+// Writes dist/bundler/, which a user selects with the export condition "muster-slim" (package.json). Bundlers cannot
+// remove unused CommonJS, so these small ES modules let them omit what a program does not import.
 const { mkdirSync, readdirSync, readFileSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const { gzipSync } = require('node:zlib');

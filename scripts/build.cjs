@@ -16,6 +16,7 @@ const {
 const { dirname, join, posix, sep } = require('node:path');
 const { buildForBundlers } = require('./build-bundler.cjs');
 const { buildDashboard } = require('./build-dashboard.cjs');
+const { buildOpenTelemetry } = require('./build-opentelemetry.cjs');
 
 const root = join(__dirname, '..');
 const src = join(root, 'src');
@@ -36,6 +37,7 @@ try {
   forwardPrograms();
   forwardEntryPoints();
   buildForBundlers(src, fresh);
+  buildOpenTelemetry(src, fresh);
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
 } finally {

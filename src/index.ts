@@ -5,6 +5,7 @@ export { type AgentDefinition, agent } from './app/agent/define.js';
 export { type EventName, type EventRecord, errorTable } from './app/catalog.js';
 export { Client, type RunHandle, type SubmitOptions, TaskHandle, type WaitOptions } from './app/client/client.js';
 export { type ConnectOptions, connect } from './app/client/connect.js';
+export type { Hooks } from './app/client/hooks.js';
 export { serve } from './app/client/serve.js';
 export type { Manager } from './app/manager/manager.js';
 export type { Logger } from './app/telemetry/app-logger.js';

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from '@grpc/grpc-js';
 import { type BuildOptions, build } from 'esbuild';
 import * as muster from '../../src/index.js';
 import { World } from '../support/world.js';
@@ -39,12 +40,15 @@ it('muster/client has under 30 kB, and needs neither Node nor a package', async 
   expect(files.filter((file) => file.includes('node_modules'))).toEqual([]);
 });
 
-it('a bundle that only submits has under 3 MB, and needs servers', async () => {
-  const { bytes, files } = await bundle(`import { connect } from 'muster';
-    connect().then(async (client) => console.log((await client.submit('greet')).id) ?? client.close(), (error) => console.log(error.message));`);
+it('a slim bundle that only submits has under 3 MB, and needs servers', async () => {
+  const { bytes, files } = await bundle(
+    `import { connect } from 'muster';
+    connect().then(async (client) => console.log((await client.submit('greet')).id) ?? client.close(), (error) => console.log(error.message));`,
+    { platform: 'node', conditions: ['muster-slim', 'module'] },
+  );
   expect(bytes).toBeLessThan(3 * 2 ** 20);
   expect(files.filter((file) => /@ai-sdk|genai-prices|exporter-|zod.*locales\/de/.test(file))).toEqual([]);
-  expect(await run()).toContain("import 'muster/all'");
+  expect(await run()).toContain("without the condition 'muster-slim'");
   const world = await World.open();
   try {
     await world.join('ann', [muster.capability('greet').handle(() => 'hello')]);
@@ -54,14 +58,30 @@ it('a bundle that only submits has under 3 MB, and needs servers', async () => {
   }
 });
 
-it('a bundle with an agent runs in memory, and can have every export', async () => {
-  await bundle(`import * as muster from 'muster';
-    import { z } from 'zod';
-    muster.connect().then(async (client) => {
-      const double = muster.workflow(muster.capability('double', { input: z.number() }), (n, flow) => flow.step('a', () => 2 * n));
-      await muster.agent('ann', double).start(client);
-      console.log(await client.result(await client.submit(double, 21)), Object.keys(muster).sort().join());
-      process.exit();
+it('any other bundle runs in memory, reads OTEL_PROPAGATORS, and exports spans over gRPC', async () => {
+  const { files } = await bundle(`import { connect } from 'muster';
+    import { propagation } from '@opentelemetry/api';
+    connect().then(async (client) => {
+      await client.submit('greet');
+      console.log(propagation.fields().join());
+      await client.close();
     });`);
-  expect(await run()).toBe(`42 ${Object.keys(muster).sort().join()}`);
+  // These are not installed with Muster.
+  expect(files.filter((file) => /node_modules\/(protobufjs|@grpc|@opentelemetry\/sdk-node)/.test(file))).toEqual([]);
+  const received: string[] = [];
+  const same = (bytes: Buffer): Buffer => bytes;
+  const collect = ({ request }: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>): void => {
+    received.push(request.toString('latin1'));
+    done(null, Buffer.alloc(0));
+  };
+  const collector = new Server();
+  collector.register('/opentelemetry.proto.collector.trace.v1.TraceService/Export', collect, same, same, 'unary');
+  const port = await promisify(collector.bindAsync.bind(collector))('127.0.0.1:0', ServerCredentials.createInsecure());
+  const printed = run({
+    OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
+    OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc',
+    OTEL_PROPAGATORS: 'b3',
+  });
+  expect(await printed.finally(() => collector.forceShutdown())).toBe('b3');
+  expect(received.join()).toContain('greet');
 });

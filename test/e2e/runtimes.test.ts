@@ -98,7 +98,7 @@ it('Sentry gets the failure of a handler, and not its suspension', async () => {
     const beforeSend = ({ exception, tags }) => console.log(exception.values[0].value, tags.name, tags.attempt) ?? null;
     const transport = () => ({ send: async () => ({}), flush: async () => true });
     Sentry.init({ dsn: 'http://key@localhost/1', beforeSend, transport });
-    const client = await connect({ middleware: sentry });
+    const client = await connect({ hooks: { middleware: sentry } });
     const order = workflow('order', async (_, flow) => {
       await flow.approval('go');
       throw new NonRetryableError('out of stock');

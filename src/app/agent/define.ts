@@ -1,6 +1,5 @@
 // agent(): defines an agent and starts it.
 
-import '../client/all-parts.js';
 import { defaultsLevel } from '../../base/defaults.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { agentName } from '../../base/names.js';
@@ -12,7 +11,14 @@ import { outsideWork } from '../../core/queue/tasks/untrusted/work.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/runtime/agent/agent-options.js';
 import type { Offer } from '../../core/runtime/agent/capability.js';
 import type { Client } from '../client/client.js';
-import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
+import {
+  CONNECT_OPTIONS,
+  type ConnectOptions,
+  configOf,
+  openPorts,
+  TYPO_CHECKED,
+  watchOffers,
+} from '../client/connect.js';
 import { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
 
@@ -54,9 +60,9 @@ export function agent(
       const instance = await Instance.open(ports, config, id);
       return startOn(instance, async () => undefined);
     }
-    checkOptions('start', over, CONNECT_OPTIONS);
+    checkOptions('start', over, CONNECT_OPTIONS, TYPO_CHECKED);
     const config = configOf(over);
-    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over);
+    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
     try {
       const instance = await Instance.open(ports, config, id);
       watchOffers(instance);

@@ -39,9 +39,11 @@ import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
 import { storageUse } from './storage-use.js';
 
-export interface ConnectOptions extends Hooks {
+export interface ConnectOptions {
   /** Settings by their names in docs/reference/settings.md. They override environment variables. */
   readonly settings?: Partial<Record<keyof Config | 'MUSTER_AMQP_URL' | 'MUSTER_REDIS_URL', string | number>>;
+  /** The application's middleware, logger and metrics registry. */
+  readonly hooks?: Hooks;
   /** Run in memory, even if AMQP_URL and REDIS_URL or MUSTER_REQUIRE_SERVERS are set. */
   readonly memory?: boolean;
   /** The level of defaults of this client and the agents that start on it. Overrides MUSTER_DEFAULTS and the project. */
@@ -60,17 +62,17 @@ export interface ConnectOptions extends Hooks {
  * STORE_UNAVAILABLE, or INVALID_CONFIG.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
-  checkOptions('connect', options, CONNECT_OPTIONS);
+  checkOptions('connect', options, CONNECT_OPTIONS, TYPO_CHECKED);
   return outsideWork(() => openClient(configOf(options), options));
 }
 
 /** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */
 export async function openClient(
   config: Config,
-  options: Pick<ConnectOptions, 'name' | 'memory'> & Hooks,
+  options: Pick<ConnectOptions, 'name' | 'memory' | 'hooks'>,
 ): Promise<Client> {
   const name = options.name ?? 'client';
-  const ports = await openPorts(config, name, options.memory, 'client', name, options);
+  const ports = await openPorts(config, name, options.memory, 'client', name, options.hooks);
   try {
     const instance = await Instance.open(ports, config, name);
     watchOffers(instance);
@@ -115,10 +117,11 @@ export const CONNECT_OPTIONS: NamesOf<ConnectOptions> = {
   name: true,
   signals: true,
   defaults: true,
-  middleware: true,
-  logger: true,
-  metrics: true,
+  hooks: true,
 };
+
+/** The options whose typos are refused. A program's configuration may have a `hook` or `books` of its own. */
+export const TYPO_CHECKED = Object.keys(CONNECT_OPTIONS).filter((name) => name !== 'hooks');
 
 export function configOf({ settings: given = {}, signals, defaults }: ConnectOptions): Config {
   // Ignores copies of environment variables: programs pass { ...process.env, MUSTER_PREFIX: 'a' }.
@@ -153,14 +156,14 @@ export async function openPorts(
   memory = false,
   component = 'client',
   service = name,
-  hooks: Hooks = {},
+  hooks?: Hooks,
 ): Promise<Ports> {
   const { middleware, logger, metrics: registry } = readHooks(hooks);
   const isFallback = !memory && config.REDIS_URL === undefined;
   if (isFallback) checkFallback(config);
   if ((memory || isFallback) && parts.memory === undefined)
     throw InvalidConfig(
-      `${memory ? 'Memory was requested' : 'AMQP_URL and REDIS_URL are not set'}, but this bundle has no agent and cannot run in memory: set both URLs, or ${ADD_PARTS}`,
+      `${memory ? 'Memory was requested' : 'AMQP_URL and REDIS_URL are not set'}, but a slim bundle cannot run in memory: set both URLs, or ${ADD_PARTS}`,
     );
   const metrics = registry && (await import('../telemetry/app-registry.js')).registerMetrics(registry, systemClock);
   const mode = traceMode(config);
@@ -204,13 +207,13 @@ export async function openPorts(
   }
 }
 
-const ADD_PARTS = "add `import 'muster/all'` to the program";
+const ADD_PARTS = "bundle without the condition 'muster-slim'";
 
 /** OpenTelemetry is loaded only if it is used. */
 async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: string): Promise<Tracing | undefined> {
   if (parts.tracing === undefined) {
     if (!isTracing())
-      warnOnce(`This bundle has no exporter of traces. Register your own OpenTelemetry SDK, or ${ADD_PARTS}`);
+      warnOnce(`A slim bundle has no exporter of traces. Register your own OpenTelemetry SDK, or ${ADD_PARTS}`);
     return undefined;
   }
   const { startTracing } = await parts.tracing();
@@ -226,7 +229,7 @@ async function openTracing(config: Config, mode: Config['MUSTER_TRACES'], name: 
 async function openSink(config: Config, component: string): Promise<LogSink | undefined> {
   if (config.MUSTER_LOKI_URL === undefined) return undefined;
   if (parts.loki === undefined) {
-    warnOnce(`This bundle cannot send logs to Loki. Unset MUSTER_LOKI_URL, or ${ADD_PARTS}`);
+    warnOnce(`A slim bundle cannot send logs to Loki. Unset MUSTER_LOKI_URL, or ${ADD_PARTS}`);
     return undefined;
   }
   const { openLoki } = await parts.loki();
@@ -312,6 +315,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
           name: connection,
           maxPayloadBytes: config.MUSTER_MAX_PAYLOAD + 65_536,
           topology: config.MUSTER_TOPOLOGY,
+          reconnectWaitMs: config.MUSTER_RECONNECT_WAIT_MS,
           sendUserId: config.MUSTER_IDENTITY !== 'off',
           onProblem: (where, error) => emitToAll('loop.failed', { loop: `bus ${where}`, error: errorMessage(error) }),
           signal,

@@ -1,9 +1,13 @@
-// The options with which an application plugs its own middleware, logger and metrics into Muster.
+// The option with which an application plugs its own middleware, logger and metrics into Muster.
+//
+// Programs pass their whole configuration to connect(). The three are nested, because a `middleware` or `logger` at its
+// top level is usually that of a web framework, and no check could tell it from one that is meant for Muster.
 import { warnOnce } from '../../base/errors/warn-once.js';
 import type { Middleware } from '../../base/middleware.js';
 import { LOGGER_METHODS, type Logger } from '../telemetry/app-logger.js';
 import type { MetricsRegistry } from '../telemetry/app-registry.js';
 
+/** The option `hooks` of connect(), serve() and an agent's start(). */
 export interface Hooks {
   /** Wraps every handler and listener of this connection, and of the agents that start on it. The first is outermost. */
   readonly middleware?: Middleware | readonly Middleware[];
@@ -13,29 +17,29 @@ export interface Hooks {
   readonly metrics?: MetricsRegistry;
 }
 
+const NAMES = ['middleware', 'logger', 'metrics'];
+
 const hasMethods = (value: unknown, names: readonly string[]): boolean =>
   names.every((name) => typeof Object(value)[name] === 'function');
 
-/** Warns instead of throwing, because programs pass their whole configuration, in which these names are common. */
-function usable<T>(name: string, value: T | undefined, isValid: boolean, wanted: string): T | undefined {
-  if (value === undefined || isValid) return value;
-  warnOnce(`The option '${name}' is ignored, because it is not ${wanted}`);
+function problemOf(hooks: Hooks): string | undefined {
+  if (typeof hooks !== 'object' || hooks === null || Object.keys(hooks).some((name) => !NAMES.includes(name)))
+    return `it must be an object with only ${NAMES.join(', ')}`;
+  const { middleware = [], logger, metrics } = hooks;
+  if ([middleware].flat().some((one) => typeof one !== 'function'))
+    return "'middleware' must be a function or a list of functions";
+  if (logger !== undefined && !hasMethods(logger, LOGGER_METHODS))
+    return `'logger' must have the methods ${LOGGER_METHODS.join(', ')}`;
+  if (metrics !== undefined && !hasMethods(metrics, ['registerMetric', 'removeSingleMetric']))
+    return "'metrics' must be a Registry of prom-client";
   return undefined;
 }
 
-/** `middleware` is undefined if there is none. */
-export function readHooks({ middleware = [], logger, metrics }: Hooks) {
+/** Ignores, with a warning, a value that may be meant for another component. `middleware` is never empty. */
+export function readHooks(given: Hooks = {}) {
+  const problem = problemOf(given);
+  if (problem !== undefined) warnOnce(`The option 'hooks' is ignored: ${problem}`);
+  const { middleware = [], logger, metrics }: Hooks = problem === undefined ? given : {};
   const chain: readonly Middleware[] = [middleware].flat();
-  const isChain = chain.every((one) => typeof one === 'function');
-  const isRegistry = hasMethods(metrics, ['registerMetric', 'removeSingleMetric']);
-  return {
-    middleware: usable(
-      'middleware',
-      chain.length === 0 ? undefined : chain,
-      isChain,
-      'a function or a list of functions',
-    ),
-    logger: usable('logger', logger, hasMethods(logger, LOGGER_METHODS), `an object with ${LOGGER_METHODS.join(', ')}`),
-    metrics: usable('metrics', metrics, isRegistry, 'a Registry of prom-client'),
-  };
+  return { middleware: chain.length === 0 ? undefined : chain, logger, metrics };
 }

@@ -1,4 +1,4 @@
-// The large parts of Muster that connect() loads on first use. Bundlers get bundled-parts.ts instead, through the
+// The large parts of Muster that connect() loads on first use. A slim bundle gets slim-parts.ts instead, through the
 // `imports` of package.json (scripts/build-bundler.cjs).
 
 const all = {

@@ -1,9 +1,8 @@
 // serve(): runs a manager in this process. Any number of managers can run, and any of them may die.
 
-import './all-parts.js';
 import { checkOptions } from '../../base/validation/options.js';
 import type { Manager } from '../manager/manager.js';
-import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts } from './connect.js';
+import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, TYPO_CHECKED } from './connect.js';
 import { endOnSignal } from './signals.js';
 
 export type { Manager };
@@ -14,11 +13,11 @@ export type { Manager };
  * MUSTER_METRICS_PORT. Rejects like connect().
  */
 export async function serve(options: ConnectOptions & { readonly metricsPort?: number } = {}): Promise<Manager> {
-  checkOptions('serve', options, { metricsPort: true, ...CONNECT_OPTIONS });
+  checkOptions('serve', options, { metricsPort: true, ...CONNECT_OPTIONS }, ['metricsPort', ...TYPO_CHECKED]);
   const config = configOf(options);
   // Imported only here, so that agents and clients, which use the same package, start faster.
   const { startManager } = await import('../manager/manager.js');
-  const ports = await openPorts(config, 'manager', options.memory, 'manager', 'manager', options);
+  const ports = await openPorts(config, 'manager', options.memory, 'manager', 'manager', options.hooks);
   try {
     let off = (): void => undefined;
     const manager = await startManager(ports, config, options.metricsPort ?? config.MUSTER_METRICS_PORT, async () => {

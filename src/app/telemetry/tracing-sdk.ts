@@ -1,6 +1,5 @@
 // Exports spans by registering the OpenTelemetry SDK with OTLP, Jaeger or both. The SDK takes 0.3 s to load, so it is
 // loaded only when tracing is on. A collector outage causes no error, log line or delay: lost spans are only counted.
-
 import http from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
@@ -8,7 +7,6 @@ import { Closed } from '../../base/errors/errors.js';
 import { loadError } from '../../base/process/packages.js';
 import { isTracing, sampledByIdAlone } from '../../base/telemetry/tracing.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
-import { grpcExporter, type OtlpSetting } from './grpc-exporter.js';
 
 export const JAEGER_ENDPOINT = 'http://localhost:14268/api/traces';
 const SHUTDOWN_MS = 3000;
@@ -52,12 +50,6 @@ const NO_TRACING: Tracing = { shutdown: async () => {}, lost: () => 0 };
 export async function startTracing(options: TracingOptions): Promise<Tracing> {
   if (options.mode === 'none' || isTracing()) return NO_TRACING;
   const { core, node, resources, trace } = load();
-  if (core.getBooleanFromEnv('OTEL_SDK_DISABLED')) return NO_TRACING;
-  const logLevel = core.getStringFromEnv('OTEL_LOG_LEVEL');
-  if (logLevel !== undefined) {
-    const { diag, DiagConsoleLogger } = require('@opentelemetry/api') as typeof import('@opentelemetry/api');
-    diag.setLogger(new DiagConsoleLogger(), core.diagLogLevelFromString(logLevel));
-  }
   const agents: http.Agent[] = [];
   const losses: Losses = { failed: 0, pending: 0 };
   const exporters: CountedExporter[] = [];
@@ -70,15 +62,18 @@ export async function startTracing(options: TracingOptions): Promise<Tracing> {
   // A parent that is "not sampled" is respected. For one that is "sampled" the ratio still applies, since senders
   // without an SDK always set that flag.
   const byRatio = new trace.TraceIdRatioBasedSampler(options.sampleRatio ?? 1);
-  new node.NodeTracerProvider({
+  const sdk = new node.NodeSDK({
+    resource: resources.defaultResource().merge(own),
     // Not the process detector: it would send the command line, which may contain secrets.
-    resource: resources
-      .defaultResource()
-      .merge(own)
-      .merge(resources.detectResources({ detectors: [resources.envDetector] })),
+    resourceDetectors: [resources.envDetector],
     sampler: new trace.ParentBasedSampler({ root: byRatio, remoteParentSampled: byRatio }),
     spanProcessors: processors,
-  }).register();
+    // Empty, or the SDK would export metrics and logs too.
+    metricReaders: [],
+    logRecordProcessors: [],
+    instrumentations: [],
+  });
+  sdk.start();
   // The sampler is set in the code above, so OTEL_TRACES_SAMPLER cannot replace it.
   sampledByIdAlone(true);
   let stopping: Promise<void> | undefined;
@@ -126,7 +121,7 @@ function load() {
   try {
     return {
       core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
-      node: require('@opentelemetry/sdk-trace-node') as typeof import('@opentelemetry/sdk-trace-node'),
+      node: require('./opentelemetry.js') as typeof import('./opentelemetry.js'),
       resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
       trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
     };
@@ -155,6 +150,8 @@ function jaegerExporter(endpoint: string = JAEGER_ENDPOINT): SpanExporter {
   }
 }
 
+type OtlpSetting = (name: 'PROTOCOL' | 'ENDPOINT') => string | undefined;
+
 function otlpExporter(setting: OtlpSetting, agents: http.Agent[]): SpanExporter {
   // For https the exporter's own agent is needed, which reads the OTEL_*_CERTIFICATE variables.
   const options = setting('ENDPOINT')?.startsWith('https:')
@@ -168,7 +165,7 @@ function otlpExporter(setting: OtlpSetting, agents: http.Agent[]): SpanExporter 
       };
   const protocol = setting('PROTOCOL');
   try {
-    if (protocol === 'grpc') return grpcExporter(setting);
+    if (protocol === 'grpc') return new (load().node.GrpcExporter)({});
     const http =
       protocol === 'http/protobuf'
         ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))

@@ -38,6 +38,8 @@ export interface BusOptions extends Partial<PublishLimits> {
   readonly openTimeoutMs?: number;
   /** Aborts the connection attempts. */
   readonly signal?: AbortSignal;
+  /** How long reconnected() waits. Without it, the bus has no such method. */
+  readonly reconnectWaitMs?: number;
   readonly clock?: Clock;
   readonly random?: Random;
   /** Called for errors that no caller can receive: a handler threw, a queue was removed, a frame was malformed. */
@@ -211,7 +213,6 @@ export async function openBus(options: BusOptions): Promise<Bus> {
   }
 
   let closing: Promise<void> | undefined;
-  let waitForReconnection: (() => Promise<void>) | undefined;
   const bus: Bus = {
     get state() {
       return state;
@@ -219,10 +220,6 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     onState(listener): Cancel {
       listeners.add(listener);
       return () => void listeners.delete(listener);
-    },
-    reconnected() {
-      waitForReconnection ??= reconnectionWait(bus, clock);
-      return waitForReconnection();
     },
     hasUnwritten: () => publisher.hasUnwritten || sender.hasUnwritten,
     declare: (topology, how) => declarer.declare(topology, how),
@@ -255,6 +252,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       return closing;
     },
   };
+  if (options.reconnectWaitMs) bus.reconnected = reconnectionWait(bus, clock, options.reconnectWaitMs);
   return bus;
 }
 

@@ -150,9 +150,9 @@ export interface QueueState {
 export interface Bus {
   readonly state: BusState;
   onState(listener: (state: BusState, why?: string) => void): Cancel;
-  /** Waits briefly for a lost connection to return (reconnection-wait.ts). Only a bus with sockets has this. */
+  /** Waits briefly for a lost connection to return (reconnection-wait.ts). Only with MUSTER_RECONNECT_WAIT_MS. */
   reconnected?(): Promise<void>;
-  /** Whether a message waits for a connection, channel or exchange before it can be written to its socket. Likewise. */
+  /** Whether a message waits for a connection, channel or exchange before it can be written. Only a bus with sockets has this. */
   hasUnwritten?(): boolean;
   /**
    * Declares now and again after every reconnect; with 'once' only now. Idempotent. Rejects if something else exists

@@ -4,12 +4,15 @@
 import type { Clock } from '../time/clock.js';
 import type { Bus } from './port.js';
 
-const WAIT_MS = 3000;
 /** After this long without a caller, the process may have been frozen again, and the broker may be back. */
 const IDLE_MS = 10_000;
 
 /** The returned function resolves when the bus is no longer connecting, or when waiting has not helped. */
-export function reconnectionWait(bus: Pick<Bus, 'state' | 'onState'>, clock: Clock): () => Promise<void> {
+export function reconnectionWait(
+  bus: Pick<Bus, 'state' | 'onState'>,
+  clock: Clock,
+  waitMs: number,
+): () => Promise<void> {
   let wait: Promise<void> | undefined;
   let end = (): void => undefined;
   let calledAt = 0;
@@ -23,7 +26,7 @@ export function reconnectionWait(bus: Pick<Bus, 'state' | 'onState'>, clock: Clo
     if (wait === undefined || now - calledAt > IDLE_MS) {
       end();
       wait = new Promise((resolve) => {
-        const cancel = clock.after(WAIT_MS, resolve);
+        const cancel = clock.after(waitMs, resolve);
         end = () => {
           cancel();
           resolve();

@@ -25,10 +25,8 @@ export const OPTIONAL_PACKAGES = {
     '@opentelemetry/exporter-jaeger',
     '@opentelemetry/exporter-trace-otlp-http',
     '@opentelemetry/exporter-trace-otlp-proto',
-    '@opentelemetry/otlp-transformer',
     '@opentelemetry/resources',
     '@opentelemetry/sdk-trace-base',
-    '@opentelemetry/sdk-trace-node',
   ],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 

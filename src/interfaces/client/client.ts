@@ -80,7 +80,9 @@ export class HttpClient {
       body: { ...fields, key: after && options.key, after, parent: options.parent },
       idempotencyKey: options.idempotencyKey ?? (after ? undefined : crypto.randomUUID()),
     });
-    return withOutputTypes(new TaskHandle(id, deduplicated), named);
+    // Only an earlier try of this call can have used a random key.
+    const mayExist = (options.idempotencyKey ?? options.unique) !== undefined;
+    return withOutputTypes(new TaskHandle(id, deduplicated && mayExist), named);
   }
 
   /** Submits a run atomically. */

@@ -36,6 +36,12 @@ const RETRY_FOR_MS = 10_000;
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 2000;
 
+const MAY_HAVE_APPLIED = ['API_UNAVAILABLE', 'STORE_UNAVAILABLE'];
+
+/** Such an error says that nothing was done, although an earlier try of the same call may have succeeded. */
+const concernsOneTry = (error: unknown): boolean =>
+  error instanceof MusterError && (error.retryable || error.code === 'WORKFLOW_ENDED');
+
 export class Transport {
   readonly #url: string;
   readonly #options: HttpClientOptions;
@@ -55,13 +61,18 @@ export class Transport {
   /** Resolves to the body of the response, or to undefined if it has none. */
   async call<T>(request: ApiRequest): Promise<T> {
     const pause = this.backoff(request);
+    let uncertain: MusterError | undefined;
     for (;;) {
       try {
         let text = '';
         for await (const part of this.read(request)) text += part;
         return text === '' ? (undefined as T) : this.parse(text);
       } catch (error) {
-        await pause(error);
+        if (request.body !== undefined && error instanceof MusterError && MAY_HAVE_APPLIED.includes(error.code))
+          uncertain ??= error;
+        await pause(error).catch((last) => {
+          throw uncertain !== undefined && concernsOneTry(last) ? uncertain : last;
+        });
       }
     }
   }

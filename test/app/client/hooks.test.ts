@@ -11,6 +11,7 @@ import {
   connect,
   type HandlerCall,
   type HandlerOutcome,
+  type Hooks,
   type Middleware,
   NonRetryableError,
   type Offer,
@@ -23,9 +24,12 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();
 });
 
-async function start(options: ConnectOptions, ...offers: Offer[]): Promise<Client> {
-  const settings = { MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'hooks', ...options.settings };
-  const client = await connect({ ...options, memory: true, settings });
+async function start(
+  { settings: given, ...hooks }: Hooks & Pick<ConnectOptions, 'settings'>,
+  ...offers: Offer[]
+): Promise<Client> {
+  const settings = { MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'hooks', ...given };
+  const client = await connect({ hooks, memory: true, settings });
   const running = await agent('ann', offers).start(client);
   cleanups.push(
     () => running.stop(),
@@ -106,6 +110,19 @@ describe('a middleware', () => {
       { status: 'suspended', id: task.id, tenant: 'acme' },
       { status: 'completed', output: 'true', attempt: 2 },
     ]);
+  });
+
+  it.each([
+    capability('wait').handle((_, context) => context.approval('go').then(String)),
+    workflow('wait', async (_, flow) => String(await flow.approval('go'))),
+  ])('cannot turn a suspension into a failure: %#', async (offer) => {
+    const { middleware, calls } = recorder();
+    const strict: Middleware = async (_, next) => (await next()).status === 'completed' || fail();
+    const client = await start({ middleware: [middleware, strict] }, offer);
+    const task = await client.submit('wait');
+    expect(await calls(1)).toMatchObject([{ status: 'suspended' }]);
+    await client.approve(task);
+    expect(await client.result(task)).toBe('true');
   });
 
   it('sees the timeout and the cancellation of a handler that ignores its signal', async () => {
@@ -217,7 +234,7 @@ it('counts the work of several connections in one registry', async () => {
     capability('work').handle(() => null),
   );
   const second = await connect({
-    metrics,
+    hooks: { metrics },
     memory: true,
     settings: { MUSTER_PREFIX: 'hooks', MUSTER_LOG_LEVEL: 'silent' },
   });
@@ -229,15 +246,28 @@ it('counts the work of several connections in one registry', async () => {
   expect(text).not.toContain('process_cpu');
 });
 
-it.each(['middleware', 'logger', 'metrics'])('ignores an unrelated option named %s, with a warning', async (name) => {
+/** Each text is emitted once per process. */
+const warnings = new Set<string>();
+it.each<object>([
+  { middleware: [fail], logger: { debug: fail, info: fail, warn: fail, error: fail }, metrics: true },
+  { middlewares: [fail], metric: 'latency', hook: 'https://shop.example' },
+  ...[null, true, [fail], { beforeSave: fail, middleware: fail }].map((hooks) => ({ hooks })),
+  ...['middleware', 'logger', 'metrics'].map((name) => ({ hooks: { [name]: true } })),
+])('ignores, with a warning, the configuration of other components: %j', async (whole) => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const client = await start(
-    { [name]: true },
+  const client = await connect({ ...whole, memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+  const running = await agent(
+    'ann',
     capability('work').handle(() => 'done'),
+  ).start(client);
+  cleanups.push(
+    () => running.stop(),
+    () => client.close(),
   );
   expect(await client.result(await client.submit('work'))).toBe('done');
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining(`The option '${name}' is ignored`));
+  for (const [text] of warn.mock.calls) warnings.add(String(text));
   warn.mockRestore();
+  expect([...warnings].join()).toContain(Object.keys(whole)[0]);
 });
 
 describe('MUSTER_REDIS_URL and MUSTER_AMQP_URL', () => {

@@ -64,7 +64,7 @@ it('ignores options meant for other components, and warns once', async () => {
     agent('a', [], whole);
     capability('a', { title: 'A' } as never);
     expect(warn.mock.calls.map(([text]) => text)).toEqual([
-      'muster: connect ignores unknown options: database. Valid options are settings, memory, name, signals, defaults, middleware, logger, metrics',
+      'muster: connect ignores unknown options: database, logger. Valid options are settings, memory, name, signals, defaults, hooks',
       expect.stringMatching(
         /^muster: agent ignores unknown options: memory, database, logger. Valid options are name,/,
       ),

@@ -30,9 +30,12 @@ it.each([
   expect(await world.client.result(id, { timeoutMs: 20_000 })).toBe('hello');
 });
 
-it('a submission waits for a connection that has just been lost', async () => {
+it.each([
+  [{}, 'BROKER_UNAVAILABLE'],
+  [{ MUSTER_RECONNECT_WAIT_MS: '20000' }, 'hello'],
+])('with the settings %j, a submission just after the connection was lost ends with %s', async (settings, end) => {
   const proxy = await TcpProxy.start(world.amqpUrl);
-  const client = await world.connect('thawed', { AMQP_URL: proxy.url });
+  const client = await world.connect('thawed', { AMQP_URL: proxy.url, ...settings });
   proxy.refuse(true);
   proxy.cut();
   await eventually(
@@ -42,7 +45,12 @@ it('a submission waits for a connection that has just been lost', async () => {
   );
   const submitted = client.submit('greet');
   proxy.refuse(false);
-  expect(await client.result(await submitted)).toBe('hello');
+  expect(
+    await submitted.then(
+      (task) => client.result(task),
+      ({ code }) => code,
+    ),
+  ).toBe(end);
   await client.close();
   await proxy.stop();
 });

@@ -5,7 +5,7 @@ import { ManualClock } from '../../../src/base/time/manual-clock.js';
 
 it('delays steady callers once per outage, and a caller after a long pause again', async () => {
   const clock = new ManualClock();
-  const wait = reconnectionWait({ state: 'connecting', onState: () => () => undefined }, clock);
+  const wait = reconnectionWait({ state: 'connecting', onState: () => () => undefined }, clock, 3000);
   const waitedMs = async (afterMs: number): Promise<number> => {
     clock.advance(afterMs);
     const since = clock.monotonic();

@@ -183,7 +183,8 @@ describe('over a faulty network', () => {
 
   it('stores each submission once', async () => {
     const pairs = FAULTS.flatMap((first) => FAULTS.map((second) => [first, second]));
-    await Promise.all(pairs.map((faults) => withFaults(...faults).submit('once')));
+    const tasks = await Promise.all(pairs.map((faults) => withFaults(...faults).submit('once')));
+    expect(tasks.filter(({ deduplicated }) => deduplicated)).toEqual([]);
     await Promise.all(pairs.map((faults) => withFaults(...faults).run({ tasks: [{ capability: 'once' }] })));
     expect(await sdk.tasks({ capability: 'once' })).toHaveLength(2 * pairs.length);
   });
@@ -201,6 +202,19 @@ describe('over a faulty network', () => {
       ),
     ).toEqual(['a', 'last']);
     await subscribed.cancel();
+  });
+
+  it.each([
+    ['BROKER_UNAVAILABLE', true, 'API_UNAVAILABLE'],
+    ['WORKFLOW_ENDED', false, 'API_UNAVAILABLE'],
+    ['INVALID_INPUT', false, 'INVALID_INPUT'],
+  ])('after a lost response, does not claim with %s that nothing was done', async (code, retryable, reported) => {
+    const headers = { 'content-type': 'application/problem+json', 'retry-after': '60' };
+    const fetch = jest
+      .fn(async () => new Response(JSON.stringify({ code, retryable, detail: code }), { status: 400, headers }))
+      .mockRejectedValueOnce(new TypeError('fetch failed'));
+    await expect(clientWith({ fetch }).workflows.post('a', 'notes')).rejects.toMatchObject({ code: reported });
+    expect(fetch).toHaveBeenCalledTimes(2);
   });
 
   it('gives up after retryForMs', async () => {

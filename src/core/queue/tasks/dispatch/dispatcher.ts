@@ -304,16 +304,18 @@ export class Dispatcher {
   /**
    * Resolves once the messages of the tasks passed in so far have left this process, or after SENT_MS. The process may
    * then be frozen or exit without delaying them. It does not wait for confirms, which take several times as long as a
-   * submission. Never rejects.
+   * submission, nor for the end of an outage. Never rejects.
    */
   async sent(): Promise<void> {
     const { bus, clock } = this.#deps;
     if (bus.hasUnwritten === undefined) return;
+    if (bus.state === 'connecting') await bus.reconnected?.();
     const deadline = clock.monotonic() + SENT_MS;
     if (this.#reserving !== undefined) await within(clock, SENT_MS, this.#reserving);
     // Packs, assignments and socket writes are gathered until the end of the tick.
     await nextTurn();
-    while (bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline) await sleep(clock, SENT_POLL_MS);
+    while (bus.state === 'ready' && bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline)
+      await sleep(clock, SENT_POLL_MS);
   }
 
   /** Resolves once every task passed in so far has been confirmed or abandoned. */

@@ -58,7 +58,7 @@ export async function submit<Answer, Result>(
   submission: Submission<Answer, Result>,
   caller: Origin,
 ): Promise<Result> {
-  if (deps.bus.state === 'connecting') await deps.bus.reconnected?.();
+  if (deps.bus.state === 'connecting' && deps.bus.reconnected !== undefined) await deps.bus.reconnected();
   checkAccepting(deps);
   const origin = await submission.admit(caller);
   let placed = await place(deps, submission.request, origin);
