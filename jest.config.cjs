@@ -12,7 +12,7 @@ const EXTENDED = [
   // The application's database: killed processes, its libraries, and PgBouncer.
   'modules/database/(killed|libraries|pgbouncer).live.test.ts',
   // Packaging and deployment.
-  'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package).test.ts',
+  'e2e/(ai-sdk-chat|api-memory|deployed|init|npm-ci|package|runtimes).test.ts',
   'interfaces/cli/init.live.test.ts',
   'deploy/',
   'protocol/clients.test.ts',
@@ -78,6 +78,7 @@ const common = {
     '^muster$': '<rootDir>/src/index.ts',
     '^muster/chat$': '<rootDir>/src/integrations/chat/index.ts',
     '^muster/chat/browser$': '<rootDir>/src/integrations/chat/browser/index.ts',
+    '^muster/client$': '<rootDir>/src/interfaces/client/index.ts',
     '^muster/coding$': '<rootDir>/src/integrations/coding/index.ts',
     '^muster/a2a$': '<rootDir>/src/integrations/a2a/index.ts',
     '^muster/ai$': '<rootDir>/src/integrations/ai/index.ts',

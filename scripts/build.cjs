@@ -14,7 +14,9 @@ const {
   writeFileSync,
 } = require('node:fs');
 const { dirname, join, posix, sep } = require('node:path');
+const { buildForBundlers } = require('./build-bundler.cjs');
 const { buildDashboard } = require('./build-dashboard.cjs');
+const { buildOpenTelemetry } = require('./build-opentelemetry.cjs');
 
 const root = join(__dirname, '..');
 const src = join(root, 'src');
@@ -34,6 +36,8 @@ try {
   buildDashboard(join(fresh, 'interfaces/dashboard'));
   forwardPrograms();
   forwardEntryPoints();
+  buildForBundlers(src, fresh);
+  buildOpenTelemetry(src, fresh);
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
 } finally {
@@ -99,6 +103,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.luaText = luaText;
 const TEXTS = {
 ${texts.join('')}};
+exports.TEXTS = TEXTS;
 function luaText(path) {
   if (!Object.hasOwn(TEXTS, path)) throw new Error('The build has no Lua file ' + path);
   return TEXTS[path];

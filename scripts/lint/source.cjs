@@ -9,6 +9,8 @@ const DASHBOARD = 'interfaces/dashboard/';
 const CLOCKS = [
   'base/time/clock.ts',
   DASHBOARD,
+  // Runs where Node's modules do not exist.
+  'interfaces/client/transport.ts',
   // Times shown in a terminal or parsed from user input ('in 10 minutes') use the local clock.
   ...['demo', 'doctor', 'journal', 'submit'].map((name) => `interfaces/cli/commands/${name}/${name}.ts`),
 ];

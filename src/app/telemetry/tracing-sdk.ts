@@ -121,7 +121,7 @@ function load() {
   try {
     return {
       core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
-      node: require('@opentelemetry/sdk-node') as typeof import('@opentelemetry/sdk-node'),
+      node: require('./opentelemetry.js') as typeof import('./opentelemetry.js'),
       resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
       trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
     };
@@ -165,11 +165,7 @@ function otlpExporter(setting: OtlpSetting, agents: http.Agent[]): SpanExporter 
       };
   const protocol = setting('PROTOCOL');
   try {
-    if (protocol === 'grpc') {
-      const grpc =
-        require('@opentelemetry/exporter-trace-otlp-grpc') as typeof import('@opentelemetry/exporter-trace-otlp-grpc');
-      return new grpc.OTLPTraceExporter({});
-    }
+    if (protocol === 'grpc') return new (load().node.GrpcExporter)({});
     const http =
       protocol === 'http/protobuf'
         ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))

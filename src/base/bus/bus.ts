@@ -18,6 +18,7 @@ import { Inspector } from './inspector.js';
 import type { PublishLimits } from './pending.js';
 import type { Bus, BusState, ConsumeOptions, Delivery } from './port.js';
 import { Publisher } from './publisher.js';
+import { reconnectionWait } from './reconnection-wait.js';
 import { Sender } from './sender.js';
 import { QueueSuspensions } from './suspensions.js';
 import { within } from './within.js';
@@ -37,6 +38,8 @@ export interface BusOptions extends Partial<PublishLimits> {
   readonly openTimeoutMs?: number;
   /** Aborts the connection attempts. */
   readonly signal?: AbortSignal;
+  /** How long reconnected() waits. Without it, the bus has no such method. */
+  readonly reconnectWaitMs?: number;
   readonly clock?: Clock;
   readonly random?: Random;
   /** Called for errors that no caller can receive: a handler threw, a queue was removed, a frame was malformed. */
@@ -210,7 +213,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
   }
 
   let closing: Promise<void> | undefined;
-  return {
+  const bus: Bus = {
     get state() {
       return state;
     },
@@ -218,6 +221,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
+    hasUnwritten: () => publisher.hasUnwritten || sender.hasUnwritten,
     declare: (topology, how) => declarer.declare(topology, how),
     forget: (topology) => declarer.forget(topology),
     unbind: (bindings, taps) => declarer.unbind(bindings, taps),
@@ -248,6 +252,8 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       return closing;
     },
   };
+  if (options.reconnectWaitMs) bus.reconnected = reconnectionWait(bus, clock, options.reconnectWaitMs);
+  return bus;
 }
 
 /** The user name in the URLs, if it is the same in all of them. */

@@ -23,11 +23,9 @@ export const OPTIONAL_PACKAGES = {
   'Sending traces': [
     '@opentelemetry/core',
     '@opentelemetry/exporter-jaeger',
-    '@opentelemetry/exporter-trace-otlp-grpc',
     '@opentelemetry/exporter-trace-otlp-http',
     '@opentelemetry/exporter-trace-otlp-proto',
     '@opentelemetry/resources',
-    '@opentelemetry/sdk-node',
     '@opentelemetry/sdk-trace-base',
   ],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
