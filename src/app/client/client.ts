@@ -415,7 +415,7 @@ export class Client {
     checkInput(named, input);
     this.#instance.backup?.types.markDefinition(named);
     const { idempotencyKey, after, parent, transaction } = options;
-    const spec = toSpec(named.name, input, 'transaction' in options ? withoutTransaction(options) : options);
+    const spec = toSpec(named.name, input, transaction === undefined ? options : withoutTransaction(options));
     const { step } = this.#calls;
     spec.step ??= step;
     const storing = this.#calls.storeOutput?.();
