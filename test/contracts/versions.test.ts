@@ -111,6 +111,7 @@ const capability = {
   result: {},
   cost_estimate: '~1',
   workflow_versions: ['2', '1'],
+  route_by: 'language',
   tags: ['t'],
   retry,
   breaker,

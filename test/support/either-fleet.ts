@@ -38,7 +38,13 @@ export class Fleet {
   /** Registers an agent that would consume the queues itself. */
   async registerBusOnly(offered: { readonly name: string; readonly limits?: string[] }): Promise<void> {
     this.#world?.note('bus', [offered.name]);
-    const card = { agent_id: 'bus', agent_name: 'bus', capacity: 1, capabilities: [{ ...offered, parameters: {} }] };
+    const card = {
+      agent_id: 'bus',
+      agent_name: 'bus',
+      capacity: 1,
+      tags: [],
+      capabilities: [{ ...offered, parameters: {} }],
+    };
     await (await reportsOf(this.client.instance)).handle({ type: 'agent.register', agent: card as never });
   }
 

@@ -315,7 +315,6 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
           name: connection,
           maxPayloadBytes: config.MUSTER_MAX_PAYLOAD + 65_536,
           topology: config.MUSTER_TOPOLOGY,
-          reconnectWaitMs: config.MUSTER_RECONNECT_WAIT_MS,
           sendUserId: config.MUSTER_IDENTITY !== 'off',
           onProblem: (where, error) => emitToAll('loop.failed', { loop: `bus ${where}`, error: errorMessage(error) }),
           signal,

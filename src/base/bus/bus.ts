@@ -18,7 +18,6 @@ import { Inspector } from './inspector.js';
 import type { PublishLimits } from './pending.js';
 import type { Bus, BusState, ConsumeOptions, Delivery } from './port.js';
 import { Publisher } from './publisher.js';
-import { reconnectionWait } from './reconnection-wait.js';
 import { Sender } from './sender.js';
 import { QueueSuspensions } from './suspensions.js';
 import { within } from './within.js';
@@ -38,8 +37,6 @@ export interface BusOptions extends Partial<PublishLimits> {
   readonly openTimeoutMs?: number;
   /** Aborts the connection attempts. */
   readonly signal?: AbortSignal;
-  /** How long reconnected() waits. Without it, the bus has no such method. */
-  readonly reconnectWaitMs?: number;
   readonly clock?: Clock;
   readonly random?: Random;
   /** Called for errors that no caller can receive: a handler threw, a queue was removed, a frame was malformed. */
@@ -213,13 +210,17 @@ export async function openBus(options: BusOptions): Promise<Bus> {
   }
 
   let closing: Promise<void> | undefined;
-  const bus: Bus = {
+  return {
     get state() {
       return state;
     },
     onState(listener): Cancel {
       listeners.add(listener);
       return () => void listeners.delete(listener);
+    },
+    async reconnected() {
+      // The second connection may be lost while the first one is being restored.
+      for (const connection of [consuming, publishing, consuming]) await connection.firstAttempt;
     },
     hasUnwritten: () => publisher.hasUnwritten || sender.hasUnwritten,
     declare: (topology, how) => declarer.declare(topology, how),
@@ -252,8 +253,6 @@ export async function openBus(options: BusOptions): Promise<Bus> {
       return closing;
     },
   };
-  if (options.reconnectWaitMs) bus.reconnected = reconnectionWait(bus, clock, options.reconnectWaitMs);
-  return bus;
 }
 
 /** The user name in the URLs, if it is the same in all of them. */

@@ -20,6 +20,7 @@ const BACKOFF_BASE_MS = 100;
 const BACKOFF_CAP_MS = 5_000;
 // Delay after a previously valid login is refused: it is probably being changed, and the broker logs every attempt.
 const REFUSED_PAUSE_MS = 5_000;
+const FIRST_ATTEMPT_MS = 3_000;
 
 export interface ConnectionOptions {
   readonly urls: readonly string[];
@@ -48,6 +49,12 @@ export class Connection {
   why = '';
   /** amqplib's current connection; undefined while disconnected. */
   model: ChannelModel | undefined;
+  /**
+   * Resolves once the first attempt to restore a lost connection has ended, or FIRST_ATTEMPT_MS after the loss. Until then
+   * the broker may well be healthy, as when this process was frozen for longer than a heartbeat.
+   */
+  firstAttempt: Promise<void> = Promise.resolve();
+  #endFirstAttempt = noop;
   readonly #options: ConnectionOptions;
   readonly #urls: readonly URL[];
   /** The address that `why` refers to. `where` may already point to the next broker. */
@@ -240,6 +247,7 @@ export class Connection {
           await this.#connect(CONNECT_TIMEOUT_MS);
         } catch (error) {
           this.#disconnected(reason(error));
+          this.#endFirstAttempt();
         }
       }
     }
@@ -332,6 +340,12 @@ export class Connection {
     this.state = state;
     this.why = why;
     if (!changed) return;
+    if (state === 'connecting') {
+      const attempt = new Promise<void>((resolve) => {
+        this.#endFirstAttempt = resolve;
+      });
+      this.firstAttempt = within(this.#options.clock, FIRST_ATTEMPT_MS, attempt);
+    } else this.#endFirstAttempt();
     this.#options.onState(state, why === '' ? undefined : why);
     if (state === 'connecting') return;
     for (const resume of this.#waiting.splice(0)) resume();

@@ -150,7 +150,7 @@ export interface QueueState {
 export interface Bus {
   readonly state: BusState;
   onState(listener: (state: BusState, why?: string) => void): Cancel;
-  /** Waits briefly for a lost connection to return (reconnection-wait.ts). Only with MUSTER_RECONNECT_WAIT_MS. */
+  /** Waits for the first attempt to restore a lost connection, for a few seconds at most. Only a bus with sockets has this. */
   reconnected?(): Promise<void>;
   /** Whether a message waits for a connection, channel or exchange before it can be written. Only a bus with sockets has this. */
   hasUnwritten?(): boolean;

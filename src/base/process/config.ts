@@ -228,10 +228,6 @@ export const settings = z.object({
   MUSTER_DRAIN_MS: number(30_000, 0, 86_400_000).meta({
     description: 'Shutdown grace period for the running tasks of an agent, and for API requests and callbacks.',
   }),
-  MUSTER_RECONNECT_WAIT_MS: number(0, 0, 60_000).meta({
-    description:
-      'How long a submission waits for a lost connection to RabbitMQ, once per outage. For processes that are frozen between calls. 0: it fails immediately.',
-  }),
   MUSTER_SIGNALS: z.enum(['drain', 'off']).default('drain').meta({
     description:
       'drain: on SIGTERM or Ctrl-C, a program with agents finishes its running tasks and exits. off: the program handles signals itself.',

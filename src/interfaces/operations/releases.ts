@@ -15,7 +15,7 @@ import { readRelease, readReleases } from '../../modules/automation/releases/rea
 import { remoteChecker } from '../../modules/automation/releases/remote-checker.js';
 import { operation, storeQuery } from './operation.js';
 
-const release = gives('Release', releaseState);
+const release = gives('ReleaseState', releaseState);
 const params = z.strictObject({ release: releaseName.meta({ description: 'The name of the release.' }) });
 
 export const listReleases = storeQuery({

@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { capability } from '../../../src/index.js';
-import { eventually } from '../../support/eventually.js';
 import { TcpProxy } from '../../support/tcp-proxy.js';
 import { World } from '../../support/world.js';
 
@@ -31,22 +30,17 @@ it.each([
 });
 
 it.each([
-  [{}, 'BROKER_UNAVAILABLE'],
-  [{ MUSTER_RECONNECT_WAIT_MS: '20000' }, 'hello'],
-])('with the settings %j, a submission just after the connection was lost ends with %s', async (settings, end) => {
+  ['healthy', 'hello'],
+  ['down', 'BROKER_UNAVAILABLE'],
+])('if the broker is %s, a submission just after the connection was lost ends with %s', async (broker, end) => {
   const proxy = await TcpProxy.start(world.amqpUrl);
-  const client = await world.connect('thawed', { AMQP_URL: proxy.url, ...settings });
-  proxy.refuse(true);
+  const client = await world.connect('thawed', { AMQP_URL: proxy.url });
+  const lost = new Promise((resolve) => client.instance.ports.bus.onState(resolve));
+  proxy.refuse(broker === 'down');
   proxy.cut();
-  await eventually(
-    () => client.instance.ports.bus.state,
-    (state) => state === 'connecting',
-    { everyMs: 1 },
-  );
-  const submitted = client.submit('greet');
-  proxy.refuse(false);
+  expect(await lost).toBe('connecting');
   expect(
-    await submitted.then(
+    await client.submit('greet').then(
       (task) => client.result(task),
       ({ code }) => code,
     ),
