@@ -17,7 +17,7 @@ export interface HandlerCall {
   readonly attempt: number;
   /** The tenant that the work belongs to. */
   readonly tenant: string | undefined;
-  /** What the handler is called with, before any schema has read it. */
+  /** What the handler is called with, before any schema has read it. For a task or request, it is a copy. */
   readonly input: unknown;
 }
 
@@ -26,7 +26,7 @@ export type HandlerOutcome =
   | {
       /** The handler returned. */
       readonly status: 'completed';
-      /** What it returned. */
+      /** What it returned. Do not modify it. */
       readonly output: unknown;
     }
   | {

@@ -4,6 +4,8 @@
 // top level is usually that of a web framework, and no check could tell it from one that is meant for Muster.
 import { warnOnce } from '../../base/errors/warn-once.js';
 import type { Middleware } from '../../base/middleware.js';
+import { closest } from '../../base/validation/closest.js';
+import { checkOptions } from '../../base/validation/options.js';
 import { LOGGER_METHODS, type Logger } from '../telemetry/app-logger.js';
 import type { MetricsRegistry } from '../telemetry/app-registry.js';
 
@@ -19,27 +21,35 @@ export interface Hooks {
 
 const NAMES = ['middleware', 'logger', 'metrics'];
 
+const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null;
 const hasMethods = (value: unknown, names: readonly string[]): boolean =>
   names.every((name) => typeof Object(value)[name] === 'function');
 
-function problemOf(hooks: Hooks): string | undefined {
-  if (typeof hooks !== 'object' || hooks === null || Object.keys(hooks).some((name) => !NAMES.includes(name)))
-    return `it must be an object with only ${NAMES.join(', ')}`;
-  const { middleware = [], logger, metrics } = hooks;
-  if ([middleware].flat().some((one) => typeof one !== 'function'))
-    return "'middleware' must be a function or a list of functions";
-  if (logger !== undefined && !hasMethods(logger, LOGGER_METHODS))
-    return `'logger' must have the methods ${LOGGER_METHODS.join(', ')}`;
-  if (metrics !== undefined && !hasMethods(metrics, ['registerMetric', 'removeSingleMetric']))
-    return "'metrics' must be a Registry of prom-client";
+/** Ignores, with a warning, a value that may be meant for another component. */
+function ifValid<T>(option: string, value: T | undefined, isValid: boolean, expected: string): T | undefined {
+  if (value === undefined || isValid) return value;
+  warnOnce(`The option '${option}' is ignored: it must be ${expected}`);
   return undefined;
 }
 
-/** Ignores, with a warning, a value that may be meant for another component. `middleware` is never empty. */
+/** Each hook is read separately, since a middleware may be a guard. `middleware` is never empty. */
 export function readHooks(given: Hooks = {}) {
-  const problem = problemOf(given);
-  if (problem !== undefined) warnOnce(`The option 'hooks' is ignored: ${problem}`);
-  const { middleware = [], logger, metrics }: Hooks = problem === undefined ? given : {};
-  const chain: readonly Middleware[] = [middleware].flat();
-  return { middleware: chain.length === 0 ? undefined : chain, logger, metrics };
+  const isOwn = isObject(given) && Object.keys(given).every((name) => closest(name, NAMES) !== undefined);
+  const hooks = ifValid('hooks', given, isOwn, `an object with only ${NAMES.join(', ')}`) ?? {};
+  checkOptions('hooks', hooks, { middleware: true, logger: true, metrics: true }, []);
+  const { middleware, logger, metrics } = hooks;
+  const chain = [middleware]
+    .flat()
+    .flatMap((one) => ifValid('hooks.middleware', one, typeof one === 'function', 'a function') ?? []);
+  const isRegistry = hasMethods(metrics, ['registerMetric', 'removeSingleMetric']);
+  return {
+    middleware: chain.length === 0 ? undefined : chain,
+    logger: ifValid(
+      'hooks.logger',
+      logger,
+      hasMethods(logger, LOGGER_METHODS),
+      `a logger with ${LOGGER_METHODS.join(', ')}`,
+    ),
+    metrics: ifValid('hooks.metrics', metrics, isRegistry, 'a Registry of prom-client'),
+  };
 }

@@ -290,7 +290,8 @@ export class CheckTrial implements Case {
       if (isBehind) this.#add({ kind: 'error', step, message: text });
       return;
     }
-    if (isBehind || (this.record.phase === 'waiting' && !hasFailed))
+    const rejectsInput = this.#asked.size === 0 && propertyOf(error, 'code') === 'INVALID_INPUT';
+    if (isBehind || rejectsInput || (this.record.phase === 'waiting' && !hasFailed))
       this.#add({ kind: 'error', message: `the code throws, so the workflow would fail: ${message}` });
   }
 

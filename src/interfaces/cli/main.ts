@@ -107,7 +107,9 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
 /** If `words`, the command line, is given, commands that it does not need may be omitted. */
 export function createProgram(words?: readonly string[]): Command {
   // An option of the program would hide the option of the same name that these commands have.
-  const hasOwnVersion = /^workflow (fork|update) /.test((words ?? []).filter((word) => word !== '--json').join(' '));
+  const hasOwnVersion = /^(workflow (fork|update|list)|session update) /.test(
+    (words ?? []).filter((word) => word !== '--json').join(' '),
+  );
   const program = new Command('muster')
     .description('A message bus for fleets of agents, on RabbitMQ and Redis.')
     .version(version(), hasOwnVersion ? '-V' : '-V, --version')

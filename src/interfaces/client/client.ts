@@ -127,27 +127,34 @@ export class HttpClient {
     const limit = limited(timeoutMs, signal);
     try {
       for (;;) {
-        const found = await this.#api.call<T>({ path, query: { wait: POLL_SECONDS }, signal: limit.signal });
+        const found = await this.#api.call<T>({
+          path,
+          query: { wait: POLL_SECONDS },
+          waits: true,
+          signal: limit.signal,
+        });
         if (final.includes(found.status)) return found;
       }
     } catch (error) {
       if (!limit.signal.aborted || signal?.aborted) throw error;
-      throw WaitTimeout(idOf(ref), timeoutMs!, await this.#describe(ref), { details: { task: idOf(ref) } });
+      const [last, why] = await Promise.allSettled([
+        this.#readBriefly<T>(path),
+        this.#readBriefly<{ sentence: string }>(pathOf('tasks', ref, '/why')),
+      ]);
+      // The timeout may be shorter than a request.
+      if (last.status === 'fulfilled' && final.includes(last.value.status)) return last.value;
+      const state =
+        why.status === 'fulfilled' ? why.value.sentence : `Its state could not be read: ${why.reason.message}`;
+      throw WaitTimeout(idOf(ref), timeoutMs!, state, { details: { task: idOf(ref) } });
     } finally {
       limit.end();
     }
   }
 
-  /** The explanation of `muster task why`, with a short timeout, since the caller's has passed. */
-  #describe(ref: Ref): Promise<string> {
+  /** With a short timeout, since the caller's has passed. */
+  #readBriefly<T>(path: string): Promise<T> {
     const { signal, end } = limited(STATE_TIMEOUT_MS, undefined);
-    return this.#api
-      .call<{ sentence: string }>({ path: pathOf('tasks', ref, '/why'), signal })
-      .then(
-        ({ sentence }) => sentence,
-        (error) => `Its state could not be read: ${error.message}`,
-      )
-      .finally(end);
+    return this.#api.call<T>({ path, signal }).finally(end);
   }
 
   /** The stored record of a task, or undefined if it does not exist or has expired. */
@@ -162,7 +169,7 @@ export class HttpClient {
 
   async #find<T>(kind: 'tasks' | 'runs', ref: Ref): Promise<T | undefined> {
     return this.#api.call<T>({ path: pathOf(kind, ref) }).catch((error) => {
-      if (error instanceof MusterError && error.code === 'TASK_NOT_FOUND') return undefined;
+      if (error instanceof MusterError && ['TASK_NOT_FOUND', 'INVALID_INPUT'].includes(error.code)) return undefined;
       throw error;
     });
   }

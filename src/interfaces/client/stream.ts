@@ -11,19 +11,20 @@ export async function* readStream(
   { after, tree, signal }: StreamOptions,
 ): AsyncGenerator<StreamEntry, void> {
   let cursor = after;
-  let pause = transport.backoff({ path, signal });
+  let pause = transport.backoff({ path, waits: true, signal });
   for (;;) {
     let failure: unknown = transport.unavailable('the stream was interrupted');
     let rest = '';
     try {
-      for await (const text of transport.read({ path, query: { after: cursor, tree }, signal })) {
+      for await (const text of transport.read({ path, query: { after: cursor, tree }, waits: true, signal })) {
         const events = (rest + text).split('\n\n');
         rest = events.pop()!;
         for (const event of events) {
           // Not `.`, which stops at U+2028.
           const data = /(?:^|\n)data: ([^\n]*)/.exec(event)?.[1];
           // An entry or a keep-alive shows that the outage is over.
-          if (data !== undefined || event.startsWith(': keep')) pause = transport.backoff({ path, signal });
+          if (data !== undefined || event.startsWith(': keep'))
+            pause = transport.backoff({ path, waits: true, signal });
           if (data === undefined) continue;
           if (event.startsWith('event: ended')) {
             const { code, message } = transport.parse<MusterError>(data);

@@ -14,6 +14,8 @@ export interface HttpClientOptions {
   readonly apiKey?: string | undefined;
   /** How long a call is retried during an outage. 0: never. Default: 10,000. */
   readonly retryForMs?: number;
+  /** How long the API may be silent before a request fails. It does not apply to results and streams. Default: 10,000. */
+  readonly requestTimeoutMs?: number;
   /** Replaces the global fetch, for example to add headers. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -27,11 +29,14 @@ export interface ApiRequest {
   readonly idempotencyKey?: string | undefined;
   /** For a POST without a key: sending it twice does no harm. */
   readonly isRepeatable?: boolean;
+  /** A long poll or a stream. */
+  readonly waits?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Longer than a long poll, and than two keep-alives of a stream. */
 const SILENCE_MS = 40_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 const RETRY_FOR_MS = 10_000;
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 2000;
@@ -47,13 +52,19 @@ export class Transport {
   readonly #options: HttpClientOptions;
 
   constructor(options: HttpClientOptions) {
-    checkOptions('createClient', options, { url: true, apiKey: true, retryForMs: true, fetch: true }, 'strict');
-    const { url = '', apiKey = '', retryForMs = 0 } = options;
+    checkOptions(
+      'createClient',
+      options,
+      { url: true, apiKey: true, retryForMs: true, requestTimeoutMs: true, fetch: true },
+      'strict',
+    );
+    const { url = '', apiKey = '', retryForMs = 0, requestTimeoutMs = 1 } = options;
     if (!/^https?:\/\/[^\s@?#/][^\s@?#]*$/.test(url))
       throw InvalidConfig("'url' must be the address of the HTTP API without a login, such as https://muster.example");
     // The error of fetch would quote the key.
     if (/[^!-~]/.test(apiKey.trim())) throw InvalidConfig("'apiKey' contains a character that no key has");
     if (!(retryForMs >= 0)) throw InvalidConfig("'retryForMs' must be a number of milliseconds");
+    if (!(requestTimeoutMs > 0)) throw InvalidConfig("'requestTimeoutMs' must be a positive number of milliseconds");
     this.#url = url.replace(/\/+$/, '');
     this.#options = options;
   }
@@ -78,9 +89,11 @@ export class Transport {
   }
 
   /** The returned function waits before the next try of a request that has failed, or throws the error. */
-  backoff({ body, idempotencyKey, isRepeatable, signal }: ApiRequest): (error: unknown) => Promise<void> {
+  backoff({ body, idempotencyKey, isRepeatable, waits, signal }: ApiRequest): (error: unknown) => Promise<void> {
     const isSafe = body === undefined || idempotencyKey !== undefined || isRepeatable === true;
-    let deadline: number | undefined;
+    const fromNow = (): number => Date.now() + (this.#options.retryForMs ?? RETRY_FOR_MS);
+    // A wait may have been served for long before its first failure.
+    let deadline = waits ? undefined : fromNow();
     let ceiling = FIRST_PAUSE_MS;
     return async (error) => {
       signal?.throwIfAborted();
@@ -88,7 +101,7 @@ export class Transport {
       if (!(error instanceof MusterError && error.retryable && (isSafe || error.status === 429))) throw error;
       const ms = Math.max(Number(error.details.retry_after_ms ?? 0), ceiling * (0.5 + Math.random() / 2));
       ceiling = Math.min(ceiling * 2, MAX_PAUSE_MS);
-      deadline ??= Date.now() + (this.#options.retryForMs ?? RETRY_FOR_MS);
+      deadline ??= fromNow();
       if (Date.now() + ms > deadline) throw error;
       const paused = limited(ms, signal);
       await new Promise((resolve) => paused.signal.addEventListener('abort', resolve));
@@ -104,7 +117,8 @@ export class Transport {
     const url = `${this.#url}/api/v1${path}${given.length > 0 ? '?' : ''}${new URLSearchParams(given as [string, string][])}`;
     const init = this.#initOf(request);
     const send = this.#options.fetch ?? fetch;
-    const silence = limited(SILENCE_MS, signal);
+    const silenceMs = request.waits ? SILENCE_MS : (this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS);
+    const silence = limited(silenceMs, signal);
     try {
       const response = await send(url, { ...init, signal: silence.signal });
       if (!response.ok) throw this.#errorOf(response, await response.text());
@@ -120,7 +134,7 @@ export class Transport {
       signal?.throwIfAborted();
       if (error instanceof MusterError) throw error;
       const { message, cause } = Object(error);
-      const why = silence.signal.aborted ? `it was silent for ${SILENCE_MS} ms` : cause?.message || message;
+      const why = silence.signal.aborted ? `it was silent for ${silenceMs} ms` : cause?.message || message;
       throw this.unavailable(why, error);
     } finally {
       silence.end();

@@ -2,6 +2,7 @@
 
 import type { Instance } from '../../app/instance.js';
 import { type FailureEmitter, reportFailure, type Service } from '../../base/async/service.js';
+import { warnOnce } from '../../base/errors/warn-once.js';
 import { fromEnvironment } from '../../base/process/config.js';
 import { outboxRelay } from './outbox/relay.js';
 import { OutboxStore } from './outbox/store.js';
@@ -11,8 +12,13 @@ import { transactionSweeper } from './transactions/sweeper.js';
 export function databaseServices(instance: Instance): Service[] {
   const { config, ports } = instance;
   const url = config.MUSTER_OUTBOX_URL;
-  // A manager in memory loses what it relays. The environment may name a real database, so only connect() can ask for it.
-  if (url === undefined || (ports.redis === undefined && fromEnvironment('MUSTER_OUTBOX_URL') !== undefined)) return [];
+  if (url === undefined) return [];
+  if (ports.redis === undefined && url === fromEnvironment('MUSTER_OUTBOX_URL')) {
+    warnOnce(
+      "A manager in memory would lose real rows, so it does not relay the database in the variable MUSTER_OUTBOX_URL. In a test, name another database in the option 'settings'",
+    );
+    return [];
+  }
   const { tables, close } = openDatabase(config, url);
   const emitter: FailureEmitter = {
     emit: (event, { loop, error }) => instance.emitter.emit(event, { loop, error: describeFailure(error) }),

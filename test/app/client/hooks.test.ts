@@ -185,6 +185,38 @@ describe('a middleware', () => {
     expect(handler).not.toHaveBeenCalled();
   });
 
+  it('cannot change the input or result of a task, and sees a result that is refused', async () => {
+    const statuses: string[] = [];
+    const middleware: Middleware = async ({ input }, next) => {
+      Object(input).card = '***';
+      const outcome = await next();
+      statuses.push(outcome.status);
+      if (outcome.status === 'completed') delete Object(outcome.output).card;
+    };
+    const client = await start(
+      { middleware },
+      capability('echo').handle((input) => input),
+      capability('big').handle(() => 1n),
+    );
+    expect(await client.result(await client.submit('echo', { card: '4111' }))).toEqual({ card: '4111' });
+    expect((await client.outcome(await client.submit('big'))).status).toBe('dead');
+    expect(statuses).toEqual(['completed', 'failed']);
+  });
+
+  it.each<object>([{ middleware: [false, fail] }, { metrics: false }, { loger: console }])(
+    'still guards with the hooks %p',
+    async (hooks) => {
+      const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+      const client = await start(
+        { middleware: fail, ...hooks },
+        capability('work').handle(() => 'done'),
+      );
+      for (const [text] of warn.mock.calls) warnings.add(String(text));
+      warn.mockRestore();
+      await expect(client.result(await client.submit('work'))).rejects.toThrow('out of stock');
+    },
+  );
+
   it('passes its asynchronous context to the steps of a workflow', async () => {
     const storage = new AsyncLocalStorage<string>();
     const flow = workflow('flow', (_, { step }) => step('read', () => storage.getStore()));

@@ -111,6 +111,12 @@ it.each<[string, (caller: Pick<HttpClient, 'submit' | 'result'>) => Promise<unkn
   expect(error).toMatchObject({ code, status, retryable });
 });
 
+it('reads a finished task without time to wait, and finds no task for an invalid id', async () => {
+  const task = await client.submit(speak, []);
+  await client.result(task);
+  expect([await client.result(task, { timeoutMs: 0 }), await client.task('a b')]).toEqual([null, undefined]);
+});
+
 it('ends a wait with the reason of its signal', async () => {
   const controller = new AbortController();
   const waiting = client.result(await client.submit('idle'), controller.signal);
@@ -215,6 +221,15 @@ describe('over a faulty network', () => {
       .mockRejectedValueOnce(new TypeError('fetch failed'));
     await expect(clientWith({ fetch }).workflows.post('a', 'notes')).rejects.toMatchObject({ code: reported });
     expect(fetch).toHaveBeenCalledTimes(2);
+  });
+
+  it('counts the silence of the API against retryForMs', async () => {
+    const fetch = jest.fn(
+      (_: string, { signal }: RequestInit) => new Promise((_, reject) => signal!.addEventListener('abort', reject)),
+    );
+    const silent = clientWith({ fetch, requestTimeoutMs: 200, retryForMs: 200 });
+    await expect(silent.submit('idle')).rejects.toThrow('silent for 200 ms');
+    expect(fetch).toHaveBeenCalledTimes(1);
   });
 
   it('gives up after retryForMs', async () => {

@@ -5,7 +5,8 @@ Invariant: the handler runs at most once, and its result or exception passes thr
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from copy import deepcopy
+from dataclasses import dataclass, replace
 from typing import Any, Literal, TypeVar
 
 from .errors import NonRetryable, Suspended
@@ -68,7 +69,9 @@ async def through_middleware(
             return HandlerOutcome("suspended")
         return interruption() or ended[0]
 
-    await chain[0](call, call_next)
+    # A middleware may scrub the input for a report. Messages, votes and events are frozen dataclasses.
+    is_json = isinstance(call.input, (dict, list))
+    await chain[0](replace(call, input=deepcopy(call.input)) if is_json else call, call_next)
     if not ended:
         text = "The middleware returned without awaiting call_next(). Next: to refuse a call, raise an exception."
         raise NonRetryable(text, code="INVALID_INPUT")

@@ -200,7 +200,7 @@ export class Responder {
       const { action: name, parameters: input } = event;
       const describe = (): HandlerCall => {
         const { id, attempt, tenant } = context;
-        return { kind: 'request', name, id, attempt, tenant, input };
+        return { kind: 'request', name, id, attempt, tenant, input: structuredClone(input) };
       };
       const invoke = () => offer.invoke(input, context);
       const interruption = middleware && interruptionBy(context.signal);

@@ -87,7 +87,7 @@ export const CannotUndo = defineError(
   'CANNOT_UNDO',
   { status: 409, retryable: false },
   (type: string, steps: string) =>
-    `The code of workflow '${type}' no longer reaches ${steps}, so there is no 'undo' to call. Run an agent with the earlier code and replay this task, or undo the effects manually and discard the dead letter.`,
+    `The code of workflow '${type}' no longer reaches ${steps}, so there is no 'undo' to call. Run an agent with the earlier code and replay this task, with --to-agent if it has been moved from that release, or undo the effects manually and discard the dead letter.`,
 );
 export const UndoIncomplete = defineError(
   'UNDO_INCOMPLETE',

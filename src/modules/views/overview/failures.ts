@@ -13,6 +13,8 @@ import type { LetterAt, OverviewStore } from './store.js';
 const MAX_LETTERS = 5000;
 /** The whole index is reread at this interval, even if its size and its newest entry are unchanged. */
 const RESCAN_MS = 10_000;
+/** The release of a task is read for this many of the newest groups. */
+const MAX_PINS = 20;
 
 interface Seen {
   readonly failures: readonly FailureGroup[];
@@ -63,7 +65,14 @@ export class Failures {
     }
     const callers = new Set(valid.flatMap(({ caller }) => caller ?? []));
     const wanted = valid.filter(({ isWanted }) => isWanted);
-    return { failures: group(wanted, callers), failuresAreMore: listed.length > MAX_LETTERS };
+    const withRelease = async (each: FailureGroup): Promise<FailureGroup> => {
+      const id = wanted.find(({ fingerprint }) => fingerprint === each.fingerprint)!.task;
+      const task = id === undefined ? undefined : await stores.tasks.find(id);
+      return task?.pinned ? { ...each, pinnedTo: task.release } : each;
+    };
+    const groups = group(wanted, callers);
+    const failures = [...(await Promise.all(groups.slice(0, MAX_PINS).map(withRelease))), ...groups.slice(MAX_PINS)];
+    return { failures, failuresAreMore: listed.length > MAX_LETTERS };
   }
 
   async #load(letters: DeadLetterStore, missing: readonly LetterAt[]): Promise<Map<string, Known | undefined>> {

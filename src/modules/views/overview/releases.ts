@@ -13,7 +13,7 @@ export function releaseNeeds(releases: readonly Release[]): Need[] {
     .map(({ name, pinned }) => ({
       kind: 'release_stranded',
       title: `Release ${name} has no agent, and ${tasksWait(pinned)} for it`,
-      note: `Start an agent with MUSTER_RELEASE=${name}, or move the tasks that fit the current release. For the others, 'muster release move ${name} --force REASON' skips the check, and 'muster workflow list --release ${name}' shows what to cancel.`,
+      note: `Start an agent with MUSTER_RELEASE=${name}, or move the tasks that fit the current release. For the others, 'muster release move ${name} --force REASON' skips the check, and 'muster workflow list --release ${name}' shows what to cancel. Compensation needs the code that ran the steps.`,
       count: pinned,
       release: name,
       command: `muster release move ${name}`,

@@ -62,6 +62,8 @@ export interface FailureGroup {
   readonly awaitsSuperseded?: boolean;
   /** The command to suggest if a replay would fail again. */
   readonly instead?: string;
+  /** The release that the newest task is pinned to. */
+  readonly pinnedTo?: string | undefined;
 }
 
 export interface PendingApprovals extends WaitingForApproval {
@@ -307,7 +309,7 @@ function stalledNeed({ capability, since, free }: Stall, { waiting }: Fleet): Ne
   };
 }
 
-function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet): Need {
+function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases }: Fleet): Need {
   const { fingerprint, capabilities, subscriptions, lastAt } = group;
   const names = subscriptions === undefined ? list(capabilities) : `subscription ${list(subscriptions)}`;
   const noun = group.isOfTasks ? 'task' : subscriptions === undefined ? 'message' : 'event';
@@ -319,7 +321,8 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore }: Fleet)
       ? `Other tasks of ${list(completed)} have completed since.`
       : `No task of ${names} has completed since.`;
   const advice = group.awaitsSuperseded ? ` ${supersededAdvice(`--fingerprint ${fingerprint}`)}.` : '';
-  const replay = `muster dlq replay --fingerprint ${fingerprint}${group.count > 1 ? ' --canary 1' : ''}`;
+  const isRolledBack = releases?.some(({ name, rolled_back }) => name === group.pinnedTo && rolled_back !== undefined);
+  const replay = `muster dlq replay --fingerprint ${fingerprint}${isRolledBack ? ' --current-release' : ''}${group.count > 1 ? ' --canary 1' : ''}`;
   // A raised budget leaves the dead letters of other trees, and all those of a tenant.
   const afterRaise = group.code === 'BUDGET_SPENT' ? ` Once their budgets are raised, run '${replay}'.` : '';
   return {

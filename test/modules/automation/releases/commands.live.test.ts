@@ -47,6 +47,7 @@ it('offers the ways out for work whose release has no agent', async () => {
   const [forced, listed] = [...note.matchAll(/'(muster [^']+)'/g)].map(([, line]) => line);
   expect((await run(listed!)).out).toMatch(new RegExp(`release.*${order.id} +order +r1`, 's'));
   expect((await run('workflow list --release r2')).out).toContain("No workflows on release 'r2'");
+  expect((await run('workflow list --version 7')).out).toContain('No workflows');
   expect(await run(command)).toMatchObject({
     code: 1,
     out: expect.stringMatching(/mail \(unproven\).*Moved 1 task to r2\. 1 task stays/s),
@@ -58,7 +59,9 @@ it('offers the ways out for work whose release has no agent', async () => {
     () => run(`dlq replay ${dead.id} --dry-run`),
     ({ out }) => out.includes("its release 'r1' has no agent"),
   );
-  expect((await run(`dlq replay ${dead.id} --current-release`)).code).toBe(0);
+  await run('release rollback r1');
+  const { command: replay } = await needOf('failures');
+  expect([replay, (await run(replay)).code]).toEqual([expect.stringContaining('--current-release'), 0]);
   expect(await Promise.all([order, mail, dead].map((task) => w.client.result(task)))).toEqual(['r2', 'r2', 'r2']);
   expect((await run('release list')).out).toMatch(/r2 +current +1 +0.*r1 +retired +0 +0/s);
 }, 90_000);

@@ -1,6 +1,7 @@
 // A move takes only the work that fits, in the state in which it was checked.
 import { type AgentOptions, agent, capability, type Flow, type Offer, workflow } from 'muster';
 import { z } from 'zod';
+import { DeadLetters } from '../../../../src/core/queue/dead-letters/dead-letters.js';
 import { moveRelease } from '../../../../src/modules/automation/releases/move.js';
 import {
   DAY,
@@ -96,6 +97,19 @@ it('moves an unstarted child only with its parent, and only if the target accept
   await deploy('r2', code('r2', z.object({ size: z.number().refine((size) => size > 1) }), 'Stop?'));
   expect(reasons(await move())).toEqual(['nested follows', 'nested misfit', 'parent misfit', 'plain follows']);
   expect(await result(id)).toEqual(['r2', 'r1', null]);
+}, 30_000);
+
+it('leaves a replayed workflow whose input the target rejects', async () => {
+  const book = (_: unknown, flow: Flow) =>
+    flow.step('book', () => 1, { undo: () => undefined }).then(() => Promise.reject(final('out of stock')));
+  await deploy('r1', [workflow('order', book)]);
+  const id = await start('order', {});
+  await outcome(id);
+  await world.advance(5000);
+  await stopAll();
+  await deploy('r2', [workflow(capability('order', { input: z.object({ kind: z.string() }) }), book)]);
+  await world.until((await DeadLetters.of(world.client.instance, 'ops')).replay({ filter: { task: id } }));
+  expect(reasons(await move())).toContain('order misfit');
 }, 30_000);
 
 it('leaves a workflow that has run since its check', async () => {

@@ -105,6 +105,7 @@ export function planLetter(seen: PlanInput): Planned {
     ...(seen.stepNotes ?? []),
     ...(seen.needsApproval ? ['it waits for a new approval'] : []),
     ...(problems.length > 0 ? [`although it does not match the schema: ${problems.join('; ')}`] : []),
+    ...(seen.release !== undefined && offering > 0 ? [`it stays on release '${seen.release}'`] : []),
     ...(liftsDeadline ? ['its deadline has passed and is removed'] : []),
     ...(revives > 0
       ? [`${revives} ${revives === 1 ? 'failed dependent task is' : 'failed dependent tasks are'} revived`]

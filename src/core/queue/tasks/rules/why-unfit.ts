@@ -14,7 +14,7 @@ import {
   type StoredTaskSnapshot,
 } from './why-snapshot.js';
 
-/** Returns undefined if an agent fits the task, whatever its state. */
+/** Returns undefined if an agent fits the task. An offline one counts, unless the task is pinned. */
 export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefined {
   const { task, agents, nowMs } = snapshot;
   const { assigned_to: assignee } = task;
@@ -23,7 +23,8 @@ export function explainUnfit(snapshot: StoredTaskSnapshot): Explained | undefine
   const needs = requirementsOf(task);
   const { capability, requires = [], pinnedTo } = needs;
   const offering = agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
-  if (offering.some(isMeant) || (pinnedTo === undefined && requires.length === 0)) return undefined;
+  const counts = (agent: AgentRecord): boolean => pinnedTo === undefined || agent.status !== 'offline';
+  if (offering.filter(counts).some(isMeant) || (pinnedTo === undefined && requires.length === 0)) return undefined;
   if (assignee !== undefined && unfit.length === 0) return undefined;
   const from = task.ready_at ?? task.submitted_at;
   const explained = (text: string, facts: object): Explained => ({

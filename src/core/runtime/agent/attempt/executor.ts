@@ -68,6 +68,8 @@ export class Executor {
   readonly #lifetime: Lifetime;
   readonly #resources = new Resources();
   #unwatchLocks: Cancel | undefined;
+  /** The encoded result, if a middleware has seen it. */
+  #output: string | undefined;
 
   constructor(deps: ExecutorDeps, offered: OfferedTask) {
     this.#deps = deps;
@@ -119,8 +121,31 @@ export class Executor {
     if (middleware === undefined) return offer.invoke(input, attempt);
     const { capability: name, id, tenant } = attempt;
     const kind = this.isWorkflow ? 'workflow' : 'task';
-    const describe = (): HandlerCall => ({ kind, name, id, attempt: attempt.attempt, tenant, input });
-    return Promise.resolve(throughMiddleware(middleware, describe, () => offer.invoke(input, attempt), this.#lifetime));
+    const describe = (): HandlerCall => ({
+      kind,
+      name,
+      id,
+      attempt: attempt.attempt,
+      tenant,
+      input: structuredClone(input),
+    });
+    const handler = async (): Promise<unknown> => {
+      const returned = await offer.invoke(input, attempt);
+      // Within the chain, so that a middleware sees a result that is refused, and cannot change one that is not.
+      this.#output = encodeResult(returned, this.#resultName);
+      if (this.#deps.values.isLarge(this.#output)) await this.#checkSize(this.#output);
+      return returned;
+    };
+    return Promise.resolve(throughMiddleware(middleware, describe, handler, this.#lifetime));
+  }
+
+  get #resultName(): string {
+    return `The result of task '${this.attempt.id}'`;
+  }
+
+  #checkSize(output: string): Promise<void> {
+    const { values } = this.#deps;
+    return values.throughOutages(() => values.checkSize(this.#resultName, output), this.attempt.signal);
   }
 
   #announce(): void {
@@ -192,14 +217,12 @@ export class Executor {
 
   /** Checks the result, and waits until everything that belongs to it is stored. */
   async #returned(returned: unknown): Promise<AttemptEnd> {
-    const { values } = this.#deps;
     const resources = this.#resources;
-    const what = `The result of task '${this.attempt.id}'`;
     resources.files?.check();
     // The handler may not have awaited markUntrusted().
     if (resources.marking !== undefined) await resources.marking;
-    const output = encodeResult(returned, what);
-    if (values.isLarge(output)) await values.throughOutages(() => values.checkSize(what, output), this.attempt.signal);
+    const output = this.#output ?? encodeResult(returned, this.#resultName);
+    if (this.#output === undefined && this.#deps.values.isLarge(output)) await this.#checkSize(output);
     if (resources.chunks !== undefined && !this.#lifetime.isAborted) await resources.chunks.completed();
     if (resources.steps !== undefined) await resources.steps.completed();
     if (resources.waits !== undefined) await this.#closeWaits();
