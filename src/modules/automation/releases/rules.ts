@@ -22,11 +22,12 @@ export function statesOf(
     const { name, percent, capabilities } = record;
     const online = agents.filter((agent) => agent.status !== 'offline' && releaseOf(agent) === name);
     const currentFor = capabilities.filter((each) => now.get(each)!.current === name);
+    const tags = currentFor.length > 0 ? [] : tagsOfOwnPools(name, online, agents, records);
     const isCanaryIn = ({ canary }: Standing): boolean => canary?.name === name && percent > 0;
     const isIntended = (standing: Standing): boolean => standing.current === name || isCanaryIn(standing);
     const statusOf = (): Release['status'] => {
       if (capabilities.some((each) => isCanaryIn(now.get(each)!))) return 'canary';
-      if (currentFor.length > 0) return 'current';
+      if (currentFor.length + tags.length > 0) return 'current';
       if (pinned[i]! > 0 && online.length === 0) return 'stranded';
       // Every one, or a capability that later releases have dropped would keep the release forever.
       if (percent > 0 && capabilities.every((each) => isIntended(intended.get(each)!))) return 'standby';
@@ -43,11 +44,29 @@ export function statesOf(
       pinned: pinned[i]!,
       capabilities: [...capabilities],
       current_for: currentFor,
+      ...(tags.length > 0 && { current_for_tags: tags }),
       first_seen_at: isoTime(record.firstSeenAt),
       ...(rollbackIf && { rollback_if: rollbackIf }),
       ...(rolledBack && { rolled_back: rolledBack }),
     };
   });
+}
+
+/** The tags of the release's agents whose work no newer release could run: a pool may be deployed later than the rest. */
+function tagsOfOwnPools(
+  release: string,
+  own: readonly AgentRecord[],
+  agents: readonly AgentRecord[],
+  records: readonly ReleaseRecord[],
+): string[] {
+  const pools = new Map(
+    own.map((agent) => [JSON.stringify([agent.tags, agent.capabilities.map(({ name }) => name)]), agent]),
+  );
+  const needed = [...pools.values()].filter(({ tags, capabilities }) => {
+    const tagged = agents.filter((agent) => tags.every((tag) => agent.tags.includes(tag)));
+    return tags.length > 0 && capabilities.some(({ name }) => standingOf(name, tagged, records).current === release);
+  });
+  return [...new Set(needed.flatMap(({ tags }) => tags))].sort();
 }
 
 const changedAt = (record: ReleaseRecord): number => noteOf(record).since ?? record.firstSeenAt;

@@ -4,9 +4,17 @@ import type { MoveReport, Release, Side, Stay } from './contract.js';
 const tasks = (count: number): string => `${count.toLocaleString('en-US')} ${count === 1 ? 'task' : 'tasks'}`;
 const total = (counts: object): number => Object.values(counts).reduce((sum, count) => sum + count, 0);
 
-function roleText({ status, percent, agents, capabilities, current_for: own }: Release): string {
+function roleText({
+  status,
+  percent,
+  agents,
+  capabilities,
+  current_for: own,
+  current_for_tags: tags,
+}: Release): string {
   switch (status) {
     case 'current':
+      if (tags !== undefined) return `takes the new work that needs its tags (${tags.join(', ')})`;
       if (percent < 100) return 'takes new work that no other agent could run';
       return own.length === capabilities.length ? 'takes new work' : `takes the new work of ${own.join(', ')}`;
     case 'canary':

@@ -82,6 +82,18 @@ it('needs the earlier release again after a rollback', async () => {
   expect(await statuses()).toEqual({ r1: 'current', r2: 'retired' });
 });
 
+it('needs a release until a newer one has a pool with its tags', async () => {
+  const pool = async (id: string, release: string, tags: string[]) => {
+    const render = capability('render').handle(() => null);
+    running.set(id, await agent(id, render, { release, tags }).start(world.client));
+  };
+  await pool('gpu-1', 'r1', ['gpu']);
+  await pool('cpu-2', 'r2', []);
+  expect(await world.client.releases.get('r1')).toMatchObject({ can_shut_down: false, current_for_tags: ['gpu'] });
+  await pool('gpu-2', 'r2', ['gpu', 'eu']);
+  expect(await statuses()).toEqual({ r1: 'retired', r2: 'current' });
+});
+
 it('removes only the releases that have long had no agent and no work', async () => {
   await deploy('waits');
   await start('refund');
