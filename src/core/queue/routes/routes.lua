@@ -48,7 +48,7 @@ local function ready_kinds(capability, by_tags)
   if kinds_by_query[query] then return kinds_by_query[query] end
   local key, kinds, from = PREFIX .. ':waiters:#kinds:' .. capability, {}, '-'
   while true do
-    local entry = redis.call('ZRANGEBYLEX', key, from, '+', 'LIMIT', 0, 1)[1]
+    local entry = redis.call('ZRANGE', key, from, '+', 'BYLEX', 'LIMIT', 0, 1)[1]
     if not entry then break end
     local kind = parse_traits(entry)
     local agent = redis.call('HGET', PREFIX .. ':owners', kind.instance)

@@ -26,8 +26,8 @@ local function forget_traits(instance) redis.pcall('HDEL', TRAITS, instance) end
 
 -- The rank of a release that becomes the newest.
 local function next_rank()
-  local top = 0
-  for _, record in ipairs(redis.call('HVALS', RELEASES)) do top = math.max(top, tonumber(string.match(record, '^%d+ (%d+)'))) end
+  local top, stored = 0, redis.call('HGETALL', RELEASES)
+  for i = 2, #stored, 2 do top = math.max(top, tonumber(string.match(stored[i], '^%d+ (%d+)'))) end
   return top + 1
 end
 
