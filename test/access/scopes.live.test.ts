@@ -181,6 +181,10 @@ describe("another tenant's work", () => {
       name: ['file.txt', 'page'],
       key: ['pay', 'x'],
       label: ['note'],
+      // A caller reads back the names that it has chosen, so they must not be foreign ids.
+      step: ['note'],
+      order_key: ['x'],
+      requires: ['gpu'],
       text: ['marker'],
       agent_id: ['ann', 'eve'],
     };
@@ -202,7 +206,10 @@ describe("another tenant's work", () => {
           statuses.add(status);
           const known = route.id === 'findCheckpoint' ? sent + saved : sent;
           const shown = [MARKER, ...foreign].filter((one) => text.includes(one) && !known.includes(one.split(':')[0]!));
-          if (shown.length > 0 || status === 500) leaks.push(`${who}: ${sent}: ${status} ${text.slice(0, 300)}`);
+          if (shown.length > 0 || status === 500) {
+            const from = Math.max(0, text.indexOf(shown[0] ?? '') - 200);
+            leaks.push(`${who}: ${sent}: ${status} ${text.slice(from, from + 300)}`);
+          }
         }
       }
       if (route.scope === undefined) expect([route.id, ...statuses]).toEqual([route.id, 403]);
@@ -250,9 +257,7 @@ describe("another tenant's work", () => {
     });
     await once(socket, 'close');
     const streamed = await readUntil(await open('bits', '/api/v1/events?after=0'), id);
-    // The generated requests of bits may have named a step of its own after a foreign id.
-    const ownStep = new RegExp(`"step":"(?:${foreign.join('|')})",(?="tenant":"bits")`, 'g');
-    for (const text of [received, streamed.replace(ownStep, '')])
+    for (const text of [received, streamed])
       expect([MARKER, ...foreign].filter((one) => text.includes(one))).toEqual([]);
     expect(await readUntil(await open('acme', '/api/v1/events?after=0'), MARKER)).toContain(foreign[0]);
   });

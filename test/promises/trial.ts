@@ -94,7 +94,7 @@ export class Trial {
     const { installation, supervisor } = this;
     const setup = { ...supervisor.setup, release: 2, releaseName: 'r2' } as const;
     supervisor.beside = new Supervisor(installation, this.#plan.way, setup);
-    await supervisor.beside.ensureRunning();
+    await supervisor.beside.untilStarted();
     if (this.#way.coordinator !== undefined) await this.#startCoordinator(setup);
     await eventually(
       () => installation.client.instance.ports.releases.all().catch(() => []),

@@ -21,16 +21,23 @@ async function play(seed: number, on_budget_spent: OnBudgetSpent, more: readonly
   const chance = Chance.of(seed, 'budgets');
   const seen = { overshoot: 0, budget: undefined as StoredBudget | undefined };
   const started = new Set<string>();
+  const observe = async ({ instance }: Client): Promise<void> => {
+    const budget = (await instance.ports.budgets.find(tenant ? tenantBudget(tenant) : 'run'))!;
+    const { spent, reserved, limits } = budget;
+    seen.overshoot = Math.max(seen.overshoot, spent.usd! + (reserved.usd ?? 0) - limits.usd!);
+    if (spent.usd! >= (seen.budget?.spent.usd ?? 0)) seen.budget = budget;
+  };
   const offers = (self: Self) => [
     capability('pay').handle(async (_, context) => {
       started.add(context.id);
-      const reservation = await context.reserve({ usd: 2 });
+      const reservation = await context.reserve({ usd: 2 }).catch(async (error) => {
+        // The last charge may be the reservation of a lost agent, which no handler settles.
+        if (error.code === 'BUDGET_SPENT' && seen.budget?.spent.usd !== LIMIT - 1) await observe(context.client);
+        throw error;
+      });
       await self.sleep(chance.from(500, 3000));
       await reservation.settle({ usd: 1 });
-      const budget = (await context.client.instance.ports.budgets.find(tenant ? tenantBudget(tenant) : 'run'))!;
-      const { spent, reserved, limits } = budget;
-      seen.overshoot = Math.max(seen.overshoot, spent.usd! + (reserved.usd ?? 0) - limits.usd!);
-      if (spent.usd! >= (seen.budget?.spent.usd ?? 0)) seen.budget = budget;
+      await observe(context.client);
     }),
   ];
   const tasks = Array.from({ length: TASKS }, (_, n) => ({ key: `t${n}`, capability: 'pay', tenant }));

@@ -10,6 +10,7 @@ async function main({ way, setup, settings }: NodeAgent): Promise<void> {
   process.on('disconnect', () => process.exit(1));
   const client = await connect({ settings });
   const agent = await (WAYS[way]().agent as StartAgent)(client, setup);
+  process.send!('started');
   await stopping;
   await agent.stop();
   await client.close();

@@ -11,6 +11,8 @@ export interface AgentProcess {
   stop(): Promise<unknown>;
   /** Absent if the agent runs in this process. */
   kill?(): Promise<unknown>;
+  /** Resolves once a process with the SDK has started or ended. Until then, an outage fails its start. */
+  readonly started?: Promise<unknown>;
   /** Throws if the agent has ended, with its output. */
   assertRunning?(): void;
 }

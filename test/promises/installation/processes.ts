@@ -24,7 +24,8 @@ export async function startNodeAgent(agent: NodeAgent): Promise<AgentProcess> {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
   await once(child, 'spawn');
-  return watch(child.pid!, child.stderr!);
+  const started = new Promise((resolve) => child.once('message', resolve).once('close', resolve));
+  return { ...watch(child.pid!, child.stderr!), started };
 }
 
 /** By module. See ../ways/python/launcher.py. */

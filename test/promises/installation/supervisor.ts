@@ -32,6 +32,11 @@ export class Supervisor {
     await this.beside?.ensureRunning();
   }
 
+  async untilStarted(): Promise<void> {
+    await this.ensureRunning();
+    await (await this.#current)?.started;
+  }
+
   async stop(): Promise<void> {
     await Promise.all([this.#stopped ?? this.#end((agent) => agent.stop()), this.beside?.stop()]);
   }
