@@ -62,6 +62,7 @@ def test_the_options_of_a_task(document: Any) -> None:
         requires_approval=True,
         risk=0.5,
         assigned_to="ann",
+        requires=["gpu"],
         route="queue",
         limits=["model"],
         locks=["file:a"],
@@ -95,6 +96,7 @@ def test_the_options_of_a_capability(muster_world: World, document: Any, decorat
         retry=RETRY,
         breaker=Breaker(window=10, volume=2, percent=50, open_for=1, max_open_for=2, ignore=[KeyError]),
         limits=["model"],
+        route_by="language",
         expose={"protocols": ["mcp"], "budget": {"usd": 1}, "reveal": ["tools"]},
         untrusted="ask",
     )(echo)

@@ -245,7 +245,9 @@ class Agent(Listeners):
         def register(function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
-            record = _record(workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, breaker)
+            record = _record(
+                workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, breaker
+            )
             record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))
             return function
