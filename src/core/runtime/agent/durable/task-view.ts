@@ -13,6 +13,8 @@ export class TaskView {
    * How far the store's clock is ahead of the monotonic clock, in ms. An upper bound, so that no sleep is too short.
    */
   #aheadMs = Number.POSITIVE_INFINITY;
+  /** Set once the store has pinned the task, or has found that its agent has no release. */
+  #pin: { readonly release: string | undefined } | undefined;
   #reserving: { readonly ids: string[]; readonly times: Promise<readonly (TaskTimes | undefined)[]> } | undefined;
 
   constructor(host: Host) {
@@ -36,11 +38,13 @@ export class TaskView {
     const { tasks, clock } = this.#instance.ports;
     return this.call(async () => {
       const sentAt = clock.monotonic();
-      const seen = await tasks.observe({ id, token, keys, approvals, pins: true });
+      const seen = await tasks.observe({ id, token, keys, approvals, pins: this.#pin === undefined });
       if (seen.outcome !== 'seen') throw lose(this.#host);
       // The store read its clock between these two moments.
       this.#aheadMs = Math.min(seen.now - sentAt, Math.max(this.#aheadMs, seen.now - clock.monotonic()));
-      return seen;
+      this.#pin ??= { release: seen.release };
+      const { release } = this.#pin;
+      return release === undefined ? seen : { ...seen, release };
     });
   }
 
