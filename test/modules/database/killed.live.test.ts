@@ -153,9 +153,9 @@ describeWithPostgres('a killed process', () => {
     const options = (env = {}) => ({ api: http.api.url, env: { SHOP_URL: app.url, MUSTER_PREFIX: w.prefix, ...env } });
     try {
       const task = await w.client.submit('book', { text: `python ${when}` });
-      const victim = await spawnPython(['agents/shop.py'], options({ DIES: when }));
+      const victim = await spawnPython(['agents/bookings.py'], options({ DIES: when }));
       expect(await victim.exited).toBeNull();
-      await startAgent('shop.py', options());
+      await startAgent('bookings.py', options());
       expect(await w.client.result(task)).toEqual(["Decimal('1.10')", when === 'after']);
       expect(await app.entries(`python ${when}`)).toHaveLength(1);
     } finally {

@@ -69,10 +69,10 @@ export const releaseState = z.strictObject({
   pinned: z.int().meta({ description: 'The number of unfinished tasks that are pinned to it.' }),
   capabilities: z.array(z.string()).meta({ description: 'All that it has offered.' }),
   current_for: z.array(z.string()).meta({ description: 'The capabilities whose current release it is.' }),
-  /** When its first agent joined, or it was first promoted. */
   current_for_tags: z.array(z.string()).optional().meta({
     description: 'Set if it takes new work only because no newer release has agents with these tags.',
   }),
+  /** When its first agent joined, or it was first promoted. */
   first_seen_at: z.string(),
   /** The limits of a canary. */
   rollback_if: rollbackRule.optional(),
