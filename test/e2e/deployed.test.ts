@@ -31,12 +31,12 @@ const started: Readonly<Record<string, () => readonly string[]>> = {
     return deployment!.spec.template.spec.containers[0]!.args.map((word) => word.replace('$(POD_NAME)', 'greeter-one'));
   },
 };
-const PROGRAM = '/app/dist/cli/reference-agent.js';
+const PROGRAM = 'dist/cli/reference-agent.js';
 
 it.each(Object.keys(started))(
   'the command in %s is handled by the agent deployed with it',
   async (page) => {
-    expect(read('Dockerfile')).toContain(`ENTRYPOINT ["node", "${PROGRAM}"]`);
+    expect(read('Dockerfile')).toContain(`"node", "/opt/muster/${PROGRAM}"]`);
     const typed = /^(?:docker compose|kubectl) .*\bmuster (submit greet) --input '(.+)' (--wait) +# (.+)$/m.exec(
       read(page),
     )!;
@@ -47,7 +47,7 @@ it.each(Object.keys(started))(
       const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
       const environment = { AMQP_URL, REDIS_URL, MUSTER_PREFIX };
       foreign.remember(args[1]!, 'greet');
-      const agent = run(root, [`${root}${PROGRAM.slice('/app'.length)}`, ...args], environment);
+      const agent = run(root, [`${root}/${PROGRAM}`, ...args], environment);
       await printed(agent, 'muster: ready');
       const found = await eventually(
         () => foreign.client.agents({ capabilities: ['greet'] }),
