@@ -47,16 +47,26 @@ const queuedInTypeScript = workflow('queued_typescript', async ({ count }: { cou
   return runs.get(flow.id);
 });
 
+const heldInTypeScript = workflow('held_typescript', ({ count }: { count: number }, flow) =>
+  Promise.all(
+    items(count).map(({ n }) =>
+      flow.context
+        .lock(`item:${count}-${n}`, () => flow.event(`event ${n}`).then(() => flow.step(`book ${n}`, () => 'booked')))
+        .catch((error) => error.code),
+    ),
+  ),
+);
+
 let server: Services;
 let w: World;
 let http: Caller;
 beforeAll(async () => {
   server = await startServices({ directory: mkdtempSync(join(tmpdir(), 'muster-fan-out-')), rabbitmq: false });
   w = await world({ redisUrl: server.redisUrl, settings: { MUSTER_PARTITIONS: 1 } });
-  const workflows = [inTypeScript, slowInTypeScript, locksInTypeScript, queuedInTypeScript];
+  const workflows = [inTypeScript, slowInTypeScript, locksInTypeScript, queuedInTypeScript, heldInTypeScript];
   await w.join('ann', [...workflows, capability('echo').handle((input) => input)], { concurrency: 10 });
   http = await serving(w.client);
-  w.note('python', ['in_python', 'slow_python', 'locks_python', 'queued_python', 'library_python']);
+  w.note('python', ['in_python', 'slow_python', 'locks_python', 'queued_python', 'held_python', 'library_python']);
   await startAgent('fan_out.py', { api: http.api.url });
 });
 afterAll(async () => {
@@ -102,13 +112,13 @@ async function costOf(work: () => Promise<unknown>, count = 1): Promise<Totals> 
 }
 
 /** Returns a function that resolves when the task is cached once more. */
-function nextSuspension(id: string): () => Promise<void> {
+function nextSuspension(id: string, withinMs = 20_000): () => Promise<void> {
   let attempt = 0;
   return async () => {
     const task = await eventually(
       () => w.client.instance.ports.tasks.observe({ id }),
       (seen) => 'cachedBy' in seen && seen.cachedBy !== undefined && seen.attempt > attempt,
-      { withinMs: 20_000, everyMs: 100 },
+      { withinMs, everyMs: 100 },
     );
     if ('attempt' in task) attempt = task.attempt;
   };
@@ -181,6 +191,37 @@ it.each(['slow_typescript', 'slow_python'])('%s costs the same per item among 1,
   expect(many.commands).toBeLessThan(1.5 * few.commands);
   expect(many.bytes).toBeLessThan(1.5 * few.bytes);
 });
+
+/** The Redis commands and bytes for the end of one section among many, which finds the workflow suspended. */
+async function costOfHeldItem(name: string, count: number): Promise<Totals> {
+  const { client } = w;
+  const { id } = await client.submit(name, { count }, { timeoutMs: 600_000 });
+  const suspended = nextSuspension(id, 200_000);
+  const round = async (n: number): Promise<void> => {
+    await client.workflows.send(id, `event ${n}`);
+    await suspended();
+  };
+  await suspended();
+  await round(0);
+  const cost = await costOf(() => round(1));
+  await client.instance.ports.locks.force({ lock: `item:${count}-2` }, { by: 'olga', reason: 'stuck' });
+  await round(2);
+  for (const { n } of items(count).slice(3)) await client.workflows.send(id, `event ${n}`);
+  expect(await client.result(id)).toEqual(items(count).map(({ n }) => (n === 2 ? 'LOCK_LOST' : 'booked')));
+  expect(await client.instance.ports.locks.ownedBy(id)).toEqual([]);
+  return cost;
+}
+
+it.each(['held_typescript', 'held_python'])(
+  '%s costs the same per item, however many locks it holds',
+  async (name) => {
+    const few = await costOfHeldItem(name, 110);
+    const many = await costOfHeldItem(name, IS_FULL_RUN ? 1000 : 250);
+    expect(many.commands).toBeLessThan(1.5 * few.commands);
+    expect(many.bytes).toBeLessThan(1.5 * few.bytes);
+  },
+  400_000,
+);
 
 /** The Redis commands and bytes for the grant of a lock and the end of a vote, each of which finds the workflow suspended. */
 async function costOfQueuedItem(name: string, count: number): Promise<Totals> {

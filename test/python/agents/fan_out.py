@@ -4,7 +4,7 @@ import asyncio
 from collections import Counter
 from typing import Any
 
-from muster import Agent, Flow
+from muster import Agent, Flow, MusterError
 
 agent = Agent("python")
 
@@ -66,6 +66,19 @@ async def queued_python(flow: Flow, count: int) -> int:
         wait.add_done_callback(lambda done: done.cancelled() or done.exception())
     await flow.wait_for("stop")
     return runs[flow.id]
+
+
+@agent.workflow
+async def held_python(flow: Flow, count: int) -> list[str]:
+    async def item(n: int) -> str:
+        try:
+            async with flow.context.lock(f"item:{count}-{n}"):
+                await flow.wait_for(f"event {n}")
+                return await flow.step(f"book {n}", lambda: "booked")
+        except MusterError as error:
+            return error.code
+
+    return await asyncio.gather(*map(item, range(count)))
 
 
 @agent.workflow

@@ -40,6 +40,7 @@ for _, ticket in ipairs(tickets) do
     if is_owned(t) then
       local why = cjson.encode({ cause = 'forced', by = by, reason = reason })
       redis.call('HSET', ticket_key(ticket), TICKET.ended, why)
+      count_revocation()
     end
     redis.call('ZADD', LOCK_ENDS, 'LT', whole(now + after_ms), ticket)
     notify_instance(t.instance, { kind = 'forced', ticket = ticket, lock = t.lock, by = by, reason = reason })

@@ -79,5 +79,6 @@ export const RECOVERY = defineHash('RECOVERY', {
   number: number('n', 'number of recoveries so far'),
   ends_at: time('e', 'ms until which no new lock is granted; set until a manager has finished the recovery'),
   lease: number('l', 'ms; the longest lease of any lock holder since the last recovery'),
+  revoked: number('v', 'increases whenever a task-owned ticket is force-released'),
   seen_at: time('s', 'ms when locks were last accessed, to the second'),
 });

@@ -183,6 +183,9 @@ local function notify_owner(t, notice, at)
   log_ticket(t.task, notice.ticket, at)
 end
 
+-- Changes the revision that tasks with many locks poll (revision.lua).
+local function count_revocation() redis.pcall('HINCRBY', RECOVERY_KEY, RECOVERY.revoked, 1) end
+
 local function schedule_check(lock) redis.pcall('ZADD', LOCK_CHECKS, 'NX', whole(now + CHECK_MS), lock) end
 
 local function leave_wait_queue(ticket, t)
@@ -239,6 +242,8 @@ local function has_waited_too_long(t) return not t.token and t.wait_ends_at and 
 local function end_ticket(ticket, t, why)
   forget_ticket(ticket, t)
   if not is_owned(t) then return end
+  -- A process before release 0.4 may have forced it.
+  if t.forced then count_revocation() end
   local at = has_waited_too_long(t) and t.wait_ends_at or whole(now)
   redis.call('HSET', ticket_key(ticket), TICKET.ended, t.ended or cjson.encode(why), TICKET.ended_at, at)
   redis.call('SADD', owned_key(t.task), ticket)

@@ -124,6 +124,8 @@ export class MemoryLockWorld implements TaskLocks {
   readonly #tasks = new Map<string, number>();
   /** The highest token or queue position issued. */
   lastNumber = 0;
+  /** Increases whenever a task-owned ticket is force-released. */
+  revoked = 0;
   #recovery: Recovery = { number: 0, leaseMs: 0, seenAt: 0 };
   /** Changes whenever the store is rolled back, like the Redis replication id. */
   #history = 0;
@@ -308,6 +310,7 @@ export class MemoryLockWorld implements TaskLocks {
     const earlier = this.owned.get(ticket.task ?? '')?.get(ticket.ticket);
     this.forget(ticket);
     if (!isOwned(ticket)) return;
+    if (ticket.forced) this.revoked += 1;
     this.setOwned(ticket, earlier ?? why);
     const at = this.hasWaitedTooLong(ticket) ? ticket.waitEndsAt! : this.now;
     this.#endedAt.set(ticket.ticket, at);
@@ -962,6 +965,13 @@ export class MemoryLockStore implements LockStore {
     this.#world.releaseOwned(task, tickets);
   }
 
+  async revision(task: string, attempt: number): ReturnType<LockStore['revision']> {
+    const now = this.#check();
+    if (this.#world.owners.isStale(task, attempt)) return { now };
+    const { history, number } = this.#world.recovery();
+    return { now, revision: `${history} ${number} ${this.#world.revoked}` };
+  }
+
   async ownedBy(task: string): Promise<readonly string[]> {
     this.#check();
     return this.#world.ownedBy(task);
@@ -1039,7 +1049,10 @@ export class MemoryLockStore implements LockStore {
     for (const one of chosen) {
       const { ticket, instance } = one;
       one.forced = true;
-      if (isOwned(one)) this.#world.setOwned(one, { cause: 'forced', by: order.by, reason: order.reason });
+      if (isOwned(one)) {
+        this.#world.setOwned(one, { cause: 'forced', by: order.by, reason: order.reason });
+        this.#world.revoked += 1;
+      }
       ends.set(ticket, Math.min(ends.get(ticket) ?? Number.POSITIVE_INFINITY, now + FORCED_MS));
       this.#world.notifyInstance(instance, { kind: 'forced', ticket, lock: one.lock, ...order });
     }

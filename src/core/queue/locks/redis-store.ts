@@ -42,6 +42,7 @@ const scripts = {
   poll: script('poll', 'lease'),
   regain: script('regain', 'lease'),
   own: script('own', 'lease', 'deadlocks', 'attempt'),
+  revision: script('revision', 'attempt'),
   keep: script('keep', 'attempt'),
   release: script('release'),
   releaseOwned: script('release-owned'),
@@ -172,12 +173,21 @@ export class RedisLockStore implements LockStore {
 
   async own(request: OwnedRequest): Promise<OwnedReply> {
     const { task, attempt, waitMs } = request;
-    const taskKey = partitionOf(task) === 0 ? this.#keys.task(task) : '';
-    const reply = await this.#run('own', [...argumentsOf(request), taskKey, attempt, waitMs ?? '']);
+    const reply = await this.#run('own', [...argumentsOf(request), this.#taskKey(task), attempt, waitMs ?? '']);
     const [at, outcome, value, endsAt, since] = reply as [string, OwnedReply['outcome'], string, string, string];
     const now = Number(at);
     if (outcome === 'held') return { now, ...heldOf(value, endsAt), since: Number(since) };
     return outcome === 'ended' ? { now, outcome, why: JSON.parse(value) as TicketEnd } : { now, outcome };
+  }
+
+  async revision(task: string, attempt: number): ReturnType<LockStore['revision']> {
+    const [now, revision] = (await this.#run('revision', [this.#taskKey(task), attempt])) as [string, string?];
+    return { now: Number(now), ...(revision === undefined ? {} : { revision }) };
+  }
+
+  /** For attempt.lua. */
+  #taskKey(task: string): string {
+    return partitionOf(task) === 0 ? this.#keys.task(task) : '';
   }
 
   async releaseOwned(task: string, tickets: readonly string[]): Promise<void> {

@@ -5,7 +5,7 @@ import { MusterError } from '../../../base/errors/muster-error.js';
 import { agentOf } from '../../../base/instances.js';
 import { WaitCycle } from '../tasks/errors.js';
 import { Deadlock, LockHeld, LockLost } from './errors.js';
-import type { Cycle, LockParty, LockState } from './store.js';
+import type { Cycle, LockParty, LockState, TicketEnd } from './store.js';
 
 /** The criteria for choosing a victim. `place`: the position in the wait queue, which increases monotonically. */
 export interface Rank {
@@ -84,4 +84,18 @@ export const DEADLOCK_BACKOFF_MS = 1000;
 export function occupiedError(lock: string, needed: string, capacity: string): Error {
   const cycle = `it stays held until task ${needed} has run, which needs ${capacity}, and waiters occupy them all`;
   return Deadlock(lock, cycle, { details: { lock, retry_after_ms: DEADLOCK_BACKOFF_MS } });
+}
+
+/** Why a task-owned ticket has lost its lock. */
+export function reasonOfEnd(why: TicketEnd): string {
+  if (why.cause === 'forced') return forcedBy(why);
+  return why.cause === 'expired' ? 'its TTL expired' : 'acquiring it again would deadlock';
+}
+
+/** The error of a task-owned ticket that has ended. A retry would keep the locks of a deadlock, so it is not retryable. */
+export function endError(lock: string, why: TicketEnd): Error {
+  if (why.cause === 'cycle') return cycleError(lock, why.cycle);
+  if (why.cause !== 'deadlock') return lostLock(lock, reasonOfEnd(why));
+  const error = Deadlock(lock, describeCycle(why.circle), { details: { lock, circle: why.circle } });
+  return Object.defineProperty(error, 'retryable', { value: false });
 }

@@ -216,6 +216,11 @@ export interface LockStore {
    * suspended on the target `#lock:<ticket>` resumes when the ticket stops waiting.
    */
   own(request: OwnedRequest): Promise<OwnedReply>;
+  /**
+   * `revision` changes whenever a held, task-owned ticket may have lost its lock other than by its expiry. It is absent
+   * if the attempt has ended, or the store cannot tell.
+   */
+  revision(task: string, attempt: number): Promise<{ readonly now: number; readonly revision?: string }>;
   /** Releases task-owned tickets, in any state. */
   releaseOwned(task: string, tickets: readonly string[]): Promise<void>;
   /** The names of the tickets that a task owns, in alphabetical order. */

@@ -11,7 +11,7 @@ import type { Execution } from '../../../core/runtime/agent/durable/execution.js
 import type { Acquired, LockTickets } from '../../../core/runtime/agent/durable/lock-tickets.js';
 import type { LockStep, Step } from '../../../core/runtime/agent/durable/step.js';
 import { decisionStep, sleepStep, taskEnd } from '../../../core/runtime/agent/durable/waits.js';
-import { isInternal, unlockStepOf } from '../../../core/runtime/workflows/history.js';
+import { isInternal } from '../../../core/runtime/workflows/history.js';
 import { checkedState } from '../../../core/runtime/workflows/state.js';
 import { isUnlock, thrownBy } from './completions.js';
 import type { Command } from './contract.js';
@@ -90,14 +90,6 @@ export class Commands {
     const options = checkAcquireOptions(lock, { mode, waitMs: msOf(wait_seconds), ttlMs: msOf(hold_seconds) });
     const step = { kind, name, refusal, read: ({ output }) => output as Acquired } as LockStep<Acquired>;
     return () => tickets!.acquire(execution, step, { ...options, within: held });
-  }
-
-  /** Releases the locks of sections that an error has ended. Call only if the code has continued after them. */
-  releaseFailed(): void {
-    const { execution, tickets } = this.#deps;
-    if (tickets === undefined || !execution.progress.hasLocks) return;
-    const { sections, steps } = execution.progress;
-    for (const { name } of sections) if (steps.has(unlockStepOf(name))) tickets.release(this.#ticketOf(name));
   }
 
   #stepOf(command: Exclude<Command, Of<'lock' | 'unlock' | 'refused'>>): Step {

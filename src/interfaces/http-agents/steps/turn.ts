@@ -24,6 +24,7 @@ import { completionOf, replayable, stepError, thrownBy, withPlace } from './comp
 import type { Command, Completion, TurnRequest, TurnResponse } from './contract.js';
 import { DormantSteps } from './dormant-steps.js';
 import { type HostRequest, RemoteHost } from './host.js';
+import { inSequence } from './in-sequence.js';
 import { recordInterrupted } from './interrupted.js';
 import { declareLibrarySteps } from './library.js';
 import { StepNames } from './names.js';
@@ -36,8 +37,13 @@ import { unusableSteps } from './unusable.js';
 const MAX_WAIT_MS = 20_000;
 
 /** Rejects with LEASE_LOST. */
-export async function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
+export function takeTurn(from: HostRequest, request: TurnRequest): Promise<TurnResponse> {
   if (request.end?.as === 'interrupted') return recordInterrupted(from, request);
+  const sent = { attempt: from.attempt, turn: request.turn, signal: from.signal };
+  return inSequence(from.client.instance, sent, (abandoned) => openTurn(from, request, abandoned));
+}
+
+async function openTurn(from: HostRequest, request: TurnRequest, abandoned: AbortSignal): Promise<TurnResponse> {
   const host = await RemoteHost.open(from);
   // Another API process may have granted the attempt.
   const problem = request.versions && (await from.client.instance.ports.database?.problem());
@@ -45,7 +51,7 @@ export async function takeTurn(from: HostRequest, request: TurnRequest): Promise
   const open = OpenSteps.of(from.client.instance, from.attempt, request);
   if (open === undefined) return { forgotten: true };
   try {
-    const response = await serveTurn(host, request, open, from.signal);
+    const response = await serveTurn(host, request, open, abandoned);
     return host.untrusted === undefined ? response : { ...response, untrusted: host.untrusted };
   } catch (error) {
     if (propertyOf(error, 'code') !== 'LEASE_LOST') throw error;
@@ -63,7 +69,7 @@ function serveTurn(
   host: RemoteHost,
   request: TurnRequest,
   open: OpenSteps,
-  disconnected: AbortSignal | undefined,
+  abandoned: AbortSignal,
 ): Promise<TurnResponse> {
   host.turn = request.turn;
   host.setStopping(request.stopping);
@@ -117,7 +123,7 @@ function serveTurn(
       const workflow = tickets && { tickets, version: version! };
       const whole = names.ofRequest({ ...request, steps, roles: open.roles(request, steps) });
       const turn = new Turn(host, opened, whole, workflow, dormant);
-      const { waiting, ...response } = names.ofResponse(await turn.run(disconnected));
+      const { waiting, ...response } = names.ofResponse(await turn.run(abandoned));
       return { ...response, ...(waiting && { waiting: waiting.filter((name) => open.get(name) === undefined) }) };
     } finally {
       tickets?.stop();
@@ -223,10 +229,10 @@ class Turn {
     };
   }
 
-  async run(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
+  async run(abandoned: AbortSignal): Promise<TurnResponse> {
     const changes = this.#changes;
-    if (changes === undefined) return this.#take(disconnected);
-    const [taken] = await Promise.allSettled([this.#take(disconnected)]);
+    if (changes === undefined) return this.#take(abandoned);
+    const [taken] = await Promise.allSettled([this.#take(abandoned)]);
     trialOf(this.#host)?.detach?.(this.#execution);
     const held = this.#execution.aborted?.error;
     if (taken.status === 'rejected' && taken.reason !== held) throw taken.reason;
@@ -237,7 +243,7 @@ class Turn {
     return { held: stepError(held), warnings: changes.wasHeld ? [] : [errorMessage(held)] };
   }
 
-  async #take(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
+  async #take(abandoned: AbortSignal): Promise<TurnResponse> {
     const { steps, end, caught, strict } = this.#request;
     const { waits } = this.#execution.progress;
     try {
@@ -250,7 +256,7 @@ class Turn {
       const dropped = steps.flatMap(({ kind, name }) => (kind === 'refused' && waits.has(name) ? name : []));
       if (dropped.length > 0) this.#tickets?.onWaitDropped();
       await this.#execution.repeat(dropped);
-      if (end === undefined) return await this.#continue(disconnected);
+      if (end === undefined) return await this.#continue(abandoned);
       return await (end.as === 'threw' ? this.#threw(end) : this.#returned());
     } finally {
       await this.#stop();
@@ -258,7 +264,7 @@ class Turn {
     }
   }
 
-  async #continue(disconnected: AbortSignal | undefined): Promise<TurnResponse> {
+  async #continue(abandoned: AbortSignal): Promise<TurnResponse> {
     const { steps, mode } = this.#request;
     const [execution, code] = [this.#execution, this.#code];
     const unstarted = steps.filter(
@@ -268,13 +274,12 @@ class Turn {
     const obstacle = unstarted.length > 0 ? await budget?.obstacleToWork() : undefined;
     if (obstacle instanceof Error) code.refusal = obstacle;
     const withheld = new Set(obstacle === 'ask' ? unstarted : []);
-    if (!steps.some((step) => step.kind === 'unlock' && step.failed)) this.#commands.releaseFailed();
+    if (!steps.some((step) => step.kind === 'unlock' && step.failed)) this.#tickets?.releaseFailed();
     this.#begin(steps.filter((step) => !withheld.has(step)));
     await this.#catchUp();
     const hasNews = (): boolean => this.#delivered !== undefined || code.toRun.length > 0 || this.#isIncomplete;
     const needsBudget = withheld.size > 0 && code.running === 0;
-    if (mode !== 'poll' && !needsBudget)
-      await this.#wait(() => hasNews() || this.#suspension !== undefined, disconnected);
+    if (mode !== 'poll' && !needsBudget) await this.#wait(() => hasNews() || this.#suspension !== undefined, abandoned);
     // Shows the steps as running.
     if (code.toRun.length > 0) await this.#opened.history.append([]);
     await this.#stop();
@@ -417,13 +422,13 @@ class Turn {
     await this.#execution.caughtUp();
   }
 
-  async #wait(isDone: () => boolean, disconnected: AbortSignal | undefined): Promise<void> {
+  async #wait(isDone: () => boolean, abandoned: AbortSignal): Promise<void> {
     let isOver = false;
     const giveUp = (): void => {
       isOver = true;
       this.#onChange();
     };
-    const offs = [this.#host.client.instance.ports.clock.after(MAX_WAIT_MS, giveUp), onAbort(disconnected, giveUp)];
+    const offs = [this.#host.client.instance.ports.clock.after(MAX_WAIT_MS, giveUp), onAbort(abandoned, giveUp)];
     try {
       await this.#until(() => isOver || isDone());
     } finally {

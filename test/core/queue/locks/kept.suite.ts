@@ -44,6 +44,7 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
       ...over,
     });
   const holders = async (lock: string) => (await world.locks.find(lock))?.holders.map(({ task }) => task) ?? [];
+  const revisionOf = async (task: string) => (await world.locks.revision(task, attempts.get(task)!)).revision;
   const readyAfter = async (ms: number): Promise<string[]> => {
     world.pass(ms);
     await world.locks.sweep();
@@ -391,5 +392,23 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
       await stage.settle('w', verdict);
       expect((await find()) !== undefined).toBe(isDeadlock);
     });
+  });
+
+  it('changes the revision only when a held ticket may have lost its lock', async () => {
+    const token = await start('a');
+    await own('a', 'x');
+    const first = await revisionOf('a');
+    await own('a', 'y');
+    await world.locks.releaseOwned('a', ['a#y']);
+    await readyAfter(1000);
+    expect(await revisionOf('a')).toBe(first);
+    await world.locks.force({ lock: 'x' }, ORDER);
+    const forced = await revisionOf('a');
+    await readyAfter(FORCED_MS);
+    const freed = await revisionOf('a');
+    await world.restart();
+    expect(new Set([undefined, first, forced, freed, await revisionOf('a')]).size).toBe(5);
+    await world.store.settle({ id: 'a', token, holder: 'ann-1', verdict: SLEEP });
+    expect(await revisionOf('a')).toBeUndefined();
   });
 }

@@ -79,5 +79,5 @@ export function leaveLocks(model: TaskModel, { task }: TaskRecord): void {
 
 /** Releases the locks that end with an attempt. With `keeps`, the task keeps its locks until it finishes. */
 export function leaveAttemptLocks(model: TaskModel, { task }: TaskRecord, keeps = false, isCached = false): void {
-  locksOf(model).endAttempt(task.id, task.locks ?? [], keeps, isCached && model.endLogs.has(task.id));
+  locksOf(model).endAttempt(task.id, task.locks ?? [], keeps, isCached);
 }

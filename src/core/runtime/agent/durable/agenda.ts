@@ -133,6 +133,15 @@ export class Agenda {
     this.#schedule.delete(wait);
   }
 
+  /** Makes the next round read a wait that has ended in this process. */
+  unschedule(step: string): void {
+    const wait = this.#waits.get(step);
+    if (wait === undefined) return;
+    this.followed.seen.delete(wait.entry);
+    this.#schedule.delete(wait);
+    this.#unscheduled.add(wait);
+  }
+
   /** Brings the schedule up to date, and adds to it those of `waits` whose end it can predict. */
   async update(waits: readonly OpenWait[]): Promise<void> {
     const candidates = this.isLarge ? waits : [];
@@ -171,7 +180,7 @@ export class Agenda {
   /** Call with what a selected wait showed. If its task was replayed or lost since, it leaves the schedule. */
   verify(wait: OpenWait, endedAt: number | undefined): void {
     const expected = this.#schedule.timeOf(wait);
-    if (expected === undefined && wait.step.kind === 'lock' && !wait.step.hasSignal) {
+    if (expected === undefined && wait.step.kind === 'lock' && wait.step.signal?.aborted !== true) {
       // The read has requested the lock, and an immediate grant is not logged.
       this.followed.seen.add(wait.entry);
       this.followed.doubt(followedOf(wait)!);

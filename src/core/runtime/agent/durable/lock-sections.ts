@@ -9,7 +9,8 @@ import type { HeldLock, WorkflowLocks } from '../../../queue/locks/keeper.js';
 import { checkTime, lostLock } from '../../../queue/locks/rules.js';
 import { unlockStepOf } from '../../workflows/history.js';
 import { shortKey } from './context-steps.js';
-import type { Acquired, Holding, LockTickets } from './lock-tickets.js';
+import type { Holding } from './held-locks.js';
+import type { Acquired, LockTickets } from './lock-tickets.js';
 import type { CodeStep, Engine, LockStep, Step } from './step.js';
 
 interface Section {

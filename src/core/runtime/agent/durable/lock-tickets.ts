@@ -1,34 +1,26 @@
-// Manages the lock tickets of a workflow during one attempt: requests them, watches those that are held, and releases
-// them. Tickets stay in the store when the attempt ends.
+// Manages the lock tickets of a workflow during one attempt: requests and releases them. held-locks.ts watches those
+// that are held. Tickets stay in the store when the attempt ends.
 
-import { onAbort } from '../../../../base/async/on-abort.js';
-import { inBackground, reportFailure } from '../../../../base/async/service.js';
+import { inBackground } from '../../../../base/async/service.js';
 import { propertyOf } from '../../../../base/errors/record.js';
 import { digestOf } from '../../../../base/json/digest.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import type { CoreInstance } from '../../../instance.js';
 import type { LockMode } from '../../../queue/locks/contract.js';
-import { Deadlock } from '../../../queue/locks/errors.js';
 import type { AcquireOptions, LockHolder } from '../../../queue/locks/keeper.js';
-import { cycleError, describeCycle, forcedBy, heldError, lostLock } from '../../../queue/locks/rules.js';
-import type { OwnedReply, OwnedRequest, TicketEnd } from '../../../queue/locks/store.js';
+import { endError, heldError } from '../../../queue/locks/rules.js';
+import type { OwnedReply, OwnedRequest } from '../../../queue/locks/store.js';
 import { LOCK_TARGET } from '../../../queue/tasks/rules/reserved-keys.js';
 import { type Progress, unlockStepOf, type WaitEntry } from '../../workflows/history.js';
 import type { Completion } from './completions.js';
 import { failedWith } from './failures.js';
+import { HeldLocks, type Holding, type KnownLocks, MAX_REREAD, POLL_MS } from './held-locks.js';
 import { lose } from './history.js';
 import type { Host } from './host.js';
 import type { Opened } from './open-history.js';
 import type { Engine, LockStep } from './step.js';
 
-/**
- * Notifications may be lost. Well below the lease duration, during which no lock is granted after the store has lost
- * writes.
- */
-const POLL_MS = 2000;
 const MAX_CAUSES = 10;
-/** Up to this many tickets are read from the store in every turn. */
-const MAX_REREAD = 16;
 
 interface Request {
   readonly ticket: string;
@@ -43,25 +35,6 @@ export interface Acquired extends Request {
   readonly token: number;
 }
 
-/** The lock of a section in progress. */
-export interface Holding {
-  readonly token: number;
-  /** Aborts if the lock is lost, or the attempt ends. */
-  readonly signal: AbortSignal;
-  extend(ms: number): Promise<void>;
-}
-
-interface Watched extends Holding {
-  readonly request: Request;
-  readonly abort: AbortController;
-  /** By the monotonic clock. */
-  readonly heldAt: number;
-  readonly offs: Cancel[];
-  cancelTimer: Cancel;
-  /** The last check. A check that reached the store after the release would take the lock again. */
-  checked: Promise<void>;
-}
-
 type Answer = Exclude<OwnedReply, { outcome: 'stale' }>;
 
 /** What a turn of an HTTP agent knew when it ended, so that the next turn need not read and check every ticket. */
@@ -70,6 +43,7 @@ interface Carried {
   readonly turn: number;
   readonly stored: Set<string>;
   readonly used: ReadonlyMap<string, string>;
+  readonly held: KnownLocks;
 }
 
 const carried = new WeakMap<Progress, Carried>();
@@ -81,10 +55,10 @@ export class LockTickets {
   readonly #instance: CoreInstance;
   readonly #holder: LockHolder;
   readonly #opened: Opened;
-  readonly #watched = new Map<string, Watched>();
+  readonly #held: HeldLocks;
   /** The tickets that the store has, as far as this attempt knows. */
   #stored = new Set<string>();
-  /** The lock steps of the tickets that were requested or held since resume(). No other ticket can become needless. */
+  /** The lock steps of the tickets that were read, requested or used since resume(). No other ticket can become needless. */
   readonly #used = new Map<string, string>();
   /** false: the store may have needless tickets that #used lacks. */
   #knowsAll = false;
@@ -96,6 +70,7 @@ export class LockTickets {
     this.#instance = host.client.instance;
     this.#holder = holder;
     this.#opened = opened;
+    this.#held = new HeldLocks(host, (ticket, onChange) => this.#follow(ticket, onChange));
   }
 
   /** Whether the workflow has, or ever had, locks that it keeps across attempts. */
@@ -120,37 +95,65 @@ export class LockTickets {
     const { id, token } = this.#host;
     const { locks } = this.#instance.ports;
     const { view, history } = this.#opened;
-    const { steps, waits, hasLocks, sections } = history.progress;
     if (this.#hasTaskLocks) await view.call(() => locks.keep(id, token));
-    if (!hasLocks) return;
-    const before = carried.get(history.progress);
+    if (!history.progress.hasLocks) return;
+    const last = carried.get(history.progress);
     carried.delete(history.progress);
-    const isNextTurn = before?.token === token && before.turn + 1 === this.#host.turn;
-    this.#stored = isNextTurn ? before.stored : new Set(await view.call(() => locks.ownedBy(id)));
+    const known = last?.token === token ? last.held : undefined;
+    // Otherwise another API process may have served a turn.
+    const before = known !== undefined && last!.turn + 1 === this.#host.turn ? last : undefined;
+    this.#stored = before?.stored ?? new Set(await view.call(() => locks.ownedBy(id)));
+    if (known !== undefined && before === undefined) this.#dropEnded(known);
+    const isAdopted = known !== undefined && (await this.#held.adopt(known));
+    if (isAdopted && before !== undefined) this.#releaseNeedless(before.used);
+    else await this.#resumeSections(before?.used);
+    await Promise.all(this.#releases);
+  }
+
+  #dropEnded({ locks }: KnownLocks): void {
+    const { steps } = this.#opened.history.progress;
+    for (const [ticket, { step }] of locks)
+      if (!this.#stored.has(ticket) || !steps.has(step) || steps.has(unlockStepOf(step))) locks.delete(ticket);
+  }
+
+  /** `lastUsed`: the only tickets that can have become needless. undefined: any can. */
+  async #resumeSections(lastUsed: Carried['used'] | undefined): Promise<void> {
+    const { steps, waits, sections } = this.#opened.history.progress;
+    this.#host.signal.throwIfAborted();
     this.#knowsAll = true;
-    const needed = new Set<string>();
-    const inProgress: Acquired[] = [];
-    for (const { name, output } of sections) {
-      if (!steps.has(unlockStepOf(name))) inProgress.push(output as Acquired);
-      needed.add((output as Acquired).ticket);
-      this.#used.set((output as Acquired).ticket, name);
-    }
+    for (const { name, output } of sections) this.#used.set((output as Acquired).ticket, name);
+    const inProgress = sections.filter(({ name }) => !steps.has(unlockStepOf(name)));
     // A later section must not keep an earlier one from taking its lock again.
-    const keepsWaits = inProgress.every(({ ticket }) => this.#stored.has(ticket));
-    const used = isNextTurn && keepsWaits ? before.used : undefined;
-    const others = [...(used?.keys() ?? this.#stored)].filter((ticket) => !needed.has(ticket));
-    if (others.length > 0 && keepsWaits)
-      for (const wait of used === undefined ? waits.values() : [...used.values()].map((step) => waits.get(step)))
-        if (wait?.for === 'lock') needed.add(wait.target!);
-    for (const ticket of others) if (!needed.has(ticket)) this.release(ticket);
-    for (const section of inProgress) {
+    const keepsWaits = inProgress.every(({ output }) => this.#stored.has((output as Acquired).ticket));
+    if (keepsWaits && lastUsed !== undefined) this.#releaseNeedless(lastUsed);
+    else {
+      const others = new Set([...this.#stored].filter((ticket) => !this.#used.has(ticket)));
+      if (others.size > 0 && keepsWaits)
+        for (const wait of waits.values()) if (wait.for === 'lock') others.delete(wait.target!);
+      for (const ticket of others) this.release(ticket);
+    }
+    for (const { name, output } of inProgress) {
+      const section = output as Acquired;
+      if (this.#held.get(section.ticket) !== undefined) continue;
       const answer = await this.#ask(section);
       if (answer.outcome === 'waits')
         throw this.#host.suspend({ kind: 'suspended', for: [LOCK_TARGET + section.ticket], keepsLocks: true });
-      const watched = await this.#watch(section, answer.outcome === 'held' ? answer.token : section.token);
-      this.#applyResponse(watched, answer);
+      const token = answer.outcome === 'held' ? answer.token : section.token;
+      await this.#held.watch(name, this.#storeRequest(section), token, answer);
     }
-    await Promise.all(this.#releases);
+  }
+
+  /** Releases those tickets that neither wait, nor belong to a section that is in progress or has failed. */
+  #releaseNeedless(used: Carried['used']): void {
+    const { steps, waits } = this.#opened.history.progress;
+    this.#knowsAll = true;
+    for (const [ticket, step] of used) {
+      if (!this.#stored.has(ticket) || waits.get(step)?.target === ticket) continue;
+      const unlock = steps.get(unlockStepOf(step));
+      const isAcquired = (steps.get(step)?.output as Acquired | undefined)?.ticket === ticket;
+      if (!isAcquired || (unlock !== undefined && unlock.error === undefined)) this.release(ticket);
+      else if (unlock !== undefined) this.#used.set(ticket, step);
+    }
   }
 
   /** Begins the lock step of a section, and releases its ticket if it fails. */
@@ -173,16 +176,11 @@ export class LockTickets {
       asked.isContended = true;
       return undefined;
     };
-    const subscribe = async (ticket: string, poke: () => void): Promise<Cancel> => {
-      const offs = [await this.#follow(ticket, poke), onAbort(signal, poke)];
-      return () => {
-        for (const off of offs) off();
-      };
-    };
+    const subscribe = (ticket: string, poke: () => void): Promise<Cancel> => this.#follow(ticket, poke);
     const newTicket = (): string => `${id}#s${digestOf([step.name, progress.taskNumber(step.name)]).slice(0, 16)}`;
     const about = { lock, holder: this.#instance.id, task: id };
     try {
-      const acquired = await engine.begin({ ...step, hasSignal: signal !== undefined, newTicket, subscribe, check });
+      const acquired = await engine.begin({ ...step, signal, newTicket, subscribe, check });
       if (asked !== undefined) {
         const waited_ms = progress.steps.get(step.name)!.ms!;
         const contended = asked.isContended || waited_ms > POLL_MS;
@@ -204,9 +202,7 @@ export class LockTickets {
 
   /** Call before cached code continues. Its locks are not watched while the task is suspended. */
   async recheck(): Promise<void> {
-    const all = [...this.#watched.values()];
-    for (const watched of all) this.#check(watched);
-    await Promise.all(all.map(({ checked }) => checked));
+    await this.#held.verify();
   }
 
   /** Call when a wait was dropped from the history, so that the next turn checks every ticket. */
@@ -215,7 +211,16 @@ export class LockTickets {
   }
 
   holding(ticket: string): Holding | undefined {
-    return this.#watched.get(ticket);
+    const held = this.#held.get(ticket);
+    if (held === undefined) return undefined;
+    this.#used.set(ticket, held.step);
+    return this.#held.holding(held);
+  }
+
+  /** Releases the locks of sections that an error has ended. Call only if the code has continued after them. */
+  releaseFailed(): void {
+    const { steps } = this.#opened.history.progress;
+    for (const [ticket, step] of this.#used) if (steps.has(unlockStepOf(step))) this.release(ticket);
   }
 
   /** No effect once the code has ended: the ticket is then needed by the next attempt, or is freed with the task. */
@@ -223,15 +228,15 @@ export class LockTickets {
     if (this.#isStopped || !this.#stored.delete(ticket)) return;
     const { id: holder, emitter, ports } = this.#instance;
     const { id: task } = this.#host;
-    const watched = this.#watched.get(ticket);
-    if (watched !== undefined) this.#unwatch(watched);
+    const held = this.#held.get(ticket);
+    if (held !== undefined) this.#held.delete(held);
     const endHold = this.hold();
     const release = async (): Promise<void> => {
-      await watched?.checked;
+      await held?.checked;
       await this.#opened.view.call(() => ports.locks.releaseOwned(task, [ticket]));
-      if (watched === undefined || watched.signal.aborted) return;
-      const held_ms = ports.clock.monotonic() - watched.heldAt;
-      emitter.emit('lock.released', { lock: watched.request.lock, holder, task, held_ms });
+      if (held === undefined || held.abort.signal.aborted) return;
+      const held_ms = ports.clock.monotonic() - held.heldAt;
+      emitter.emit('lock.released', { lock: held.request.lock, holder, task, held_ms });
     };
     const onFailure = (error: unknown): never => {
       this.#knowsAll = false;
@@ -255,14 +260,12 @@ export class LockTickets {
   /** The code has ended or was interrupted. */
   stop(): void {
     this.#isStopped = true;
-    const { signal, token, turn } = this.#host;
-    if (turn !== undefined && this.#knowsAll && this.#releases.size === 0 && this.#stored.size > MAX_REREAD)
-      carried.set(this.#opened.history.progress, { token, turn, stored: this.#stored, used: this.#used });
-    for (const watched of [...this.#watched.values()]) {
-      this.#unwatch(watched);
-      // Steps of the section may still run.
-      onAbort(signal, (reason) => watched.abort.abort(reason));
-    }
+    const { token, turn } = this.#host;
+    const isCarried =
+      turn !== undefined && this.#knowsAll && this.#releases.size === 0 && this.#stored.size > MAX_REREAD;
+    const held = this.#held.stop(isCarried);
+    if (isCarried)
+      carried.set(this.#opened.history.progress, { token, turn, held, stored: this.#stored, used: this.#used });
   }
 
   async #completion(
@@ -273,10 +276,10 @@ export class LockTickets {
     waitMs = 0,
   ): Promise<Completion> {
     if (answer.outcome === 'held') {
-      this.#applyResponse(this.#watched.get(request.ticket) ?? (await this.#watch(request, answer.token)), answer);
+      await this.#held.watch(wait.step, this.#storeRequest(request), answer.token, answer);
       return { at: Math.min(now, answer.since), end: { output: { ...request, token: answer.token } } };
     }
-    if (answer.why.cause !== 'timeout') return { at: now, end: failedWith(errorOf(request.lock, answer.why)) };
+    if (answer.why.cause !== 'timeout') return { at: now, end: failedWith(endError(request.lock, answer.why)) };
     const state = await this.#opened.view.call(() => this.#instance.ports.locks.find(request.lock));
     return { at: Math.min(now, wait.at + Math.ceil(waitMs)), end: failedWith(heldError(request.lock, state, waitMs)) };
   }
@@ -313,90 +316,6 @@ export class LockTickets {
   #follow(ticket: string, onChange: () => void): Promise<Cancel> {
     return this.#opened.view.call(() => this.#instance.locks.follow(ticket, onChange));
   }
-
-  async #watch(request: Request, token: number): Promise<Watched> {
-    const abort = new AbortController();
-    const watched: Watched = {
-      request,
-      token,
-      abort,
-      signal: abort.signal,
-      heldAt: this.#instance.ports.clock.monotonic(),
-      offs: [],
-      cancelTimer: () => undefined,
-      checked: Promise.resolve(),
-      extend: (ms) => this.#extend(watched, ms),
-    };
-    this.#watched.set(request.ticket, watched);
-    watched.offs.push(await this.#follow(request.ticket, () => this.#check(watched)));
-    if (this.#isStopped) this.#unwatch(watched);
-    return watched;
-  }
-
-  #unwatch(watched: Watched): void {
-    this.#watched.delete(watched.request.ticket);
-    watched.cancelTimer();
-    for (const off of watched.offs.splice(0)) off();
-  }
-
-  #isWatched(watched: Watched): boolean {
-    return this.#watched.get(watched.request.ticket) === watched && !watched.signal.aborted && !this.#host.isCached;
-  }
-
-  #check(watched: Watched): void {
-    const { emitter, ports } = this.#instance;
-    const check = async (): Promise<void> => {
-      if (!this.#isWatched(watched)) return;
-      try {
-        this.#applyResponse(watched, await ports.locks.own(this.#storeRequest(watched.request)));
-      } catch (error) {
-        reportFailure(emitter, 'check a lock', error);
-        if (this.#isWatched(watched)) this.#checkIn(watched, POLL_MS);
-      }
-    };
-    watched.checked = watched.checked.then(check);
-  }
-
-  #checkIn(watched: Watched, ms: number): void {
-    watched.cancelTimer();
-    watched.cancelTimer = this.#instance.ports.clock.after(ms, () => this.#check(watched));
-  }
-
-  #applyResponse(watched: Watched, answer: OwnedReply): void {
-    if (!this.#isWatched(watched)) return;
-    const { lock } = watched.request;
-    if (answer.outcome === 'stale') lose(this.#host);
-    else if (answer.outcome === 'ended') {
-      const error = errorOf(lock, answer.why);
-      watched.abort.abort(error);
-      const { id: holder, emitter } = this.#instance;
-      emitter.emit('lock.lost', { lock, holder, task: this.#host.id, why: reasonOf(answer.why) });
-    } else if (answer.outcome === 'held' && answer.token === watched.token)
-      this.#checkIn(watched, Math.min(POLL_MS, (answer.endsAt ?? Number.POSITIVE_INFINITY) - answer.now));
-    // The next attempt waits for the lock before its code runs.
-    else this.#host.handBack(lostLock(lock, 'Redis lost its latest changes'));
-  }
-
-  async #extend(watched: Watched, ms: number): Promise<void> {
-    const { ticket, lock } = watched.request;
-    const { id, ports } = this.#instance;
-    const answer = this.#isWatched(watched) ? await ports.locks.extend(id, ticket, ms) : undefined;
-    this.#check(watched);
-    await watched.checked;
-    watched.signal.throwIfAborted();
-    if (answer === undefined) throw lostLock(lock, 'it was released');
-  }
-}
-
-function reasonOf(why: TicketEnd): string {
-  if (why.cause === 'forced') return forcedBy(why);
-  return why.cause === 'expired' ? 'its TTL expired' : 'acquiring it again would deadlock';
-}
-
-function errorOf(lock: string, why: TicketEnd): Error {
-  if (why.cause === 'cycle') return cycleError(lock, why.cycle);
-  if (why.cause !== 'deadlock') return lostLock(lock, reasonOf(why));
-  return withoutDeadlockRetry(Deadlock(lock, describeCycle(why.circle), { details: { lock, circle: why.circle } }));
 }
 
 /**

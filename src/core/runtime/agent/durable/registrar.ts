@@ -1,6 +1,7 @@
 // Registers waits: writes each to the history, and only then creates the task or vote that it waits for. After a crash
 // in between, the next attempt finds the wait, and creates what is missing under the same idempotency key.
 
+import { onAbort } from '../../../../base/async/on-abort.js';
 import { inBackground } from '../../../../base/async/service.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { errorRecord } from '../../../../base/errors/record.js';
@@ -20,7 +21,7 @@ import type { FollowedTasks } from './followed-tasks.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 import { renewKey } from './outdated.js';
-import type { ApprovalStep, TaskStep, VoteStep, WaitStep } from './step.js';
+import type { ApprovalStep, LockStep, TaskStep, VoteStep, WaitStep } from './step.js';
 import type { TaskView } from './task-view.js';
 
 type Creating = TaskStep<unknown> | VoteStep<unknown>;
@@ -34,6 +35,8 @@ export interface RegistrarDeps {
   readonly renewsKeys: boolean;
   /** Called when something may have ended. */
   readonly poke: () => void;
+  /** The signal of a step's wait has aborted. */
+  readonly onAborted: (step: string) => void;
 }
 
 export class Registrar {
@@ -106,10 +109,18 @@ export class Registrar {
     const { outcomes, modules } = host.client.instance;
     const id = entry.target!;
     if (step.kind === 'task') this.#subscribed(step.name, outcomes.onNotice(id, poke));
-    if (step.kind === 'lock') this.#subscribed(step.name, await step.subscribe(id, poke));
+    if (step.kind === 'lock') this.#subscribed(step.name, await this.#subscribeToLock(step, id));
     if (step.kind !== 'vote' || this.#followedVotes.has(entry)) return;
     this.#subscribed(step.name, await this.#subscribeToVote(id));
     await view.call(() => modules.votes.keep(id, host.id, true));
+  }
+
+  async #subscribeToLock(step: LockStep<unknown>, ticket: string): Promise<Cancel> {
+    const { poke, onAborted } = this.#deps;
+    const offs = [await step.subscribe(ticket, poke), onAbort(step.signal, () => onAborted(step.name))];
+    return () => {
+      for (const off of offs) off();
+    };
   }
 
   async #subscribeToVote(id: string): Promise<Cancel> {

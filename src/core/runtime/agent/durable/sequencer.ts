@@ -103,6 +103,12 @@ export class Sequencer {
     this.idle = this.#run().catch(this.#deps.onError);
   };
 
+  /** Like poke(), for a wait whose end no store knows. */
+  readonly reread = (step: string): void => {
+    this.#deps.agenda.unschedule(step);
+    this.poke();
+  };
+
   /** No further wait ends after this. Code that finishes is still recorded. */
   stop(): void {
     this.#isStopped = true;

@@ -204,7 +204,8 @@ export class StepRunner {
       repair: (wait, problem) => this.#waits.repair(wait, problem),
       onError: deps.interrupt,
     });
-    this.#registrar = new Registrar({ host, history, view, followed, renewsKeys, poke: this.#sequencer.poke });
+    const { poke, reread: onAborted } = this.#sequencer;
+    this.#registrar = new Registrar({ host, history, view, followed, renewsKeys, poke, onAborted });
     this.#waits = new WaitRunner({
       host,
       isWorkflow: workflow !== undefined,

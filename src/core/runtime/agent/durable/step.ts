@@ -108,8 +108,8 @@ export interface VoteStep<T> extends TimedStep<T> {
 
 export interface LockStep<T> extends TimedStep<T> {
   readonly kind: 'lock';
-  /** A signal may end the wait, which no store logs. */
-  readonly hasSignal?: boolean;
+  /** Ends the wait, which no store logs. */
+  readonly signal?: AbortSignal | undefined;
   /** The name of the ticket for a new wait. */
   newTicket(): string;
   subscribe(ticket: string, poke: () => void): Promise<Cancel>;

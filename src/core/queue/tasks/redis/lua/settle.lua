@@ -179,8 +179,7 @@ local function settle(i)
         if verdict == 'suspend' and has_releases() then pins().to_holder(id) end
       end
       if task.locks or task.owns_tickets then
-        local follows = waits_for and waits_for.cached and redis.call('EXISTS', END_LOG .. id) == 1
-        task_locks().end_attempt(id, task, waits_for and waits_for.keeps_locks, follows)
+        task_locks().end_attempt(id, task, waits_for and waits_for.keeps_locks, waits_for and waits_for.cached)
       end
       if waits then
         if verdict == 'retry' then

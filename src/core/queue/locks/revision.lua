@@ -1,0 +1,13 @@
+#!lua flags=allow-oom
+-- Reads a value that changes whenever a held, task-owned ticket may have lost its lock other than by its expiry.
+--
+-- ARGV[3..]: key of the task, unless it is in another partition; token of its attempt
+-- Reply: the current time in ms; the revision, unless the attempt has ended or the revision cannot be read
+if is_stale(ARGV[3], ARGV[4]) then return { whole(now) } end
+read_recovery()
+local fields = redis.pcall('HMGET', RECOVERY_KEY, RECOVERY.history, RECOVERY.interpreter, RECOVERY.number,
+  RECOVERY.revoked)
+-- Redis users created by an earlier version lack permission for this key.
+if fields.err then return { whole(now) } end
+for i = 1, #fields do fields[i] = fields[i] or '' end
+return { whole(now), table.concat(fields, ' ') }

@@ -1,0 +1,131 @@
+// A workflow with many locks starts no step under one that it has lost, and reads them no more often than one with few.
+import fc from 'fast-check';
+import { workflow } from 'muster';
+import type { MemoryPorts } from '../../../../src/app/memory-stores.js';
+import { caseCount } from '../../../support/seeds.js';
+import { delay, offer, result, useManualWorld, world } from './manual-workflows.js';
+
+useManualWorld();
+
+const locks = () => (world.client.instance.ports as MemoryPorts).world.locks;
+const force = (lock: string) => world.client.instance.ports.locks.force({ lock }, { by: 'olga', reason: 'stuck' });
+
+/** Each takes a lock from its section. */
+const LOSSES: Record<string, (lock: string) => Promise<unknown>> = {
+  'a forced release': force,
+  'a forced release whose notice is lost': (lock) => {
+    locks().listeners.clear();
+    return force(lock);
+  },
+  'a forced release by an earlier version': async (lock) => {
+    const { revoked } = locks();
+    await force(lock);
+    locks().revoked = revoked;
+  },
+};
+
+const TICK_MS = 10_000;
+/** A section loses its lock between two ticks, and continues on one. */
+const plan = fc.array(
+  fc.record({
+    ticks: fc.noBias(fc.integer({ min: 3, max: 40 })),
+    loss: fc.constantFrom('none', 'none', 'none', 'forced', 'ttl'),
+    lostAt: fc.noBias(fc.integer({ min: 2, max: 40 })),
+  }),
+  { minLength: 35, maxLength: 45 },
+);
+
+describe.each(Object.keys(LOSSES))('with %s', (fault) => {
+  it.each(fc.sample(fc.record({ sections: plan }), caseCount(10)))(
+    'only the steps under held locks run, plan %#',
+    async ({ sections }) => {
+      const startedAt = world.clock.now();
+      const ran: number[] = [];
+      const wide = workflow('wide', (_, flow) =>
+        Promise.all(
+          sections.map(({ ticks, loss, lostAt }, n) => {
+            const section = async (): Promise<string> => {
+              await flow.sleep(`wait ${n}`, new Date(startedAt + TICK_MS * ticks));
+              await flow.step(`book ${n}`, () => void ran.push(n));
+              return 'booked';
+            };
+            const options = loss === 'ttl' ? { ttlMs: TICK_MS * (lostAt + 0.5) } : {};
+            return flow.context.lock(`account:${n}`, section, options).catch((error) => error.code);
+          }),
+        ),
+      );
+      await offer(wide);
+      const { id } = await world.client.submit('wide', {});
+      const losses = sections.map(({ loss, lostAt }, n) =>
+        delay(TICK_MS * (lostAt + 0.5)).then(() => loss === 'forced' && LOSSES[fault]!(`account:${n}`)),
+      );
+      const ends = await world.until(Promise.all([world.client.result(id), ...losses]), 4_000_000);
+
+      const isBooked = sections.map(({ ticks, loss, lostAt }) => loss === 'none' || ticks <= lostAt);
+      expect(ends[0]).toEqual(isBooked.map((booked) => (booked ? 'booked' : 'LOCK_LOST')));
+      expect(ran.toSorted((a, b) => a - b)).toEqual(isBooked.flatMap((booked, n) => (booked ? n : [])));
+      expect(await world.client.locks.list()).toEqual([]);
+    },
+  );
+});
+
+it('takes its locks again after the store has lost them, before another caller can', async () => {
+  const rollBack = locks().remember();
+  const wide = workflow('wide', (_, flow) =>
+    Promise.all(
+      Array.from({ length: 40 }, (_, n) =>
+        flow.context.lock(`account:${n}`, () => flow.step(`book ${n}`, () => delay(60_000).then(() => n))),
+      ),
+    ),
+  );
+  await offer(wide);
+  const { id } = await world.client.submit('wide', {});
+  await world.advance(5000);
+  rollBack();
+  await world.advance(30_000);
+  expect((await world.client.locks.list()).map(({ holders }) => holders[0]!.task)).toEqual(Array(40).fill(id));
+  expect(await result(id)).toHaveLength(40);
+});
+
+it.each<[string, (n: number) => string, boolean]>([
+  ['holds many locks', (n) => `account:${n}`, false],
+  ['waits for one lock with a signal in each branch', () => 'account:all', true],
+])('asks the store equally often per item if it %s', async (_, lockOf, hasSignal) => {
+  const wide = workflow('wide', (length: number, flow) =>
+    Promise.all(
+      Array.from({ length }, (_, n) =>
+        flow.context.lock(lockOf(n), () => flow.sleep(`${n}`, 2000 * (hasSignal ? 1 : n + 1)), {
+          signal: hasSignal ? new AbortController().signal : undefined,
+        }),
+      ),
+    ),
+  );
+  await offer(wide);
+  const own = jest.spyOn(world.client.instance.ports.locks, 'own');
+  const requestsPerItem = async (count: number): Promise<number> => {
+    own.mockClear();
+    await world.until(world.client.result((await world.client.submit('wide', count)).id), 4_000_000);
+    return own.mock.calls.length / count;
+  };
+  const few = await requestsPerItem(30);
+  expect(await requestsPerItem(90)).toBeLessThan(1.2 * few);
+});
+
+it('ends each of many waits for a lock when its own signal aborts', async () => {
+  const held = await world.until(world.client.locks.acquire('account:all'));
+  const startedAt = world.clock.now();
+  const wide = workflow('wide', (_, flow) =>
+    Promise.all(
+      Array.from({ length: 60 }, (_, n) => {
+        const abort = new AbortController();
+        world.clock.after(1000 + 100 * ((n * 7) % 60), () => abort.abort());
+        const section = flow.context.lock('account:all', () => -1, { signal: abort.signal });
+        return section.catch(() => flow.step(`time ${n}`, () => world.clock.now() - startedAt));
+      }),
+    ),
+  );
+  await offer(wide);
+  const times = (await result((await world.client.submit('wide', {})).id)) as number[];
+  expect(times.map((ms) => Math.floor(ms / 100))).toEqual(times.map((_, n) => 10 + ((n * 7) % 60)));
+  await held.release();
+});
