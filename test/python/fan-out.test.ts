@@ -94,12 +94,22 @@ it.each(['in_typescript', 'in_python'])('%s', async (name) => {
   expect(await commandsPerItem(name, 150)).toBeLessThan(1.3 * few);
 });
 
+async function countRoles(id: string): Promise<number> {
+  const entries = (await w.client.instance.ports.workflows.log(id, 0, 1000)).map(({ text }) => JSON.parse(text));
+  return entries.filter((entry) => entry.kind === 'task' && entry.role === 'tool').length;
+}
+
 it("sends the role of a library's step only a few times, and records it with the step's end", async () => {
   const count = IS_FULL_RUN ? 130 : 40;
   const { id } = await w.client.submit('library_python', { count });
   expect(await w.client.result(id)).toBeLessThan(10 * count);
-  const entries = (await w.client.instance.ports.workflows.log(id, 0, 1000)).map(({ text }) => JSON.parse(text));
-  expect(entries.filter((entry) => entry.kind === 'task' && entry.role === 'tool')).toHaveLength(count);
+  expect(await countRoles(id)).toBe(count);
+});
+
+it('sends all roles to an API that does not know listed_roles', async () => {
+  const { id } = await w.client.submit('library_python', { count: 20, is_api_earlier: true });
+  await w.client.result(id);
+  expect(await countRoles(id)).toBe(20);
 });
 
 type Totals = Awaited<ReturnType<typeof totals>>;

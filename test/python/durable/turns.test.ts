@@ -146,6 +146,21 @@ it('a handler that gives up on a lock leaves neither a holder nor a waiter', asy
   expect(await result(handler)).toEqual(['limit', 'a', { 'env:gate': 1 }]);
 });
 
+it('two workflows that each hold many locks run each step once and release them, although their turns alternate between APIs', async () => {
+  const section = (name: string) => lock(`many:${name}`, seq(task(`check ${name}`), step(`book ${name}`)));
+  const names = numbered('account', 24).map((name) => name.replace(' ', '-'));
+  const flows = await Promise.all([1, 2].map(() => start(all(...names.map(section)))));
+  await Promise.all(flows.map(result));
+  for (const flow of flows)
+    expect(
+      stage
+        .reported(flow, 'run')
+        .filter((name) => name.startsWith('book'))
+        .sort(),
+    ).toEqual(names.map((name) => `book ${name}`).sort());
+  expect(await client().locks.list({ type: 'many' })).toEqual([]);
+});
+
 it('the threads of a synchronous handler exclude each other, and once() stays in its thread', async () => {
   expect(await result(await client().submit('threads', { lock: 'env:sync' }))).toEqual([3, 7, 'DEADLOCK']);
 });

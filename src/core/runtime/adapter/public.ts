@@ -77,30 +77,33 @@ function createAdapter(owner: Flow | Context): Adapter {
   const mustAbort = (error: unknown): boolean =>
     isControlError(error) || propertyOf(error, 'code') === 'RESULT_NOT_JSON';
   const keyed =
-    <Rest extends unknown[], T>(begin: (key: string, ...rest: Rest) => Promise<T>) =>
+    <Rest extends unknown[], T>(
+      begin: (key: string, ...rest: Rest) => Promise<T>,
+      check?: (key: string, ...rest: Rest) => unknown,
+    ) =>
     (key: string, ...rest: Rest): Promise<T> => {
       const run = async (): Promise<T> => {
-        let isClaimed = false;
+        let isValid = false;
         try {
           claim(key);
-          isClaimed = true;
+          check?.(key, ...rest);
+          isValid = true;
           return await begin(key, ...rest);
         } catch (error) {
-          if (isClaimed && !mustAbort(error)) throw error;
+          if (isValid && !mustAbort(error)) throw error;
           return abort(error);
         }
       };
       return markHandled(run());
     };
-  const step = (key: string, act: (idempotencyKey: string) => unknown, options: AdapterStepOptions = {}) => {
-    checkOptions('adapter.step', options, { retry: true });
-    const retry = validate(retryPolicy.optional(), options.retry, `The retry policy of step '${key}'`);
+  const step = (key: string, act: (idempotencyKey: string) => unknown, options?: AdapterStepOptions) => {
+    const retry = retryOf(key, options);
     // A workflow refuses a step that the code of another begins synchronously, and a tool may begin one.
     return steps.effect(key, (idempotencyKey) => Promise.resolve(idempotencyKey).then(act), undefined, retry);
   };
   return {
     context,
-    step: keyed(step) as Adapter['step'],
+    step: keyed(step, (key, _act, options) => retryOf(key, options)) as Adapter['step'],
     decision: keyed(owner.decision) as Adapter['decision'],
     subtask: keyed((isFlow(owner) ? owner.task : owner.subtask) as Context['subtask']) as Adapter['subtask'],
     sleep: keyed(owner.sleep),
@@ -112,6 +115,12 @@ function createAdapter(owner: Flow | Context): Adapter {
     },
     abort,
   };
+}
+
+/** Throws INVALID_INPUT. */
+function retryOf(key: string, options: AdapterStepOptions = {}) {
+  checkOptions('adapter.step', options, { retry: true });
+  return validate(retryPolicy.optional(), options.retry, `The retry policy of step '${key}'`);
 }
 
 /** A plain handler would give the second step with a key the result of the first. */

@@ -132,6 +132,11 @@ describe.each(Object.keys(PLACES))('in a %s', (place) => {
     },
   );
 
+  it('fails the task on an invalid retry policy', async () => {
+    const task = await submit(({ step }) => step('a', note('a'), { retry: { max_attempts: -1 } }).catch(String));
+    expect([(await outcomeOf(task)).error?.code, runs]).toEqual(['INVALID_INPUT', []]);
+  });
+
   it('fails the task on a result that cannot be recorded, so that the model does not repeat the effect', async () => {
     const task = await submit(async ({ step }) => {
       const circular: Record<string, unknown> = {};

@@ -67,7 +67,7 @@ export class Agenda {
     return this.#waits.size + (this.#dormant?.size ?? 0);
   }
 
-  /** Whether there are so many waits that they are scheduled. */
+  /** Whether there are enough waits to schedule them. */
   get isLarge(): boolean {
     return this.#waits.size > MAX_UNSCHEDULED;
   }
