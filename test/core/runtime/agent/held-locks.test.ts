@@ -1,7 +1,10 @@
 // A workflow with many locks starts no step under one that it has lost, and reads them no more often than one with few.
 import fc from 'fast-check';
-import { workflow } from 'muster';
+import { type Flow, workflow } from 'muster';
 import type { MemoryPorts } from '../../../../src/app/memory-stores.js';
+import type { LockOptions } from '../../../../src/core/queue/locks/client.js';
+import type { HeldLock } from '../../../../src/core/queue/locks/keeper.js';
+import { EXPIRED_MS } from '../../../../src/core/queue/locks/store.js';
 import { caseCount } from '../../../support/seeds.js';
 import { delay, offer, result, useManualWorld, world } from './manual-workflows.js';
 
@@ -9,6 +12,9 @@ useManualWorld();
 
 const locks = () => (world.client.instance.ports as MemoryPorts).world.locks;
 const force = (lock: string) => world.client.instance.ports.locks.force({ lock }, { by: 'olga', reason: 'stuck' });
+
+const failNextRequest = () =>
+  jest.spyOn(world.client.instance.ports.locks, 'own').mockRejectedValueOnce(new Error('The connection broke.'));
 
 /** Each takes a lock from its section. */
 const LOSSES: Record<string, (lock: string) => Promise<unknown>> = {
@@ -87,17 +93,54 @@ it('takes its locks again after the store has lost them, before another caller c
   expect(await result(id)).toHaveLength(40);
 });
 
-it.each<[string, (n: number) => string, boolean]>([
-  ['holds many locks', (n) => `account:${n}`, false],
-  ['waits for one lock with a signal in each branch', () => 'account:all', true],
-])('asks the store equally often per item if it %s', async (_, lockOf, hasSignal) => {
+it.each([3, 40])('starts no step under a lost lock if the store fails as it resumes with %i locks', async (length) => {
+  const wide = workflow('wide', async (_, flow) => {
+    for (let n = 0; n < 64; n++) await flow.step(`fill ${n}`, () => n);
+    const go = flow.event('go');
+    const section = (n: number) => () => go.then(() => flow.step(`book ${n}`, () => 'booked'));
+    return Promise.all(
+      Array.from({ length }, (_, n) => flow.context.lock(`account:${n}`, section(n)).catch((error) => error.code)),
+    );
+  });
+  await offer(wide);
+  const { id } = await world.client.submit('wide', {});
+  await world.advance(5000);
+  await force('account:0');
+  failNextRequest();
+  await world.until(world.client.workflows.send(id, 'go', null));
+  expect(await result(id)).toEqual(['LOCK_LOST', ...Array(length - 1).fill('booked')]);
+});
+
+it('aborts the signal when the lock expires, although the store does not answer', async () => {
+  const startedAt = world.clock.now();
+  let abortedAfter: number | undefined;
+  const work = async ({ signal }: HeldLock): Promise<void> => {
+    await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    abortedAfter = world.clock.now() - startedAt;
+  };
+  const section = (flow: Flow) => (held: HeldLock) => flow.step('work', () => work(held));
+  await offer(
+    workflow('one', (_, flow) => flow.context.lock('account:0', section(flow), { ttlMs: 1000 }).catch(String)),
+  );
+  const { id } = await world.client.submit('one', {});
+  await world.advance(500);
+  failNextRequest();
+  await result(id);
+  expect(abortedAfter).toBeLessThan(1000 + EXPIRED_MS);
+});
+
+it.each<[string, (n: number) => LockOptions, boolean]>([
+  ['holds many locks', () => ({}), false],
+  ['holds many locks that it releases in time', (n) => ({ ttlMs: 2000 * (n + 3) }), false],
+  ['holds many locks that expire', (n) => ({ ttlMs: 2000 * n + 1500 }), false],
+  ['waits for one lock with a signal in each branch', () => ({ signal: new AbortController().signal }), true],
+])('asks the store equally often per item if it %s', async (_, options, isOneLock) => {
   const wide = workflow('wide', (length: number, flow) =>
     Promise.all(
-      Array.from({ length }, (_, n) =>
-        flow.context.lock(lockOf(n), () => flow.sleep(`${n}`, 2000 * (hasSignal ? 1 : n + 1)), {
-          signal: hasSignal ? new AbortController().signal : undefined,
-        }),
-      ),
+      Array.from({ length }, (_, n) => {
+        const section = () => flow.sleep(`${n}`, isOneLock ? 2000 : 2000 * (n + 1));
+        return flow.context.lock(`account:${isOneLock ? 0 : n}`, section, options(n)).catch(String);
+      }),
     ),
   );
   await offer(wide);

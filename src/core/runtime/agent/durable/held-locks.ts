@@ -20,6 +20,8 @@ import type { Host } from './host.js';
 export const POLL_MS = 2000;
 /** Up to this many tickets are read from the store every time. */
 export const MAX_REREAD = 16;
+/** A timer may fire this much too early. One that is longer than Node supports fires far earlier. */
+const TIMER_SLACK_MS = 5;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The lock of a section in progress. */
@@ -109,8 +111,10 @@ export class HeldLocks {
     const known = this.#known;
     this.#pollLater();
     const current = known.locks.size > MAX_REREAD ? await this.#readRevision() : undefined;
-    if (current !== undefined && current.revision === known.revision && current.now < known.firstExpiry) return true;
-    const isVerified = (await Promise.all([...known.locks.values()].map((held) => this.#check(held)))).every(Boolean);
+    const isCurrent = current !== undefined && current.revision === known.revision;
+    if (isCurrent && current.now < known.firstExpiry) return true;
+    const suspects = [...known.locks.values()].filter(({ endsAt }) => !isCurrent || endsAt <= current.now);
+    const isVerified = (await Promise.all(suspects.map((held) => this.#check(held)))).every(Boolean);
     if (!isVerified) return false;
     known.revision = current?.revision;
     known.firstExpiry = [...known.locks.values()].reduce((first, { endsAt }) => Math.min(first, endsAt), NEVER);
@@ -212,8 +216,15 @@ export class HeldLocks {
     this.#known.firstExpiry = Math.min(this.#known.firstExpiry, endsAt);
     this.#expiryTimers.get(held)?.();
     if (endsAt === NEVER) return;
-    const cancel = this.#instance.ports.clock.after(endsAt - now, () => void this.#check(held));
-    this.#expiryTimers.set(held, cancel);
+    const { clock } = this.#instance.ports;
+    const dueAt = clock.monotonic() + endsAt - now;
+    const onDue = async (): Promise<void> => {
+      const isAnswered = await this.#check(held);
+      // The store frees the lock even if this process cannot reach it.
+      if (!isAnswered && held.endsAt === endsAt && clock.monotonic() + TIMER_SLACK_MS >= dueAt)
+        this.#apply(held, { now: endsAt, outcome: 'ended', why: { cause: 'expired' } });
+    };
+    this.#expiryTimers.set(held, clock.after(endsAt - now, onDue));
   }
 
   async #extend(held: Held, ms: number): Promise<void> {

@@ -202,7 +202,9 @@ export class LockTickets {
 
   /** Call before cached code continues. Its locks are not watched while the task is suspended. */
   async recheck(): Promise<void> {
-    await this.#held.verify();
+    if ((await this.#held.verify()) || this.#host.signal.aborted) return;
+    // The next attempt waits for the store before its code runs.
+    this.#host.handBack(new Error('The locks of the workflow could not be checked'));
   }
 
   /** Call when a wait was dropped from the history, so that the next turn checks every ticket. */
