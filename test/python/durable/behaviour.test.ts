@@ -302,6 +302,39 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     expect(stage.reported(flow, 'run')).toEqual([]);
   });
 
+  it('a step that fails in a section is retried, although other sections continue meanwhile', async () => {
+    const section = (n: number) =>
+      lock(`outer:${n}`, lock(`inner:${n}`, seq(step(`check ${n}`), step(`post ${n}`, { fails: n === 0 ? 1 : 0 }))));
+    const flow = await start(all(...[0, 1, 2].map(section)));
+    expect(await outcome(flow)).toMatchObject({ status: 'completed' });
+    expect(
+      stage
+        .reported(flow, 'run')
+        .filter((name) => name.startsWith('post'))
+        .sort(),
+    ).toEqual(['post 0', 'post 0', 'post 1', 'post 2']);
+  });
+
+  it('a crash does not repeat the steps that have finished behind a backlog of events', async () => {
+    const numbers = Array.from({ length: language === 'Python' ? 120 : 400 }, (_, n) => n);
+    const flow = await start(all(...numbers.map((n) => seq(event(`go ${n}`), step(`post ${n}`)))));
+    await stage.reaches(flow, 'suspended');
+    await stage.kill();
+    for (const n of numbers) await client().workflows.send(flow.id, `go ${n}`, n);
+    await stage.restart();
+    await eventually(
+      () => stage.reported(flow, 'run'),
+      ({ length }) => length >= 50,
+      { everyMs: 5 },
+    );
+    await stage.restart();
+    expect(await result(flow)).toEqual(numbers.map((n) => [n, `post ${n}`]));
+    // Only those that were running, or had just ended.
+    expect(stage.reported(flow, 'run').length - numbers.length).toBeLessThan(20);
+    const timeline = await client().workflows.steps(flow.id);
+    expect(timeline.filter(({ error }) => error !== undefined)).toEqual([]);
+  });
+
   it('generated workflows give the result of one run, and every replay sees the same order', async () => {
     const programs = generatePrograms(16);
     const flows = await Promise.all(programs.map((program) => start(program)));

@@ -80,7 +80,8 @@ async def workflow_lock(steps: Steps, lock: str, number: int, mode: str, timeout
     except BaseException as error:
         held_locks.set(outer)
         if not isinstance(error, asyncio.CancelledError):
-            await fail_section(isinstance(error, Exception))
+            with steps.passing_on(error):
+                await fail_section(isinstance(error, Exception))
         elif steps.is_running:
             steps.spawn(end_cancelled_section())
         raise

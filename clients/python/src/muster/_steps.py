@@ -108,7 +108,9 @@ class Steps:
         self._received = 0
         self._last: tuple[str, float] | None = None
         self._errors: list[tuple[str, Exception]] = []
-        self._raised_in: list[tuple[str, asyncio.Task[Any] | None]] = []
+        self._raised_in: list[tuple[str, Exception, asyncio.Task[Any] | None]] = []
+        self._passing: dict[asyncio.Task[Any] | None, tuple[list[BaseException], int]] = {}
+        """By task whose section an error is ending: that error with its causes, and `_received` when it was raised."""
         self._caught: list[str] = []
         self._news = asyncio.Event()
         """A step has begun, or its code has ended, since the last turn."""
@@ -201,7 +203,7 @@ class Steps:
         step = self.begun[name]
         error = rebuilt_error(completion["error"], step.code.near if step.code else ())
         self._errors.append((name, error))
-        self._raised_in.append((name, asyncio.current_task()))
+        self._raised_in.append((name, error, asyncio.current_task()))
         raise error.with_traceback(None if step.raised is None else step.raised.__traceback__)
 
     def watch(self, name: str, result: Any) -> Any:
@@ -215,13 +217,27 @@ class Steps:
 
     def _finalize_failures(self) -> None:
         """The code may be reacting to the failures that it has seen, so their steps must never run again."""
-        unseen: list[tuple[str, asyncio.Task[Any] | None]] = []
-        for name, task in self._raised_in:
-            if isinstance(task, ObservedTask) and task.has_unread_error:
-                unseen.append((name, task))
+        if not self._raised_in:
+            return
+        # The code that such an error will reach has not run yet, so the step belongs to another branch.
+        passing = {task: errors for task, (errors, received) in self._passing.items() if received != self._received}
+        underway = {id(error) for errors in passing.values() for error in errors}
+        raised, self._raised_in = self._raised_in, []
+        for name, error, task in raised:
+            if (isinstance(task, ObservedTask) and task.has_unread_error) or task in passing or id(error) in underway:
+                self._raised_in.append((name, error, task))
             else:
                 self._caught.append(name)
-        self._raised_in = unseen
+
+    @contextmanager
+    def passing_on(self, error: BaseException) -> Iterator[None]:
+        """For the wait of an error at the end of a section."""
+        task = asyncio.current_task()
+        self._passing[task] = (causes_of(error), self._received)
+        try:
+            yield
+        finally:
+            del self._passing[task]
 
     @contextmanager
     def hold(self) -> Iterator[None]:

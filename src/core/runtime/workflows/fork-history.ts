@@ -149,7 +149,7 @@ export class ForkHistory {
       case 'answer':
         return BLANK;
       case 'wait':
-        return this.#kept.has(entry.step) ? { ...entry, undo: undefined } : BLANK;
+        return this.#kept.has(entry.step) ? { ...entry, undo: undefined, ended: undefined } : BLANK;
       case 'retry':
         return this.#kept.has(entry.step) ? entry : BLANK;
       case 'repeat':

@@ -88,6 +88,8 @@ export interface StepEntry extends EncodedValue {
   readonly untrusted?: Untrusted | undefined;
 }
 
+export type TimedEnd = StepEntry & { readonly at: number };
+
 /**
  * A step has begun to wait, or code that records its start has begun to run. It has `step` rather than `name`, because
  * readers of format 1 take an entry of an unknown kind for the end of the step that it names.
@@ -115,6 +117,8 @@ export interface WaitEntry {
   readonly undo?: true | undefined;
   /** The code of another step began it. */
   readonly nested?: true;
+  /** Its code has ended like this, and waits for its position behind earlier completions. It does not run again. */
+  readonly ended?: TimedEnd | undefined;
 }
 
 /** A caller has sent an event, or posted a message to an inbox. */

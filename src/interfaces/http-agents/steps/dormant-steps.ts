@@ -134,13 +134,13 @@ export class DormantSteps implements DormantWaits {
     const stored = this.#names.ofStep(command).name;
     // A new step determines when timers start, and a repeated one holds back later completions.
     if (command.is_new || this.#progress.places.has(stored)) return;
-    if (command.kind === 'step') {
+    const entry = this.#progress.waits.get(stored);
+    if (command.kind === 'step' && entry?.ended === undefined) {
       const isRunning = command.ticket !== undefined && command.outcome === undefined && command.deferred !== true;
       if (isRunning && !this.#progress.steps.has(stored) && this.#active.delete(name)) this.#running.add(name);
       return;
     }
-    const entry = this.#progress.waits.get(stored);
-    if (entry?.for !== command.kind) return;
+    if (entry?.for !== (command.kind === 'unlock' ? 'step' : command.kind)) return;
     const wait = { command, entry };
     const end = this.#schedule.predict(wait);
     if (end === undefined) return;
@@ -150,7 +150,7 @@ export class DormantSteps implements DormantWaits {
     this.#active.delete(name);
   }
 
-  /** Adjacent tasks of a group are recorded together, so they wake together. */
+  /** Steps that are recorded together also wake together. */
   #wakeFirst(now: number): Waiting[] {
     const due: Waiting[] = [];
     this.#schedule.refresh();
@@ -164,5 +164,7 @@ export class DormantSteps implements DormantWaits {
   }
 }
 
-const isSameGroup = ({ command: a }: Waiting, { command: b }: Waiting): boolean =>
-  a.kind === 'task' && b.kind === 'task' && a.group !== undefined && a.group === b.group;
+function isSameGroup({ command: a, entry: first }: Waiting, { command: b, entry: second }: Waiting): boolean {
+  if (first.ended !== undefined) return first.ended.at === second.ended?.at;
+  return a.kind === 'task' && b.kind === 'task' && a.group !== undefined && a.group === b.group;
+}

@@ -267,9 +267,7 @@ class Turn {
   async #continue(abandoned: AbortSignal): Promise<TurnResponse> {
     const { steps, mode } = this.#request;
     const [execution, code] = [this.#execution, this.#code];
-    const unstarted = steps.filter(
-      (step) => step.kind === 'step' && !code.hasStarted(step) && !execution.progress.steps.has(step.name),
-    );
+    const unstarted = steps.filter((step) => step.kind === 'step' && !code.hasStarted(step) && !this.#hasEnd(step));
     const { budget } = this.#host;
     const obstacle = unstarted.length > 0 ? await budget?.obstacleToWork() : undefined;
     if (obstacle instanceof Error) code.refusal = obstacle;
@@ -363,10 +361,13 @@ class Turn {
 
   /** The steps whose input or outcome the history lacks. */
   get #needs(): string[] {
-    const { steps } = this.#execution.progress;
-    const lacks = (step: Command): boolean =>
-      step.kind === 'step' && this.#code.hasEnded(step) && !steps.has(step.name);
+    const lacks = (step: Command): boolean => step.kind === 'step' && this.#code.hasEnded(step) && !this.#hasEnd(step);
     return [...this.#missing, ...this.#request.steps.filter(lacks).map(({ name }) => name)];
+  }
+
+  #hasEnd({ name }: Command): boolean {
+    const { steps, waits } = this.#execution.progress;
+    return steps.has(name) || waits.get(name)?.ended !== undefined;
   }
 
   /** Whether the agent has more to send before the code can continue or end. */

@@ -18,7 +18,7 @@ export class StepLog {
     this.length += 1;
     switch (entry.kind) {
       case 'wait':
-        this.#wait(entry);
+        if (entry.ended === undefined) this.#wait(entry);
         return;
       case 'retry':
         this.#retry(entry, storedAt);

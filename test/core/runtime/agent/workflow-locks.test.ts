@@ -126,6 +126,29 @@ it.each(['sections', 'task locks'])('keeps its %s while a failed step is retried
   expect(did).toEqual(['begin1', 'end1', 'other']);
 });
 
+it.each([
+  ['only its section has awaited it', false, 'completed', ['post', 'other', 'post']],
+  ['another branch has reacted to it', true, 'dead', ['post', 'other', 'fallback']],
+])('a failure beside another section, if %s', async (_, hasFallback, status, effects) => {
+  await offer(
+    workflow('deploy', (_, flow) => {
+      const post = () =>
+        flow.step('post', () => {
+          if (did.push('post') === 1) throw new Error('declined');
+        });
+      const failing = async (): Promise<void> => {
+        const posted = post();
+        if (hasFallback) posted.catch(() => undefined).then(async () => void (await record(flow, 'fallback')));
+        await posted;
+      };
+      const other = () => record(flow, 'other').then(() => flow.step('next', () => undefined));
+      return Promise.all([flow.context.lock(LOCK, failing), flow.context.lock('env:staging', other)]);
+    }),
+  );
+  expect(await outcome(await submit('deploy'))).toMatchObject({ status });
+  expect(did.toSorted()).toEqual(effects.toSorted());
+});
+
 it('releases the lock when the code catches the error of a section', async () => {
   await offer(
     workflow('deploy', async (_, flow) => {

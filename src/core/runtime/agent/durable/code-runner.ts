@@ -5,8 +5,9 @@ import { propertyOf } from '../../../../base/errors/record.js';
 import type { Cancel } from '../../../../base/time/clock.js';
 import type { StepRun } from '../../../queue/output/segments.js';
 import { isFinalState } from '../../../queue/tasks/rules/states.js';
-import { isInternal, type Replayed, type WaitEntry } from '../../workflows/history.js';
+import { isInternal, type Replayed, type TimedEnd, type WaitEntry } from '../../workflows/history.js';
 import { keyOfStep } from '../../workflows/rules.js';
+import { MAX_BYTES, MAX_ENTRIES } from '../../workflows/store.js';
 import type { Activity } from './activity.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
@@ -19,6 +20,8 @@ import { encodePartially, encodeValue } from './values.js';
 
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
+/** A saved end is stored twice, so ends are saved only while the history has used less than this share of its limits. */
+const SAVING_SHARE = 0.25;
 /** Precedes the name of a step in the scope of its chunks. */
 export const STEP = 'step ';
 
@@ -46,9 +49,12 @@ export interface CodeRunnerDeps {
 
 /** A step that was undone or restored, or whose result was never recorded, may not run again. */
 export function keepsChunks({ progress }: History, scope: string): boolean {
-  const end = progress.steps.get(scope.slice(STEP.length));
+  const name = scope.slice(STEP.length);
+  const end = progress.steps.get(name) ?? progress.waits.get(name)?.ended;
   return !scope.startsWith(STEP) || (end !== undefined && end.error === undefined);
 }
+
+const runnerOf = (host: Host) => host.runner ?? { target: host.client.instance.id };
 
 export class CodeRunner {
   readonly running = new Set<Promise<void>>();
@@ -62,6 +68,7 @@ export class CodeRunner {
     deps.host.retainChunks((scope) => keepsChunks(deps.history, scope));
     const emitted: string[] = [];
     for (const [name, end] of deps.replayed.steps) if (end.emitted) emitted.push(STEP + name);
+    for (const [name, { ended }] of deps.replayed.waits) if (ended?.emitted) emitted.push(STEP + name);
     deps.host.expectChunks(emitted);
   }
 
@@ -94,9 +101,8 @@ export class CodeRunner {
     const interrupted = step.beganAt === undefined ? history.progress.waits.get(name) : undefined;
     if ((undo || step.recordsStart) && step.beganAt === undefined) {
       if (undo) await this.#deps.beforeUndoable();
-      const runner = host.runner ?? { target: host.client.instance.id };
       await history.append([
-        { kind: 'wait', step: name, for: 'step', at, ...runner, undo, identity: step.role?.identity },
+        { kind: 'wait', step: name, for: 'step', at, ...runnerOf(host), undo, identity: step.role?.identity },
       ]);
       if (host.signal.aborted) return this.#withdraw(step, interrupted).then(() => this.#recordHalt(name));
     }
@@ -110,6 +116,24 @@ export class CodeRunner {
         .then(() => (host.signal.aborted ? this.#recordHalt(name) : undefined));
     // The guard must not wait for abandoned code either.
     this.#deps.track(this.running, () => host.workGuard?.around(run) ?? run());
+  }
+
+  /**
+   * Stores ends that wait for their positions: see WaitEntry.ended. Large results and saved files need the blob store,
+   * which only the entry of an end can refer to.
+   */
+  async save(ends: readonly TimedEnd[]): Promise<void> {
+    const { host, history } = this.#deps;
+    const { progress, workflow } = history;
+    if (workflow.entries > MAX_ENTRIES * SAVING_SHARE || workflow.bytes > MAX_BYTES * SAVING_SHARE) return;
+    const entries = ends.flatMap((ended): WaitEntry[] => {
+      const { kind, name, files, undo, at, ms = 0 } = ended;
+      const started = progress.waits.get(name);
+      if (kind !== 'step' || files !== undefined || started?.ended !== undefined) return [];
+      const wait = { kind: 'wait', step: name, for: kind, at: at - ms, ...runnerOf(host), undo, ended } as const;
+      return host.client.instance.values.isLarge(JSON.stringify(wait)) ? [] : [wait];
+    });
+    if (entries.length > 0) await history.append(entries);
   }
 
   /** The code of this step awaits something that will not end in this attempt, so drain() does not wait for it. */

@@ -34,9 +34,20 @@ export class Failures {
   readonly #errors = new Map<string, unknown>();
   /** Failures that the code has awaited since the last step began. */
   #seen: string[] = [];
+  /** By step that passes an error on: that error. */
+  readonly #passed = new Map<string, unknown>();
+  /** Those of them that have not ended: the error with its causes, and the completion after which it was thrown. */
+  readonly #passing = new Map<string, { readonly errors: ReadonlySet<unknown>; readonly after: object | undefined }>();
 
   add(step: string, error: unknown): void {
     this.#errors.set(step, error);
+    this.#passing.delete(step);
+  }
+
+  /** See CodeStep.passesOn. `last`: the completion that the code has received last. */
+  onPassing(step: string, error: unknown, last: object | undefined): void {
+    this.#passed.set(step, error);
+    this.#passing.set(step, { errors: errorsIn(error), after: last });
   }
 
   delete(step: string): void {
@@ -63,11 +74,17 @@ export class Failures {
   }
 
   /** Call when a step begins. Returns the failures that the step may be a reaction to, which are final from now on. */
-  takeSeen(mayReactTo: (step: string) => boolean): readonly string[] {
+  takeSeen(mayReactTo: (step: string) => boolean, last: object | undefined): readonly string[] {
     const seen = this.#seen;
     if (seen.length === 0) return seen;
-    this.#seen = seen.filter((step) => !mayReactTo(step));
-    return seen.filter(mayReactTo);
+    // The code that such an error will reach has not run yet, so the step belongs to another branch.
+    const underway = new Set(
+      [...this.#passing.values()].flatMap(({ errors, after }) => (after === last ? [] : [...errors])),
+    );
+    const isTaken = (step: string): boolean =>
+      mayReactTo(step) && !underway.has(this.#passed.has(step) ? this.#passed.get(step) : this.#errors.get(step));
+    this.#seen = seen.filter((step) => !isTaken(step));
+    return seen.filter(isTaken);
   }
 
   /** The steps whose errors are the thrown value or among its causes. */

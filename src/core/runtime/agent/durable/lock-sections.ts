@@ -114,7 +114,7 @@ export class LockSections implements WorkflowLocks {
     try {
       result = await scopes.run({ ...outer, sections: [...outer.sections, { ticket, holding }] }, work, held);
     } catch (error) {
-      if (unlocking === undefined) await this.#fail(name, lock, ticket);
+      if (unlocking === undefined) await this.#fail(name, lock, ticket, error);
       throw error;
     }
     await unlock();
@@ -147,12 +147,12 @@ export class LockSections implements WorkflowLocks {
    * Ends a section with a failed step. If the error ends the attempt, the next one repeats that step with the step that
    * caused the error, and so continues the section. The lock is then kept for it.
    */
-  async #fail(name: string, lock: string, ticket: string): Promise<void> {
+  async #fail(name: string, lock: string, ticket: string, error: unknown): Promise<void> {
     const fail = (): never => {
       throw new Error(`The section under lock '${lock}' ended with an error.`);
     };
     this.#failing += 1;
-    await Promise.allSettled([this.#engine.begin({ ...codeStep(unlockStepOf(name), fail), passesErrorOn: true })]);
+    await Promise.allSettled([this.#engine.begin({ ...codeStep(unlockStepOf(name), fail), passesOn: { error } })]);
     this.#failing -= 1;
     // The next attempt has to ask for a lost lock again.
     if (this.#tickets?.holding(ticket)?.signal.aborted === true) this.#tickets.release(ticket);

@@ -2,7 +2,7 @@
 // the clock of the task store, whether or not an agent was running then. After each one the code reacts before the next
 // is chosen, since it may begin a wait that has ended earlier: a short timer, or an event that was sent already.
 import type { Cancel } from '../../../../base/time/clock.js';
-import type { StepEntry } from '../../workflows/history.js';
+import type { StepEntry, TimedEnd } from '../../workflows/history.js';
 import type { Agenda } from './agenda.js';
 import { byOrder, type Completion, type OpenWait, type Order, orderOf } from './completions.js';
 import type { Host } from './host.js';
@@ -11,6 +11,8 @@ import type { TaskView } from './task-view.js';
 
 /** Polling is the fallback for lost notifications. */
 const POLL_MS = 2000;
+/** Once the recording is this far behind, finished code is saved before it has a position. */
+const MAX_LAG_MS = 250;
 
 export interface SequencerDeps {
   readonly host: Host;
@@ -25,13 +27,15 @@ export interface SequencerDeps {
   readonly isPaused: () => boolean;
   /** Appends the ends of steps to the history. */
   readonly record: (entries: readonly StepEntry[]) => Promise<void>;
+  /** Stores the ends of code that have no position yet, so that a crash does not repeat that code. */
+  readonly save: (entries: readonly TimedEnd[]) => Promise<void>;
   /** The wait cannot end as it is. See Finding in observer.ts. */
   readonly repair: (wait: OpenWait, problem: 'missing' | 'void') => void;
   readonly onError: (error: unknown) => void;
 }
 
 interface Candidate extends Order {
-  readonly entry: StepEntry;
+  readonly entry: TimedEnd;
   readonly group?: object | undefined;
   /** Set for code that has finished. */
   readonly done?: (recorded: Promise<void>) => void;
@@ -43,6 +47,7 @@ export class Sequencer {
   readonly #deps: SequencerDeps;
   /** Code that has finished while there were waits, which may have ended earlier. */
   readonly #finished = new Set<Candidate>();
+  #unsaved: Candidate[] = [];
   #added = 0;
   /**
    * How many scheduled waits the next round reads. A new wait ends a round and wastes the rest of its reads, so this is
@@ -85,12 +90,14 @@ export class Sequencer {
   }
 
   /** Records the end of a step that ran in this process. */
-  finish(entry: StepEntry & { readonly at: number }): Promise<void> {
+  finish(entry: TimedEnd): Promise<void> {
     this.remove(entry.name);
     const isAlone = !this.#isRunning && this.waits.size === 0 && !this.#deps.isRegistering();
     if (isAlone || this.#isStopped) return this.#deps.record([entry]);
     return new Promise((done) => {
-      this.#finished.add({ entry, at: entry.at, happenedAt: entry.at, position: Number.MAX_SAFE_INTEGER, done });
+      const candidate = { entry, at: entry.at, happenedAt: entry.at, position: Number.MAX_SAFE_INTEGER, done };
+      this.#finished.add(candidate);
+      this.#unsaved.push(candidate);
       this.poke();
     });
   }
@@ -160,9 +167,10 @@ export class Sequencer {
       while (to < candidates.length && isInseparable(candidates[to - 1]!, candidates[to]!)) to += 1;
       const batch = candidates.slice(from, to);
       for (const candidate of batch) if (!this.#finished.delete(candidate)) this.remove(candidate.entry.name);
+      const saved = this.#saveIfBehind(batch[0]!);
       const recorded = this.#deps.record(batch.map(({ entry }) => entry));
       for (const { done } of batch) done?.(recorded);
-      await recorded;
+      await (saved === undefined ? recorded : Promise.all([saved, recorded]));
       await this.#deps.quiescent();
       from = to;
       if (this.#added !== added) {
@@ -172,6 +180,14 @@ export class Sequencer {
       }
       this.#readAhead = 2 * from;
     }
+  }
+
+  /** `next`: the completion that is about to be recorded. */
+  #saveIfBehind(next: Order): Promise<void> | undefined {
+    const { agenda, view, save } = this.#deps;
+    if (this.#finished.size === 0) this.#unsaved = [];
+    if (this.#unsaved.length === 0 || !agenda.isLarge || view.now() - next.happenedAt < MAX_LAG_MS) return undefined;
+    return save(this.#unsaved.splice(0).flatMap((each) => (this.#finished.has(each) ? each.entry : [])));
   }
 
   #setTimer(): void {

@@ -3,7 +3,14 @@
 
 import type { Cancel } from '../../../../base/time/clock.js';
 import { WorkflowChanged } from '../../workflows/errors.js';
-import { byPlace, type Numbered, type Replayed, type StepEntry, type WaitEntry } from '../../workflows/history.js';
+import {
+  byPlace,
+  type Numbered,
+  type Replayed,
+  type StepEntry,
+  type TimedEnd,
+  type WaitEntry,
+} from '../../workflows/history.js';
 import type { OrderedWork } from '../attempt/wait-order.js';
 import { Activity } from './activity.js';
 import { type Admission, decideAdmission } from './admission.js';
@@ -201,6 +208,7 @@ export class StepRunner {
       isRegistering: () => this.#waits.opening.size > 0,
       isPaused: () => this.#pause.isHolding,
       record: (entries) => this.#record(entries),
+      save: (entries) => this.#code.save(entries),
       repair: (wait, problem) => this.#waits.repair(wait, problem),
       onError: deps.interrupt,
     });
@@ -265,6 +273,7 @@ export class StepRunner {
     }
     this.#changes.onOpen(step.name);
     if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update') this.#resume(step, wait);
+    else if (wait?.ended !== undefined && this.#trial === undefined) this.#resumeEnded(wait.at, wait.ended);
     // The step around a nested one is running, so neither changed code nor a pause holds it back.
     else this.#admit(step, within === undefined ? 'examine' : 'hand-over');
     return ended;
@@ -298,8 +307,10 @@ export class StepRunner {
 
   /** Resolves when the step has ended, and its turn in the order of the history has come. */
   #expectEnd(step: Step, within: string | undefined): Promise<StepEntry> {
-    const mayReact = step.kind !== 'step' || step.passesErrorOn !== true;
+    const passed = step.kind === 'step' ? step.passesOn : undefined;
+    const mayReact = passed === undefined;
     if (mayReact) this.#finalizeFailures(within);
+    else this.#failures.onPassing(step.name, passed.error, this.#lastDelivered);
     const work = mayReact ? this.#host.order?.begin(this.#host.client.instance.ports.clock.monotonic()) : undefined;
     if (this.#history.progress.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#deps.interrupt);
     const delivered = this.#deliveries.ask(step.name);
@@ -354,6 +365,15 @@ export class StepRunner {
     this.#suspender.onReplayed(this.#history.progress.length);
     this.#overtaking.onBegan(step.name);
     this.#waits.resume(step, entry);
+  }
+
+  /** The code has ended before, and only lacks its position. */
+  #resumeEnded(beganAt: number, ended: TimedEnd): void {
+    this.#suspender.onReplayed(this.#history.progress.length);
+    this.#overtaking.onBegan(ended.name, beganAt);
+    this.#time.onWorkBegan(beganAt);
+    this.activity.began(ended.name, beganAt);
+    this.#track(this.#code.running, () => this.#sequencer.finish(ended));
   }
 
   async #update(step: UpdateStep<unknown>): Promise<void> {
@@ -629,7 +649,7 @@ export class StepRunner {
 
   #finalizeFailures(within: string | undefined): void {
     const { progress } = this.#history;
-    const seen = this.#failures.takeSeen((name) => this.#nested.mayReactTo(name, within));
+    const seen = this.#failures.takeSeen((name) => this.#nested.mayReactTo(name, within), this.#lastDelivered);
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([{ kind: 'final', steps }]).catch(this.#deps.interrupt);

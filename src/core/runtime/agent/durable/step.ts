@@ -48,8 +48,8 @@ export interface CodeStep<T> extends BaseStep<T> {
   readonly endedAt?: number | undefined;
   /** The code is the engine's own, such as the end of a lock. A stopping agent still runs it. */
   readonly isBookkeeping?: true;
-  /** The step begins while an error propagates, and does not make that failure final. */
-  readonly passesErrorOn?: true;
+  /** The error continues after this step. Neither this step nor one that other code begins meanwhile makes it final. */
+  readonly passesOn?: { readonly error: unknown };
   /** Computes StepEntry.checksum. */
   readonly checksum?: () => number;
   /** Set by `muster/ai`. */

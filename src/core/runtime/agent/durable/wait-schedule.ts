@@ -64,6 +64,7 @@ export class WaitSchedule<Wait extends Registered> {
     const { entry } = wait;
     const { until = NEVER } = entry;
     if (entry.for === 'sleep') return { at: until };
+    if (entry.for === 'step') return entry.ended && { at: entry.ended.at };
     if (entry.for === 'task' || entry.for === 'vote') return this.#followedEnd(wait, until);
     if (!this.#followed.seen.has(entry)) return undefined;
     if (entry.for === 'lock') return this.#followedEnd(wait, until);

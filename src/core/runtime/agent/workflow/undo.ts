@@ -168,6 +168,7 @@ class Compensation {
   async #conclude(wait: WaitEntry, sinceMs: number): Promise<Pending | undefined> {
     const { id, ports } = this.#attempt.client.instance;
     const target = wait.target!;
+    if (wait.ended !== undefined) return void (await this.#history.append([wait.ended]));
     if (wait.for === 'step') {
       const agent = await this.#call(() => ports.agents.find(agentOf(target), target));
       const { token } = this.#history.workflow;
