@@ -10,6 +10,7 @@ import type { LockMode } from '../../../queue/locks/contract.js';
 import type { AcquireOptions, LockHolder } from '../../../queue/locks/keeper.js';
 import { endError, heldError } from '../../../queue/locks/rules.js';
 import type { OwnedReply, OwnedRequest } from '../../../queue/locks/store.js';
+import { LeaseLost } from '../../../queue/tasks/errors.js';
 import { LOCK_TARGET } from '../../../queue/tasks/rules/reserved-keys.js';
 import { type Progress, unlockStepOf, type WaitEntry } from '../../workflows/history.js';
 import type { Completion } from './completions.js';
@@ -204,7 +205,7 @@ export class LockTickets {
   async recheck(): Promise<void> {
     if ((await this.#held.verify()) || this.#host.signal.aborted) return;
     // The next attempt waits for the store before its code runs.
-    this.#host.handBack(new Error('The locks of the workflow could not be checked'));
+    this.#host.handBack(LeaseLost(this.#host.id));
   }
 
   /** Call when a wait was dropped from the history, so that the next turn checks every ticket. */
