@@ -9,8 +9,8 @@ import type { DeadLetter, LetterEdit } from '../../core/queue/dead-letters/contr
 import { LetterBusy, LetterChanged, LetterNotFound } from '../../core/queue/dead-letters/errors.js';
 import { digestOfBody } from '../../core/queue/dead-letters/letter.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
-import { deadLetterIdOf } from '../../core/queue/tasks/attempts/dead-letter.js';
-import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
+import { deadLetterIdOf, parseDeadLetterId } from '../../core/queue/tasks/attempts/dead-letter.js';
+import { addToJournal, type LetterDeps, type LetterWithBody, readBodies, selectLetters } from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { changesInput, noticeOf } from './notice.js';
 import { schemaChecks } from './schema.js';
@@ -47,9 +47,12 @@ export async function openForEdit(deps: LetterDeps, id: string, maxBytes?: numbe
   return found;
 }
 
-async function latestLetterOf({ tasks, letters }: LetterDeps, task: string): Promise<DeadLetter | undefined> {
-  const deaths = (await tasks.find(task))?.deaths;
-  return deaths === undefined ? undefined : letters.find(deadLetterIdOf(task, deaths));
+async function latestLetterOf(deps: LetterDeps, id: string): Promise<DeadLetter | undefined> {
+  if (parseDeadLetterId(id) !== undefined) return undefined;
+  const task = await deps.tasks.find(id);
+  // A dead letter can outlast its task.
+  if (task === undefined) return (await selectLetters(deps, { task: id })).at(-1);
+  return task.deaths === undefined ? undefined : deps.letters.find(deadLetterIdOf(id, task.deaths));
 }
 
 function payloadOf({ task }: DeadLetter, body: Buffer): unknown {

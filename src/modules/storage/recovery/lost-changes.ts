@@ -109,16 +109,24 @@ export class LostChanges {
   }
 
   async #findReplays(): Promise<void> {
-    const { workflows } = this.#instance.ports;
     for await (const { object, at, details } of this.#entries('letter.replay')) {
       const filter = parseDeadLetterId(object) ? { ids: [object] } : (details?.filter as LetterFilter | undefined);
-      for await (const { id, task, root } of filter === undefined ? [] : this.#selected(filter, at)) {
-        if (task !== undefined) await this.#catchUp(task, root ?? task);
-        const history = task === undefined ? undefined : await workflows.find(task);
-        // The replay of a workflow has been repeated from its history.
-        if (history === undefined || history.isHidden) this.#doubt(id, 'a replay');
-      }
+      for await (const letter of filter === undefined ? [] : this.#selected(filter, at))
+        await this.#checkReplay(letter);
     }
+  }
+
+  async #checkReplay(letter: DeadLetter): Promise<void> {
+    const { workflows, tasks, letters } = this.#instance.ports;
+    const { id, task, root } = letter;
+    if (task === undefined) return this.#doubt(id, 'a replay');
+    await this.#catchUp(task, root ?? task);
+    // The archive has the end of the replay.
+    if ((await tasks.find(task))?.status === 'completed')
+      return void (await letters.settle([keyOf(letter)], 'redriven'));
+    const history = await workflows.find(task);
+    // The replay of a workflow has been repeated from its history.
+    if (history === undefined || history.isHidden) this.#doubt(id, 'a replay');
   }
 
   /** The earlier stages do not see a tree that Redis still takes for archived. */

@@ -57,7 +57,9 @@ describeWithPostgres('dead letters after a loss of Redis', () => {
     return id;
   }
 
-  const cases = testSeeds(caseCount(3)).flatMap((seed) => ['rewound', 'emptied'].map((loss) => [loss, seed] as const));
+  // The last two: nothing is archived, and everything is.
+  const seeds = [...testSeeds(caseCount(3)), 606_529, 606_531];
+  const cases = seeds.flatMap((seed) => ['rewound', 'emptied'].map((loss) => [loss, seed] as const));
   it.each(cases)('are replayed only if nothing had happened to them (%s, seed %i)', async (loss, seed) => {
     const chance = new Chance(seed);
     const all = KINDS.flatMap((kind) => CHANGES.map((change) => ({ kind, change })));
