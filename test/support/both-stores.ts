@@ -617,6 +617,8 @@ async function compareEnd(live: LiveTasks, model: TaskModel): Promise<string | u
   return difference('what is left', left, []) ?? difference('what is left', [], [...model.tasks.keys()]);
 }
 
+const subjectOf = (about: string): string | undefined => /^[a-z ]*/i.exec(about)?.[0];
+
 /** Removes ever smaller parts of the sequence while the stores still disagree. */
 export async function report(
   seed: number,
@@ -631,7 +633,8 @@ export async function report(
     for (let from = 0; from < shortest.length && tries < 400; from += size, tries++) {
       const without = [...shortest.slice(0, from), ...shortest.slice(from + size)];
       const still = await play(repeated(without), offers).catch(() => undefined);
-      if (still === undefined) continue;
+      // A part of a sequence can be invalid, such as the last part of a run without its first.
+      if (still === undefined || subjectOf(still.about) !== subjectOf(found.about)) continue;
       shortest = without.slice(0, still.at);
       about = still.about;
       shorter = true;
@@ -640,6 +643,5 @@ export async function report(
     if (!shorter) size = size === 1 ? 0 : Math.ceil(size / 2);
   }
   const lines = shortest.map((step) => JSON.stringify(step)).join('\n');
-  // The shorter sequence may show a different disagreement.
   return `The scripts and the model disagree (MUSTER_MODEL_SEED=${seed}):\n${found.about}\n\nshortened:\n${about}\n\nafter\n${lines}`;
 }

@@ -155,6 +155,16 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
       expect(await holders('db:a')).toEqual(['w']);
     });
 
+    it('are not kept by a task that has lost its agent, and waits for its limit', async () => {
+      await world.limits.set('model', { rate: { tokens: 1, perMs: 60_000 } });
+      await stage.submit('w', { locks: ['db:a'], limit: 'model' });
+      await claim('w');
+      await stage.submit('next', { locks: ['db:a'] });
+      await world.store.rescue('ann-1', 5, 10);
+      await readyAfter(0);
+      expect(await stage.statuses('w', 'next')).toEqual(['limited', 'ready']);
+    });
+
     it('are reacquired after a forced release', async () => {
       await start('w', ['db:a']);
       await stage.submit('next', { locks: ['db:a'] });

@@ -67,7 +67,7 @@ for _, id in ipairs(ids) do
     else
       if not task.version then pins().keep_version(id, task) end
       drop_timeout(id, task.timeout, task.deadline_at)
-      if task.owns_tickets then task_locks().end_attempt(id, task) end
+      if task.locks or task.owns_tickets then task_locks().end_attempt(id, task) end
       if task.limit then redis.call('HSET', key, TASK.rescued_at, NOW) end
       if suspects().put_back(id, task) then withheld[#withheld + 1] = { id, task.capability } else make_ready(id, ready) end
     end
