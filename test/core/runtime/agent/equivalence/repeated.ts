@@ -65,12 +65,16 @@ export async function checkRepeated(scenario: Scenario): Promise<Checked> {
 }
 
 /**
- * Two known delays. Compensation does not reach the tasks that a bounded fan-out began after one that is to run again.
- * And if an undone step is overtaken, the steps that follow it in the code and kept their results precede it in the
- * order.
+ * Three known delays. Compensation does not reach the tasks that a bounded fan-out began after one that is to run again.
+ * If an undone step is overtaken, the steps that follow it in the code and kept their results precede it in the order.
+ * And a caught failure that followed an undone step runs again, so the code may not reach the waits of its handler.
  */
 function mayAwaitGap({ history }: Simulated): boolean {
   const repeated = history.flatMap((entry) => (entry.kind === 'repeat' ? entry.names : []));
+  const caught = history.flatMap((entry) => (entry.kind === 'final' ? entry.steps : []));
+  const repeatsCaught = (entry: Entry): boolean =>
+    entry.kind === 'repeat' && entry.outdated === true && entry.names.some((name) => caught.includes(name));
+  if (history.some(repeatsCaught)) return true;
   return isOvertakenAfterUndo(history) || (has(history, 'undo') && repeated.some((name) => name.startsWith('fanOut')));
 }
 
