@@ -90,7 +90,8 @@ describe('after any command', () => {
       if ((record.outcome !== undefined) !== over || (record.finishedAt !== undefined) !== over) return broken(record);
       // A task that can be revived keeps its dependencies.
       const waits = ['blocked', 'suspended', 'dead'].includes(record.state) || record.failedDependencies > 0;
-      if (!waits && record.open.size > 0) return broken(record);
+      // A cached task keeps its targets while it runs.
+      if (!waits && !(record.isCached && record.state === 'running') && record.open.size > 0) return broken(record);
     }
     const outbox = model.ready.flatMap((index) => [...index.keys()]);
     return (
