@@ -16,7 +16,7 @@ const MAX_WAIT_MS = 300_000;
 
 interface RunningNode {
   readonly namespace: string;
-  /** LangChain's id of the run of its graph. Undefined for a task, whose caller may handle its error. */
+  /** LangChain's id of the run of its graph. Undefined for a task. */
   readonly graph: string | undefined;
   waits: number;
 }
@@ -87,8 +87,13 @@ export class RunningNodes extends BaseCallbackHandler {
   override async handleChainError(error: unknown, id: string): Promise<void> {
     const failed = this.#byRun.get(id);
     this.#forget(id);
-    if (!this.#holdsAttempt || failed?.graph === undefined || isGraphBubbleUp(error as Error)) return;
-    const isAffected = (node: RunningNode) => node.graph === failed.graph || isWithin(node.namespace, failed.namespace);
+    if (!this.#holdsAttempt || failed === undefined || isGraphBubbleUp(error as Error)) return;
+    const { graph, namespace } = failed;
+    // The error of a task aborts the other tasks of its caller, which itself only waits for this error.
+    const isAffected = (node: RunningNode): boolean =>
+      graph === undefined
+        ? isWithin(node.namespace, namespace.slice(0, namespace.lastIndexOf('|')))
+        : node.graph === graph || isWithin(node.namespace, namespace);
     // A node of the same step may not have reported its start yet.
     await sleep(this.#context.client.instance.ports.clock, POLL_MS);
     await this.#waitWhile(() => this.#hasWork(isAffected));

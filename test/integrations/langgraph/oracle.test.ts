@@ -205,6 +205,7 @@ const compare = async (program: Program) => expect(await runOnMuster(program)).t
 it.each<[string, Step, Partial<Program['config']>]>([
   ['a node works beside a wait', { shape: 'parallel', kinds: ['lingers', 'waits'] }, {}],
   ['a task works beside a wait', { shape: 'tasks', kinds: ['lingers', 'waits'] }, {}],
+  ['a task works beside a failure', { shape: 'tasks', kinds: ['lingers', 'fails'] }, {}],
   ['a node is queued behind a failure', { shape: 'send', kinds: ['fails', 'fails', 'works'] }, { maxConcurrency: 2 }],
   ['a node begins beside a failure', { shape: 'send', kinds: ['fails', 'works', 'lingers'] }, { maxConcurrency: 2 }],
   ['a tool works beside a failure', { shape: 'tools', kinds: ['lingers', 'fails', 'works'] }, {}],

@@ -68,7 +68,13 @@ export function repair(model: TaskModel, request: RepairRequest): RepairAnswer {
     if (!isOpen && record.open.size === 0 && !model.dependents.has(record.run)) {
       restoreOpen(model, record, changes, done);
     }
-  } else if (record !== undefined && record.state !== 'suspended' && record.open.size > 0 && !canReopen(record)) {
+  } else if (
+    record !== undefined &&
+    record.state !== 'suspended' &&
+    !record.isCached &&
+    record.open.size > 0 &&
+    !canReopen(record)
+  ) {
     record.open.clear();
     done.add('open');
   }

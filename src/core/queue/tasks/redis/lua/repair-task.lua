@@ -200,7 +200,8 @@ if state == 'blocked' then
     if #after <= MAX_EDGES then restore_open(after) end
   end
 elseif state and state ~= 'suspended' and not can_reopen(state, task.reason)
-  and redis.call('UNLINK', open) == 1 then
+  -- A cached task keeps its targets while it runs.
+  and redis.call('HEXISTS', key_of('task', id), TASK.cached) == 0 and redis.call('UNLINK', open) == 1 then
   record_repair('open')
 end
 
