@@ -115,6 +115,13 @@ export class Questions {
     }
   }
 
+  /** The ids of the questions that nobody has been asked yet. */
+  async unasked(questions: readonly Question[]): Promise<Set<string>> {
+    const { steps, waits } = (await this.#steps.open()).progress;
+    const isAsked = (name: string): boolean => this.#requests.has(name) || steps.has(name) || waits.has(name);
+    return new Set(questions.filter((question) => !isAsked(this.#nameOf(question))).map(({ id }) => id));
+  }
+
   /** Resolves when a question has its answer. The task is suspended if there is none yet. */
   async answered(): Promise<void> {
     await this.#steps.whileStopped(Promise.race([...this.#requests.values()].map(({ answered }) => answered)));

@@ -147,7 +147,9 @@ export class GraphRun {
   }
 
   async #answer(questions: readonly Question[]): Promise<Invocation> {
-    const given = await this.#questions.ask(questions);
+    // A new question counts as a wait, however soon its answer arrives.
+    const unasked = await this.#questions.unasked(questions);
+    const given = (await this.#questions.ask(questions)).filter(({ question }) => !unasked.has(question.id));
     if (given.length > 0) return this.#resume(given);
     await Promise.race([this.#questions.answered(), this.#refused]);
     const answers = await this.#questions.ask(questions);

@@ -99,6 +99,28 @@ describe('without a deployment, with defaults 0.3', () => {
       changes < 3 ? { output: { log: [`${usd} for ${usd}`] } } : { error: { code: 'GRAPH_CHANGED' } },
     );
   });
+
+  it('a changed question is asked again if its answer arrives while it is being stored', async () => {
+    await stage.close();
+    stage = await Stage.open({ MUSTER_DEFAULTS: '0.3' });
+    let usd = 0;
+    const { tasks } = stage.client.instance.ports;
+    const observe = tasks.observe.bind(tasks);
+    // The person answers before the agent has the store's reply to the call that opens the approval.
+    jest.spyOn(tasks, 'observe').mockImplementation(async (observation) => {
+      const observed = await observe(observation);
+      if (usd > 0 || observation.token === undefined || (await stage.client.approvals()).length === 0) return observed;
+      usd = 1;
+      await stage.client.approve(observation.id, { note: 'for 0' });
+      return observe(observation);
+    });
+    await stage.start(
+      graphCapability('desk', parallel({ pay: () => ({ log: [`${usd} ${interrupt(`Pay ${usd}?`)}`] }) })),
+    );
+    const task = await stage.client.submit('desk', {});
+    await stage.answer(task, 'Pay 1?', 'for 1');
+    expect(await stage.client.result(task)).toEqual({ log: ['1 for 1'] });
+  });
 });
 
 describe.each(['0.2', '0.3'])('with defaults %s', (defaults) => {
