@@ -9,6 +9,15 @@ const CASES = PLACES.flatMap((place) => [
   { place, options: { orderKey: 'chat 1' }, state: 'blocked' },
 ]);
 
+/** Resolves to the token of the attempt. Without a lease, the manager would take the task back. */
+async function claim({ client }: Fleet, id: string): Promise<number> {
+  const { id: holder, ports } = client.instance;
+  await ports.locks.poll(holder, 60_000, []);
+  const grant = await ports.tasks.claim({ id, holder, redelivered: false, defaults: '0.3' });
+  if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
+  return grant.token;
+}
+
 it.each(CASES)(
   '$place, a task with $options waits until the cancelled holder ends its grace period',
   async ({ place, options, state }) => {
@@ -24,12 +33,11 @@ it.each(CASES)(
       ).stop();
       await client.limits.set('gpu:*', { concurrency: 1 });
       const { id } = await client.submit('work', {}, options);
-      const grant = await tasks.claim({ id, holder: client.instance.id, redelivered: false, defaults: '0.3' });
-      if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
+      const token = await claim(fleet, id);
       await client.cancel(id);
       const next = await client.submit('work', {}, options);
       expect((await client.task(next))?.status).toBe(state);
-      await tasks.extend(id, grant.token, 0);
+      await tasks.extend(id, token, 0);
       await eventually(
         () => client.task(next),
         (task) => task?.status === 'dispatched',
@@ -52,11 +60,10 @@ it.each(CASES)(
       const work = capability('work').handle(() => null);
       await (await fleet.join('ann', work)).stop();
       const { id } = await client.submit('work', {}, options);
-      const grant = await tasks.claim({ id, holder: client.instance.id, redelivered: false, defaults: '0.3' });
-      if (grant.outcome !== 'granted') throw new Error(`The claim was ${grant.outcome}`);
+      const token = await claim(fleet, id);
       await tasks.cancel(id, { state: 'dead', reason: 'deadline' });
       expect(await tasks.redrive({ id })).toEqual({ outcome: 'stopping' });
-      await tasks.extend(id, grant.token, 0);
+      await tasks.extend(id, token, 0);
       expect(await tasks.redrive({ id })).toMatchObject({ outcome: 'redriven' });
     } finally {
       await fleet.close();
