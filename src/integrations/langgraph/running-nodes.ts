@@ -16,9 +16,11 @@ const MAX_WAIT_MS = 300_000;
 
 interface RunningNode {
   readonly namespace: string;
-  /** LangChain's id of the run of its graph. Undefined for a task. */
+  /** LangChain's id of the run of its graph. A task belongs to the graph of its caller. */
   readonly graph: string | undefined;
   waits: number;
+  /** Its error is held back until the other nodes of its graph have finished. */
+  hasFailed: boolean;
 }
 
 export class RunningNodes extends BaseCallbackHandler {
@@ -42,7 +44,9 @@ export class RunningNodes extends BaseCallbackHandler {
   }
 
   get isWorking(): boolean {
-    return this.#holdsAttempt && this.#hasWork(() => true);
+    return (
+      this.#holdsAttempt && (this.#hasWork(() => true) || [...this.#byRun.values()].some((node) => node.hasFailed))
+    );
   }
 
   /**
@@ -73,7 +77,8 @@ export class RunningNodes extends BaseCallbackHandler {
     if (namespace === undefined || this.#isStopped()) return;
     const [, , id, parent, , metadata] = start;
     const isTask = [metadata?.langgraph_path].flat(Number.POSITIVE_INFINITY).at(-1) === true;
-    const node = { namespace, graph: isTask ? undefined : parent, waits: 0 };
+    const caller = isTask ? this.#byNamespace.get(namespace.slice(0, namespace.lastIndexOf('|'))) : undefined;
+    const node = { namespace, graph: caller?.graph ?? parent, waits: 0, hasFailed: false };
     this.#byRun.set(id, node);
     this.#byNamespace.set(namespace, node);
   }
@@ -86,17 +91,14 @@ export class RunningNodes extends BaseCallbackHandler {
 
   override async handleChainError(error: unknown, id: string): Promise<void> {
     const failed = this.#byRun.get(id);
+    // LangGraph aborts the whole step at the error of a node or of a task.
+    if (this.#holdsAttempt && failed !== undefined && !isGraphBubbleUp(error as Error)) {
+      failed.hasFailed = true;
+      // A node of the same step may not have reported its start yet.
+      await sleep(this.#context.client.instance.ports.clock, POLL_MS);
+      await this.#waitWhile(() => this.#hasWork((node) => node.graph === failed.graph));
+    }
     this.#forget(id);
-    if (!this.#holdsAttempt || failed === undefined || isGraphBubbleUp(error as Error)) return;
-    const { graph, namespace } = failed;
-    // The error of a task aborts the other tasks of its caller, which itself only waits for this error.
-    const isAffected = (node: RunningNode): boolean =>
-      graph === undefined
-        ? isWithin(node.namespace, namespace.slice(0, namespace.lastIndexOf('|')))
-        : node.graph === graph || isWithin(node.namespace, namespace);
-    // A node of the same step may not have reported its start yet.
-    await sleep(this.#context.client.instance.ports.clock, POLL_MS);
-    await this.#waitWhile(() => this.#hasWork(isAffected));
   }
 
   async #waitWhile(isBusy: () => boolean): Promise<void> {
@@ -111,9 +113,9 @@ export class RunningNodes extends BaseCallbackHandler {
   }
 
   /** A node with running tasks or subgraphs is taken to wait for them. */
-  #works({ namespace, waits }: RunningNode): boolean {
+  #works({ namespace, waits, hasFailed }: RunningNode): boolean {
     const inner = [...this.#byRun.values()].filter((node) => isWithin(node.namespace, namespace));
-    return inner.length === 0 ? waits === 0 : inner.some((node) => this.#works(node));
+    return inner.length === 0 ? waits === 0 && !hasFailed : inner.some((node) => this.#works(node));
   }
 
   #forget(id: string): void {

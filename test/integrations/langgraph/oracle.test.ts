@@ -30,7 +30,7 @@ import { parallel, Stage } from './stage.js';
 type Kind = 'works' | 'lingers' | 'fails' | 'asks' | 'waits';
 type Step =
   | {
-      readonly shape: 'parallel' | 'send' | 'loop' | 'tasks' | 'tools' | 'handled' | 'gathered';
+      readonly shape: 'parallel' | 'send' | 'loop' | 'tasks' | 'tasks of nodes' | 'tools' | 'handled' | 'gathered';
       readonly kinds: readonly Kind[];
     }
   | { readonly shape: 'subgraph' | 'invoked'; readonly steps: readonly Step[] };
@@ -42,7 +42,7 @@ interface Program {
 
 const some = <T>(items: fc.Arbitrary<T>, maxLength: number) => fc.array(items, { minLength: 1, maxLength });
 const flat = fc.record({
-  shape: fc.constantFrom('parallel', 'send', 'loop', 'tasks', 'tools', 'handled', 'gathered'),
+  shape: fc.constantFrom('parallel', 'send', 'loop', 'tasks', 'tasks of nodes', 'tools', 'handled', 'gathered'),
   kinds: some(fc.constantFrom('works', 'lingers', 'fails', 'asks', 'waits'), 3),
 });
 const nested = fc.record({ shape: fc.constantFrom('subgraph', 'invoked'), steps: some(flat, 2) });
@@ -122,6 +122,8 @@ function addStep(builder: Builder, step: Step, outside: Outside, names: Record<'
       return add(() => callTools(kinds, act));
     case 'tasks':
       return add(async () => ({ log: await Promise.all(kinds.map((_, i) => task('act', act)(i))) }));
+    case 'tasks of nodes':
+      return kinds.map((_, i) => add(async () => ({ log: [await task('act', act)(i)] }), `${name}-${i}`));
     case 'gathered':
       return add(() => gather(kinds.map((_, i) => parallel({ act: () => logs(i) }).invoke({}))));
     case 'handled': {
@@ -206,6 +208,8 @@ it.each<[string, Step, Partial<Program['config']>]>([
   ['a node works beside a wait', { shape: 'parallel', kinds: ['lingers', 'waits'] }, {}],
   ['a task works beside a wait', { shape: 'tasks', kinds: ['lingers', 'waits'] }, {}],
   ['a task works beside a failure', { shape: 'tasks', kinds: ['lingers', 'fails'] }, {}],
+  ['a node works beside the failed task of another', { shape: 'tasks of nodes', kinds: ['lingers', 'fails'] }, {}],
+  ['the tasks of two nodes fail', { shape: 'tasks of nodes', kinds: ['fails', 'fails', 'lingers'] }, {}],
   ['a node is queued behind a failure', { shape: 'send', kinds: ['fails', 'fails', 'works'] }, { maxConcurrency: 2 }],
   ['a node begins beside a failure', { shape: 'send', kinds: ['fails', 'works', 'lingers'] }, { maxConcurrency: 2 }],
   ['a tool works beside a failure', { shape: 'tools', kinds: ['lingers', 'fails', 'works'] }, {}],
