@@ -92,6 +92,13 @@ describe('a generated schema', () => {
     );
   });
 
+  it('needs no further record if a transform now throws behind a default', () => {
+    const each = object([[id(), undefined], leaves.at(-1)!]);
+    const first = read(each);
+    isLate = true;
+    expect(read(each, first.json)).toStrictEqual({ value: first.value, json: undefined });
+  });
+
   it('keeps the default of a field that it has gained', () => {
     fc.assert(
       fc.property(fc.array(part, { maxLength: 3 }), (parts) => {

@@ -3,6 +3,7 @@
 // Invariant: a task gets the same result every time. The first result is recorded as a reading, which overrules the
 // defaults, transforms and refinements of later runs. clients/python/src/muster/_reading.py has the same rule.
 import type { z } from 'zod';
+import { canonical } from '../../../../base/json/digest.js';
 import { exceeds } from '../../../../base/json/encode.js';
 import { variationOf } from '../../../../base/json/schema-variation.js';
 import { depthExceeds, MAX_DEPTH, validate } from '../../../../base/validation/validate.js';
@@ -35,7 +36,7 @@ export function readStored<T>(schema: z.ZodType<T>, stored: unknown, what: strin
   const reading: Reading = {
     difference: exceeds(JSON.stringify({ difference }), MAX_BYTES) ? { opaque: true } : difference,
   };
-  return { value, reading: JSON.stringify(reading) === JSON.stringify(first) ? undefined : reading };
+  return { value, reading: canonical(reading) === canonical(first) ? undefined : reading };
 }
 
 function readAgain<T>(schema: z.ZodType<T>, stored: unknown, copy: () => unknown, what: string, reading: Reading): T {
