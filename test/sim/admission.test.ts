@@ -44,6 +44,12 @@ const scenario = (actions: Action[], ...batches: Job[][]): Scenario => ({
   actions,
 });
 
+it('lets a task pass one of another tenant that has the same order key', async () => {
+  const slow = jobs(2, { orderKey: 'a', ms: 3000 });
+  const other = jobs(1, { name: 'other', at: 600, tenant: 'bits', orderKey: 'a' });
+  expect(judge(await simulated(scenario([], slow, other)))).toEqual([]);
+});
+
 describe('the rules detect a store that', () => {
   type Submitted = Extract<Command, { do: 'submit' }>['task'];
   const altering = (change: (task: Submitted) => Partial<Submitted>): Tampering => ({

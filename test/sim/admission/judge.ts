@@ -106,7 +106,9 @@ function* rate(trace: Trace, { lagMs }: Tolerance): Iterable<string> {
 
 function isBehind({ lives }: Trace, job: Job, at: number): boolean {
   if (job.orderKey === undefined) return false;
-  const head = lives.find((life) => life.job.orderKey === job.orderKey && covers(life, at));
+  // Each tenant has its own order keys.
+  const sharesKey = (other: Job): boolean => other.orderKey === job.orderKey && other.tenant === job.tenant;
+  const head = lives.find((life) => sharesKey(life.job) && covers(life, at));
   return head !== undefined && head.job !== job;
 }
 
