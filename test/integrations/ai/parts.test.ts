@@ -114,6 +114,15 @@ const stream = fc
   .array(fc.tuple(step, fc.nat(4)), { maxLength: 3 })
   .map((steps) => steps.flatMap(([chunks, n]) => [...chunks, { type: is7 && n === 0 ? 'reset-step' : 'finish-step' }]));
 
+/** The SDK generates an id for each approval, even if a provider repeats the id of the call. */
+function withOwnApprovalIds(chunks: readonly UiChunk[]): UiChunk[] {
+  let steps = 0;
+  return chunks.map((chunk) => {
+    if (chunk.type === 'start-step') steps += 1;
+    return chunk.approvalId === undefined ? chunk : { ...chunk, approvalId: `${chunk.approvalId} in ${steps}` };
+  });
+}
+
 it('builds the message that the SDK builds, also on top of an earlier one', async () => {
   const property = fc.asyncProperty(stream, stream, async (first, second) => {
     const start = messageOf(first, { parts: [], metadata: {} });
@@ -147,7 +156,7 @@ it('hides the same in parts as in chunks', () => {
 it('gives every open call a result that the SDK accepts', async () => {
   const isOpen = ({ toolCallId, state, preliminary }: UiPart) =>
     toolCallId !== undefined && (preliminary || !String(state).startsWith('output-'));
-  const property = fc.asyncProperty(stream, async (chunks) => {
+  const property = fc.asyncProperty(stream.map(withOwnApprovalIds), async (chunks) => {
     const { parts } = messageOf([{ type: 'start-step' }, { type: 'start-step' }, ...chunks]);
     const closed = closedParts(parts, 'Not run.');
     expect(closed.filter(isOpen)).toEqual([]);
