@@ -315,24 +315,54 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
     ).toEqual(['post 0', 'post 0', 'post 1', 'post 2']);
   });
 
-  it('a crash does not repeat the steps that have finished behind a backlog of events', async () => {
+  describe('a crash behind a backlog of events', () => {
     const numbers = Array.from({ length: language === 'Python' ? 120 : 400 }, (_, n) => n);
-    const flow = await start(all(...numbers.map((n) => seq(event(`go ${n}`), step(`post ${n}`)))));
-    await stage.reaches(flow, 'suspended');
-    await stage.kill();
-    for (const n of numbers) await client().workflows.send(flow.id, `go ${n}`, n);
-    await stage.restart();
-    await eventually(
-      () => stage.reported(flow, 'run'),
-      ({ length }) => length >= 50,
-      { everyMs: 5 },
-    );
-    await stage.restart();
-    expect(await result(flow)).toEqual(numbers.map((n) => [n, `post ${n}`]));
-    // Only those that were running, or had just ended.
-    expect(stage.reported(flow, 'run').length - numbers.length).toBeLessThan(20);
-    const timeline = await client().workflows.steps(flow.id);
-    expect(timeline.filter(({ error }) => error !== undefined)).toEqual([]);
+    const posts = numbers.map((n) => `post ${n}`);
+
+    /** Returns a workflow whose agent was killed after some of its steps had run. */
+    async function crash(options: { readonly emits?: true; readonly undo?: true }) {
+      const flow = await start(all(...numbers.map((n) => seq(event(`go ${n}`), step(`post ${n}`, options)))));
+      await stage.reaches(flow, 'suspended');
+      await stage.kill();
+      for (const n of numbers) await client().workflows.send(flow.id, `go ${n}`, n);
+      await stage.restart();
+      await eventually(
+        () => stage.reported(flow, 'run'),
+        ({ length }) => length >= 50,
+        { everyMs: 5 },
+      );
+      await stage.kill();
+      return flow;
+    }
+
+    function expectFewRepeats(flow: { readonly id: string }): void {
+      const runs = stage.reported(flow, 'run');
+      // Only the steps that were running, or had just ended.
+      expect(runs.length - new Set(runs).size).toBeLessThan(20);
+    }
+
+    it('does not repeat the steps that have finished, and keeps their chunks', async () => {
+      const flow = await crash({ emits: true });
+      await stage.restart();
+      expect(await result(flow)).toEqual(numbers.map((n) => [n, posts[n]]));
+      expectFewRepeats(flow);
+      expect(chunksOf(await entriesOf(client(), flow.id)).toSorted()).toEqual(posts.toSorted());
+      const timeline = await client().workflows.steps(flow.id);
+      expect(timeline.filter(({ error }) => error !== undefined)).toEqual([]);
+    });
+
+    it('lets a cancellation undo each finished step once, without repeating it', async () => {
+      const flow = await crash({ undo: true });
+      await client().cancel(flow.id);
+      await stage.restart();
+      const { undone } = (await result({ id: `${flow.id}.undo-1` })) as { undone: string[] };
+      const reported = await eventually(
+        () => stage.reported(flow, 'undo'),
+        ({ length }) => length >= undone.length,
+      );
+      expect(reported.toSorted()).toEqual([...new Set(stage.reported(flow, 'run'))].sort());
+      expectFewRepeats(flow);
+    });
   });
 
   it('generated workflows give the result of one run, and every replay sees the same order', async () => {
