@@ -9,7 +9,7 @@ import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
 import type { CoreInstance } from '../../../core/instance.js';
-import { isWorthRetrying } from '../../../core/queue/tasks/attempts/claim.js';
+import { isWorthRetrying } from '../../../core/queue/tasks/attempts/store-message.js';
 import { malformedLetter } from '../../../core/queue/tasks/attempts/dead-letter.js';
 import { orderedBy } from '../../../core/queue/tasks/dispatch/arrival-order.js';
 import { findOrSurvivor } from '../../../core/queue/tasks/merged.js';

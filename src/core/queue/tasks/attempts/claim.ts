@@ -1,42 +1,32 @@
 // Claims tasks: turns a message into the right to run one attempt. Used for SDK, HTTP and bus-only agents.
 
-import { RETRY_DELAY_MS, reportAndWait } from '../../../../base/async/retry-call.js';
+import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
-import { agentKey, COPY_HEADER, inboxQueue, ladderEntrance, plainKey } from '../../../../base/bus/names.js';
+import { COPY_HEADER } from '../../../../base/bus/names.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { type DefaultsLevel, levelField } from '../../../../base/defaults.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
-import { errorMessage } from '../../../../base/errors/record.js';
-import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { agentOf } from '../../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { toClass, toPriority } from '../../../../base/priority.js';
 import type { Config } from '../../../../base/process/config.js';
-import { isStoreFull } from '../../../../base/redis/memory.js';
 import { isTracing, newTraceparent } from '../../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
-import { publishedTaskSpan } from '../../../spans.js';
 import type { Partitioning } from '../../../stores.js';
 import type { Breakers } from '../../breakers/breakers.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskCommands } from '../commands.js';
 import type { Task, TaskMessage } from '../contract.js';
-import { type ArrivalOrder, orderedBy } from '../dispatch/arrival-order.js';
+import type { ArrivalOrder } from '../dispatch/arrival-order.js';
 import type { Dispatcher } from '../dispatch/dispatcher.js';
-import { type DecodedTask, decodeTask, parseBody } from '../dispatch/read-message.js';
-import { IdempotencyConflict } from '../errors.js';
+import { type DecodedTask, decodeTask } from '../dispatch/read-message.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
-import { prepareForeign, type Stated } from '../prepare.js';
-import { copyOf } from '../recovery/left-inboxes.js';
+import type { Stated } from '../prepare.js';
 import type { TaskStore } from '../store.js';
-import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, ReadyTask, SettleAnswer } from '../store-types.js';
-import { withoutDebounce } from '../unique.js';
-import { deadLetterMalformed } from './dead-letter.js';
-
-/** How long a published task waits before it tries a full Redis again: one level of the delay ladder. */
-const DEFERRED_MS = 3200;
+import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, SettleAnswer } from '../store-types.js';
+import { deadLetter, storeDelivery } from './store-message.js';
 
 /** A task, and the right to run one attempt of it. */
 export interface ClaimedTask {
@@ -133,7 +123,7 @@ export async function readTask(
   }
   while (!delivery.lost) {
     try {
-      return await deps.arrivalOrder.inOrder(task.id, task.message, () => store(deps, task, delivery));
+      return await deps.arrivalOrder.inOrder(task.id, task.message, () => storeDelivery(deps, task, delivery));
     } catch (error) {
       if (!(await waitToRetry(deps, error, delivery, claimer))) break;
     }
@@ -213,7 +203,7 @@ export async function claimTask(
             return undefined;
           }
           // Redis lost the task, or deleted it after the retention period.
-          const stored = await store(deps, task, delivery);
+          const stored = await storeDelivery(deps, task, delivery);
           if (stored === undefined) return undefined;
           task = stored;
         }
@@ -429,114 +419,4 @@ function numberIn(value: unknown, unset: number): number {
 
 function text(value: unknown): string | undefined {
   return typeof value === 'string' && value !== '' ? value : undefined;
-}
-
-/**
- * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
- * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
- * another task has its id. `hasMessage`: the message is still queued, and the task can start from it.
- */
-export async function storeTask(
-  { config, taskCommands }: ClaimDeps,
-  task: TaskToClaim,
-  message: IncomingMessage,
-  hasMessage = false,
-): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
-  const { otherId, stated, hops } = task;
-  const { capability, priority } = task.message;
-  const traced = { id: task.id, capability, priority: toClass(priority), attempt: 0 };
-  const span = task.isUntraced ? publishedTaskSpan(traced, message.exchange) : undefined;
-  const traceparent = span?.traceparent ?? task.traceparent;
-  const isOwn = message.appId === 'muster';
-  // Runs the checks that decodeTask() skips for messages with this app id.
-  if (isOwn) parseBody(message);
-  for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
-    const root = id === task.id ? task.root : id;
-    const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
-    const adopted = await taskCommands.submissions.adopt(
-      isOwn ? withoutDebounce(record) : { ...record, hasMessage },
-      { traceparent, root, hops, isAccepted: isOwn },
-      stated,
-    );
-    if (adopted.outcome === 'deduplicated') return undefined;
-    if (adopted.outcome !== 'stored') continue;
-    // Only the reader that has stored the task exports its span.
-    if (adopted.earlier === undefined) span?.end();
-    const stored = adopted.earlier?.traceparent ?? traceparent;
-    return { task: { ...task, id, root, traceparent: stored, isUntraced: false }, ready: adopted.ready };
-  }
-  throw IdempotencyConflict(task.id);
-}
-
-/**
- * Stores the task of a delivery. If there is nothing to claim, settles the delivery and resolves to undefined. Rejects
- * only with retryable errors.
- */
-async function store(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery): Promise<TaskToClaim | undefined> {
-  try {
-    const stored = await storeTask(deps, task, delivery.message);
-    if (stored !== undefined && !(await isReplaced(deps, task.message, delivery.message))) return stored.task;
-    if (stored?.ready !== undefined) deps.dispatcher.dispatch([stored.ready]);
-    else if (stored !== undefined) await announceDropped(deps, stored.task.id);
-    delivery.ack();
-  } catch (error) {
-    // A deferred task would lose its position, so one whose position matters is held and retried instead.
-    if (isStoreFull(error) && orderedBy(task.message).length === 0) await defer(deps, delivery);
-    else if (isWorthRetrying(error)) throw error;
-    else await deadLetter(deps, delivery, error);
-  }
-  return undefined;
-}
-
-/** Lets a published task wait in RabbitMQ while Redis is full. Held here, it would block the accepted tasks behind it. */
-async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery): Promise<void> {
-  const { MUSTER_PREFIX: prefix } = config;
-  const { queue, routingKey } = delivery.message;
-  const inboxes = inboxQueue(prefix, '');
-  const key = queue.startsWith(inboxes) ? agentKey(queue.slice(inboxes.length)) : plainKey(routingKey);
-  const later = ladderEntrance(prefix, DEFERRED_MS, key);
-  await dispatcher.openLadder();
-  await ports.bus.publish(copyOf(delivery, later.exchange, later.routingKey));
-  delivery.ack();
-}
-
-async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {
-  const task = await ports.tasks.find(id);
-  if (task !== undefined) emitter.emit('task.duplicate', { task: id, capability: task.capability, state: task.status });
-}
-
-/** Retrying until a full order key has room would delay the tasks of other keys. */
-export function isWorthRetrying(error: unknown): boolean {
-  const { retryable, code } = error as { retryable?: boolean; code?: string };
-  return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL';
-}
-
-/**
- * Whether the task must start from a message of Muster instead of the published one, which may have outdated parameters
- * or may have reached the wrong agent.
- */
-async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, message: IncomingMessage): Promise<boolean> {
-  if (message.appId === 'muster') return false;
-  if (task.unique?.debounce_ms !== undefined) return true;
-  if (message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
-  if (task.assigned_to !== undefined || task.requires?.length) return true;
-  // Only a manager keeps looking for a free agent.
-  return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;
-}
-
-/** Moves a malformed message to its dead-letter queue. Never rejects. */
-async function deadLetter(
-  { id, ports, config, emitter }: ClaimDeps,
-  delivery: Delivery,
-  error: unknown,
-): Promise<void> {
-  emitter.emit('message.malformed', { queue: delivery.message.queue, problem: errorMessage(error) });
-  const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
-  try {
-    await deadLetterMalformed({ ...ports, prefix, maxPayload, by: id }, delivery, 'task', error);
-  } catch (failed) {
-    // The message is redelivered until it reaches the queue's delivery limit.
-    await reportAndWait(ports.clock, emitter, 'put aside', failed);
-    delivery.requeue('failed');
-  }
 }

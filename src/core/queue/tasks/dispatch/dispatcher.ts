@@ -1,12 +1,12 @@
 // Publishes ready tasks to the broker, then records the publisher confirm in the store. After a crash between the two
 // steps the task is republished, and the claim drops the duplicate. A task that cannot be published stays due in the
-// store, and a manager's relay (relay() below) publishes it later. takers.ts has the rule for agents that do not claim.
+// store, and a manager's relay (relay.ts) publishes it later. takers.ts has the rule for agents that do not claim.
 
 import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
-import { repeat, reportFailure, type Service } from '../../../../base/async/service.js';
+import { reportFailure, type Service } from '../../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
-import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
+import type { Bus, HeaderValue, OutgoingMessage } from '../../../../base/bus/port.js';
 import {
   agentKey,
   exchangeName,
@@ -23,25 +23,23 @@ import { PRIORITIES, toClass } from '../../../../base/priority.js';
 import { type Clock, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import { dispatchSpan } from '../../../spans.js';
-import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
+import type { PendingWork } from '../../pending-work/indexes.js';
 import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { placeOf } from '../lineage.js';
-import { recheck } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
 import type { AssignedTask } from './assigned/message.js';
 import type { AssignedSender } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
-import { type DueTask, LossWatch } from './loss-watch.js';
+import { LossWatch } from './loss-watch.js';
 import { Packer } from './packs/packer.js';
-import { routeOf, type Takers, takersOf } from './takers.js';
+import { type RelayOutlet, relay } from './relay.js';
+import { takersOf } from './takers.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
 const MAX_ACTIVE = 1024;
-const RELAY_MS = 250;
-const RELAY_BATCH = 256;
 /** The retry delay when all agents are busy or the addressed agent is not connected. */
 const NO_SLOT_MS = 300;
 /** After this many retries the task is left to the relays. A task that a relay cannot publish becomes due again. */
@@ -74,7 +72,7 @@ export interface DispatcherDeps {
  * task is therefore sent to the inbox of a free agent, if there is one.
  * isLost: its earlier message is known to be gone.
  */
-type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };
+export type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };
 
 export class Dispatcher {
   readonly #deps: DispatcherDeps;
@@ -327,45 +325,15 @@ export class Dispatcher {
     await this.#confirmations.flush();
   }
 
-  /**
-   * Publishes due tasks that other processes failed to publish. Runs in every manager; the store gives each task to
-   * only one relay.
-   */
+  /** The manager's service that publishes what other processes failed to publish. */
   relay(pending?: PendingWork): Service {
-    const turn = async (signal: AbortSignal): Promise<void> => {
-      while (await this.#relayOnce()) if (signal.aborted) return;
+    const outlet: RelayOutlet = {
+      confirmations: this.#confirmations,
+      lossWatch: this.#lossWatch,
+      isFull: () => this.#waiting.length > 0,
+      send: (tasks) => this.dispatch(tasks, LAST_TRY),
     };
-    return repeat('relay', whenPending(pending, 'ready', turn), { ...this.#deps, everyMs: RELAY_MS });
-  }
-
-  async #relayOnce(): Promise<boolean> {
-    const { tasks, bus } = this.#deps;
-    // Tasks waiting in this dispatcher go first. Tasks in the store stay due until the next iteration.
-    if (bus.state !== 'ready' || this.#waiting.length > 0) return false;
-    const due = await tasks.due(RELAY_BATCH);
-    if (due.length === 0) return false;
-    const registry = await this.#deps.registry();
-    const routes = new Map<string, { readonly takers: Takers; readonly queue: Memoized<QueueState | undefined> }>();
-    const send: Sending[] = [];
-    const watch: DueTask[] = [];
-    for (const one of due) {
-      const { task } = one;
-      const route = routes.get(routeOf(task)) ?? {
-        takers: takersOf(registry, task),
-        queue: new Memoized(() => bus.inspect(taskQueue(this.#deps.prefix, task.capability, task.priority))),
-      };
-      routes.set(routeOf(task), route);
-      const action = await relayAction(one, route.takers, () => route.queue.get());
-      const { checks, copy, nextInMs } = recheck(one.checks);
-      if (action === 'await confirm' && !this.#lossWatch.isConfirmOverdue(task)) continue;
-      if (action === 'watch' || action === 'await confirm') watch.push(one);
-      else if (action !== 'recheck') send.push(task);
-      else if (copy) send.push({ ...task, checks });
-      else this.#confirmations.add(messageOf(task, checks), nextInMs);
-    }
-    this.dispatch(send, LAST_TRY);
-    await this.#lossWatch.add(watch);
-    return due.length === RELAY_BATCH;
+    return relay(this.#deps, outlet, pending);
   }
 
   /** Whether the store may assign tasks to agents with free slots. CloudEvents consumers expect all tasks in queues. */
@@ -380,24 +348,6 @@ export class Dispatcher {
     this.#lossWatch.stop();
     this.#confirmations.stop();
   }
-}
-
-/** What a relay does with a due task. 'recheck': its message is probably queued, and a spare one does no harm. */
-async function relayAction(
-  { task, confirmed }: DueTask,
-  { kind }: Takers,
-  readQueue: () => Promise<QueueState | undefined>,
-): Promise<'send' | 'await confirm' | 'recheck' | 'watch'> {
-  const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
-  // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
-  const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
-  if (kind === 'eager' && isSent) return 'watch';
-  if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
-  if (!isSent || needsAgent || task.assignedTo !== undefined) return 'send';
-  const queue = await readQueue();
-  if (queue === undefined) return 'recheck';
-  if (kind === 'claiming') return queue.messages > 0 ? 'recheck' : 'send';
-  return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
 }
 
 const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;

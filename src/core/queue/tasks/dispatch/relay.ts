@@ -1,0 +1,80 @@
+// Publishes due tasks that other processes failed to publish. Runs in every manager; the store gives each task to only
+// one relay.
+
+import { Memoized } from '../../../../base/async/memoized.js';
+import { repeat, type Service } from '../../../../base/async/service.js';
+import type { QueueState } from '../../../../base/bus/port.js';
+import { taskQueue } from '../../../../base/bus/topology.js';
+import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
+import { recheck } from '../rules/outbox.js';
+import { type Confirmations, messageOf } from './confirmations.js';
+import type { DispatcherDeps, Sending } from './dispatcher.js';
+import type { DueTask, LossWatch } from './loss-watch.js';
+import { routeOf, type Takers, takersOf } from './takers.js';
+
+const RELAY_MS = 250;
+const RELAY_BATCH = 256;
+
+/** The parts of the dispatcher that a relay uses. */
+export interface RelayOutlet {
+  readonly confirmations: Confirmations;
+  readonly lossWatch: LossWatch;
+  isFull(): boolean;
+  send(tasks: readonly Sending[]): void;
+}
+
+export function relay(deps: DispatcherDeps, outlet: RelayOutlet, pending?: PendingWork): Service {
+  const turn = async (signal: AbortSignal): Promise<void> => {
+    while (await relayOnce(deps, outlet)) if (signal.aborted) return;
+  };
+  return repeat('relay', whenPending(pending, 'ready', turn), { ...deps, everyMs: RELAY_MS });
+}
+
+/** Resolves to whether more tasks may be due. */
+async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet): Promise<boolean> {
+  const { tasks, bus } = deps;
+  // Tasks waiting in this dispatcher go first. Tasks in the store stay due until the next iteration.
+  if (bus.state !== 'ready' || outlet.isFull()) return false;
+  const due = await tasks.due(RELAY_BATCH);
+  if (due.length === 0) return false;
+  const registry = await deps.registry();
+  const routes = new Map<string, { readonly takers: Takers; readonly queue: Memoized<QueueState | undefined> }>();
+  const send: Sending[] = [];
+  const watch: DueTask[] = [];
+  for (const one of due) {
+    const { task } = one;
+    const route = routes.get(routeOf(task)) ?? {
+      takers: takersOf(registry, task),
+      queue: new Memoized(() => bus.inspect(taskQueue(deps.prefix, task.capability, task.priority))),
+    };
+    routes.set(routeOf(task), route);
+    const action = await relayAction(one, route.takers, () => route.queue.get());
+    const { checks, copy, nextInMs } = recheck(one.checks);
+    if (action === 'await confirm' && !outlet.lossWatch.isConfirmOverdue(task)) continue;
+    if (action === 'watch' || action === 'await confirm') watch.push(one);
+    else if (action !== 'recheck') send.push(task);
+    else if (copy) send.push({ ...task, checks });
+    else outlet.confirmations.add(messageOf(task, checks), nextInMs);
+  }
+  outlet.send(send);
+  await outlet.lossWatch.add(watch);
+  return due.length === RELAY_BATCH;
+}
+
+/** What a relay does with a due task. 'recheck': its message is probably queued, and a spare one does no harm. */
+async function relayAction(
+  { task, confirmed }: DueTask,
+  { kind }: Takers,
+  readQueue: () => Promise<QueueState | undefined>,
+): Promise<'send' | 'await confirm' | 'recheck' | 'watch'> {
+  const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
+  // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
+  const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
+  if (kind === 'eager' && isSent) return 'watch';
+  if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
+  if (!isSent || needsAgent || task.assignedTo !== undefined) return 'send';
+  const queue = await readQueue();
+  if (queue === undefined) return 'recheck';
+  if (kind === 'claiming') return queue.messages > 0 ? 'recheck' : 'send';
+  return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
+}
