@@ -7,7 +7,7 @@ import { agentCard, capabilityRecord } from '../core/queue/registry/contract.js'
 import { requestEvent, responseEvent } from '../core/queue/requests/contract.js';
 import { scheduleSpec } from '../core/queue/schedules/contract.js';
 import { report, reportResponse, runResponse, startRequest } from '../core/queue/tasks/bus-only/contract.js';
-import { runSpec, taskMessage, taskOutcome } from '../core/queue/tasks/contract.js';
+import { publishedTask, runSpec, taskOutcome } from '../core/queue/tasks/contract.js';
 import { workflowContract } from '../core/runtime/workflows/contract.js';
 import { patternContract } from '../modules/automation/patterns/contract.js';
 import { messageContract, threadContract } from '../modules/collaboration/threads/contract.js';
@@ -32,7 +32,7 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
   task: {
     title: 'Task message',
     description: 'The body of a message on the exchange `task`: one unit of work.',
-    schema: taskMessage,
+    schema: publishedTask,
     io: 'input',
     examples: [
       { capability: 'code-review' },

@@ -2,7 +2,7 @@
 // - `muster.submit`: runs published by programs that connect only to RabbitMQ.
 // - `muster.result`: reports from bus-only agents.
 // - `muster.unrouted`: tasks whose capability has no queues.
-// - `muster.rescue`: tasks that waited too long in an agent's inbox.
+// - `muster.rescue`: tasks that waited too long in an agent's inbox, or found none.
 
 import { RETRY_DELAY_MS } from '../../base/async/retry-call.js';
 import { reportFailure, type Service } from '../../base/async/service.js';
@@ -10,10 +10,9 @@ import { waitForAll } from '../../base/async/wait-for-all.js';
 import { replyExchange } from '../../base/bus/names.js';
 import type { Delivery, Subscription } from '../../base/bus/port.js';
 import { exchangeName, rescueQueue, resultQueue, submitQueue, unroutedQueue } from '../../base/bus/topology.js';
-import { InvalidInput, Malformed } from '../../base/errors/errors.js';
+import { InvalidInput } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
-import { toClass } from '../../base/priority.js';
 import { isStoreFull } from '../../base/redis/memory.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/queue/access/identity.js';
@@ -25,11 +24,11 @@ import type { ReportResponse, StartRequest } from '../../core/queue/tasks/bus-on
 import { DEFERRED_KEY, Reports, type ReportsDeps, refused } from '../../core/queue/tasks/bus-only/reports.js';
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/tasks/dispatch/parked-tasks.js';
 import { decodeRun } from '../../core/queue/tasks/dispatch/read-message.js';
-import { takersOf } from '../../core/queue/tasks/dispatch/takers.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import { submitSpan } from '../../core/spans.js';
 import type { Instance } from '../instance.js';
 import { answerStart } from './on-behalf/start.js';
+import { rescueMessage } from './rescue-message.js';
 
 const PREFETCH = 64;
 
@@ -89,7 +88,7 @@ class Gateway implements Service {
       consume(submitQueue(prefix), 'submit', (delivery) => this.#submit(delivery)),
       consume(resultQueue(prefix), 'result', (delivery) => this.#report(delivery)),
       consume(unroutedQueue(prefix), 'unrouted', (delivery) => this.#parked.take(delivery)),
-      consume(rescueQueue(prefix), 'rescue', (delivery) => this.#rescue(delivery)),
+      consume(rescueQueue(prefix), 'rescue', (delivery) => rescueMessage(this.#instance, delivery)),
     ]);
   }
 
@@ -202,28 +201,6 @@ class Gateway implements Service {
       correlationId: correlationId ?? messageId,
     };
     bus.send(reply, (error) => error && reportFailure(emitter, 'reply', error));
-  }
-
-  /**
-   * Handles a task that waited too long in an agent's inbox. It goes to the queue of its capability, where any agent
-   * may take it. If it is assigned to that agent, it goes to the inbox again. If it needs tags or a release, it is
-   * dispatched again.
-   */
-  async #rescue(delivery: Delivery): Promise<void> {
-    const key = delivery.message.headers['x-muster-key'];
-    if (typeof key !== 'string')
-      throw Malformed('The message from an inbox', "it has no header 'x-muster-key' to route it by");
-    const id = delivery.message.messageId;
-    const task = id === undefined ? undefined : await this.#deps.tasks.find(id);
-    // With 0 ms, the dispatcher resends the task to the inbox immediately instead of after its usual interval.
-    if (id !== undefined && task !== undefined && (task.assigned_to ?? task.requires ?? task.pinned) !== undefined) {
-      const { kind } = takersOf(this.#deps.registry, { capability: task.capability, assignedTo: task.assigned_to });
-      // A relay could not tell that this message is gone.
-      if (kind === 'eager') await this.#instance.dispatcher.replaceMessage(id);
-      else await this.#deps.tasks.dispatched([{ id, priority: toClass(task.priority) }], 0);
-      return;
-    }
-    await this.#deps.bus.publish(copyOf(delivery, exchangeName(this.#deps.prefix, 'task'), key));
   }
 
   async stop(): Promise<void> {

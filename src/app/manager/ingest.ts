@@ -1,11 +1,11 @@
 // Stores the tasks that other programs publish, on arrival. The broker delivers the message to the task's queue, and a
-// copy to the ingest queue. Storing is idempotent, so the agent that takes the message stores the task too, and alone
+// copy to the ingest queue. The agent that takes the message stores the task if its claim finds none, and alone
 // dead-letters an invalid one. A copy may therefore be dropped at any time: its task is only stored later.
 
 import { reportAndWait } from '../../base/async/retry-call.js';
 import { type Loop, repeat, type Service } from '../../base/async/service.js';
 import { Turns } from '../../base/async/turns.js';
-import { priorityOfKey, taskQueue } from '../../base/bus/names.js';
+import { addressOf, priorityOfKey, taskQueue } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
 import { ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
@@ -99,7 +99,8 @@ class Ingest implements Service {
     try {
       const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });
       const { capability } = decoded.task;
-      if (message.routingKey !== taskKey(capability, classOfKey(message))) return undefined;
+      const isAddressed = addressOf(message) !== undefined;
+      if (!isAddressed && message.routingKey !== taskKey(capability, classOfKey(message))) return undefined;
       return toClaim(this.#instance, message, decoded);
     } catch {
       // The agent finds the same error, and reports it in the dead letter.
@@ -110,9 +111,11 @@ class Ingest implements Service {
   /** A consumer of a capability that no registered agent offers can only be an eager agent. */
   async #hasEagerAgent({ capability }: TaskMessage, message: IncomingMessage): Promise<boolean> {
     const { registry, ports, config } = this.#instance;
-    const { kind } = takersOf(registry, { capability });
+    const address = addressOf(message);
+    const { kind } = takersOf(registry, { capability, assignedTo: address });
     if (kind !== 'unknown') return kind === 'eager';
     if (this.#lastEager.has(capability)) return true;
+    if (address !== undefined) return false;
     const queue = await ports.bus.inspect(taskQueue(config.MUSTER_PREFIX, capability, classOfKey(message)));
     return (queue?.consumers ?? 0) > 0;
   }
@@ -137,20 +140,20 @@ class Ingest implements Service {
     const { dispatcher } = this.#instance;
     if (isUnsafeForEagerAgent(task.message, message) && (await this.#hasEagerAgent(task.message, message))) return;
     const ready = (await storeTask(this.#instance, task, message, !needsOwnMessage(task.message, message)))?.ready;
-    if (ready === undefined) return;
-    if (isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
-    else dispatcher.queued(ready);
+    if (ready !== undefined && isInWrongQueue(task.message, message)) dispatcher.dispatch([ready]);
   }
 }
 
 const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(routingKey));
 
 /** Whether the task belongs in an agent's inbox, or in a more urgent queue. */
-const isInWrongQueue = (task: TaskMessage, message: IncomingMessage): boolean =>
-  task.assigned_to !== undefined ||
-  Boolean(task.requires?.length) ||
-  task.route === 'least-connections' ||
-  toClass(task.priority) < classOfKey(message);
+function isInWrongQueue(task: TaskMessage, message: IncomingMessage): boolean {
+  if (task.requires?.length) return true;
+  if (addressOf(message) !== undefined) return false;
+  return (
+    task.assigned_to !== undefined || task.route === 'least-connections' || toClass(task.priority) < classOfKey(message)
+  );
+}
 
 /** Whether the task starts only from a message of Muster, once it is stored. */
 const needsOwnMessage = (task: TaskMessage, message: IncomingMessage): boolean =>

@@ -47,6 +47,7 @@ import { retentionSweepers } from '../../modules/storage/retention/sweeper.js';
 import { memoryRecorder } from '../../modules/views/overview/memory-recorder.js';
 import { serverWatch } from '../../modules/views/overview/server-watch.js';
 import type { Instance } from '../instance.js';
+import { expiredAddresses } from './expired-addresses.js';
 import { gateway } from './gateway.js';
 import { ingest } from './ingest.js';
 import { unusedQueues } from './unused-queues.js';
@@ -105,7 +106,9 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...databaseServices(instance),
     ...partitionExtender(instance),
     ...(instance.ports.redis === undefined ? [] : [serverWatch(instance), memoryRecorder(instance)]),
-    ...(MUSTER_TOPOLOGY === 'create' ? [agentQueues(instance), unusedQueues(instance)] : []),
+    ...(MUSTER_TOPOLOGY === 'create'
+      ? [agentQueues(instance), unusedQueues(instance), expiredAddresses(instance)]
+      : []),
   ];
 }
 

@@ -6,7 +6,7 @@
 import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { Delivery, Subscription } from '../../base/bus/port.js';
-import { deadLetterQueue, exchangeName, inboxQueue, plainKey } from '../../base/bus/topology.js';
+import { agentAddress, deadLetterQueue, exchangeName, inboxQueue, plainKey } from '../../base/bus/topology.js';
 import { sleep } from '../../base/time/clock.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import type { UnneededQueues } from '../../core/queue/registry/store.js';
@@ -136,6 +136,9 @@ export class UnusedQueues {
       await agents.finishQueueCleanup(capability, { laterMs: KEPT_RECHECK_MS, swept: true });
       return;
     }
+    // The agent has no address yet if it came and left while no manager ran.
+    const agentId = agentOfInbox(capability);
+    if (agentId !== undefined) await this.#deps.bus.declare(agentAddress(prefix, agentId), 'once');
     const removed = existing.length === 0 || (await this.#remove(capability, existing));
     const found = removed && lettersMs === 0 ? 'gone' : { laterMs: lettersMs, swept: removed };
     if (found === 'gone') await index.forgetSuccess(capability);

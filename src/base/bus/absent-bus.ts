@@ -18,6 +18,7 @@ export const absentBus: Bus = {
   declare: nothing,
   forget: () => undefined,
   unbind: nothing,
+  unlink: nothing,
   publish: async () => refuse(),
   send: refuse,
   consume: async () => ({ cancel: nothing, setPrefetch: nothing }),

@@ -226,6 +226,7 @@ export async function openBus(options: BusOptions): Promise<Bus> {
     declare: (topology, how) => declarer.declare(topology, how),
     forget: (topology) => declarer.forget(topology),
     unbind: (bindings, taps) => declarer.unbind(bindings, taps),
+    unlink: (link) => declarer.unlink(link),
     publish: (message) => publisher.publish(message),
     send: (message, onSent) => sender.send(message, onSent),
     onReturn: (listener) => sender.onReturn(listener),

@@ -2,8 +2,9 @@
 // booleans. Headers added by RabbitMQ or by an earlier delivery are removed before a message is published.
 import type { ConsumeMessage, GetMessage, Message, Options } from 'amqplib';
 import { InvalidInput, PayloadTooLarge } from '../errors/errors.js';
+import { type Clock, systemClock } from '../time/clock.js';
 import { isDelayQueue } from './delay-ladder.js';
-import { COPY_HEADER } from './names.js';
+import { COPY_HEADER, EXPIRES_HEADER } from './names.js';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from './port.js';
 
 /** Identifies a returned message that has no id. Consumers never see it. */
@@ -165,9 +166,14 @@ export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string): Incom
     userId: properties.userId,
     contentType: properties.contentType,
     timestamp: properties.timestamp,
-    headers: incomingHeaders(properties.headers),
+    headers: withExpiry(incomingHeaders(properties.headers), properties.expiration, systemClock),
   };
   return message as unknown as IncomingMessage;
+}
+
+/** Adds the time at which a message that arrives now with the property `expiration` expires at the latest. */
+export function withExpiry(headers: Headers, expiration: string | undefined, clock: Clock): Headers {
+  return expiration ? { ...headers, [EXPIRES_HEADER]: clock.now() + Number(expiration) } : headers;
 }
 
 function incomingHeaders(headers: Record<string, unknown> | undefined): Headers {
@@ -190,7 +196,14 @@ function firstDeath(deaths: unknown): Headers {
   const died = (table: { queue?: unknown }): boolean => !isDelayQueue(String(table.queue));
   const first = tables.findLast(died) ?? tables.at(-1);
   if (first === undefined) return {};
-  const { queue, reason, exchange, time, 'routing-keys': keys } = first as Record<string, unknown>;
+  const {
+    queue,
+    reason,
+    exchange,
+    time,
+    'routing-keys': keys,
+    'original-expiration': expiration,
+  } = first as Record<string, unknown>;
   const [key]: unknown[] = Array.isArray(keys) ? keys : [];
   const seconds = (time as { value?: unknown } | undefined)?.value;
   return {
@@ -199,6 +212,8 @@ function firstDeath(deaths: unknown): Headers {
     ...(typeof exchange === 'string' ? { 'x-first-death-exchange': exchange } : {}),
     ...(typeof seconds === 'number' ? { 'x-first-death-time': seconds * 1000 } : {}),
     ...(typeof key === 'string' ? { 'x-first-death-key': key } : {}),
+    // RabbitMQ removes the property from a dead letter.
+    ...(typeof expiration === 'string' ? { 'x-first-death-expiration': Number(expiration) } : {}),
   };
 }
 

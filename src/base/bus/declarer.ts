@@ -5,13 +5,12 @@ import { TopologyMissing } from '../errors/errors.js';
 import { causeCode } from './amqp-errors.js';
 import type { Connection } from './connection.js';
 import type { Inspector } from './inspector.js';
-import type { QueueState, Tap, Topology } from './port.js';
+import type { Link, QueueState, Tap, Topology } from './port.js';
 import { withNoWait } from './socket.js';
 
 type Exchange = Topology['exchanges'][number];
 type Queue = Topology['queues'][number];
 type Binding = Topology['bindings'][number];
-type Link = NonNullable<Topology['links']>[number];
 /** A broker call, its name in error messages, and its timeout if that is not the connection's. */
 type Step = readonly [what: string, send: (channel: Channel) => Promise<unknown>, timeoutMs?: number];
 
@@ -126,11 +125,16 @@ export class Declarer {
     });
   }
 
-  /** AMQP cannot look up bindings, so they and taps are not checked. */
+  async unlink({ to, exchange, routingKey, header }: Link): Promise<void> {
+    const send = (channel: Channel) => channel.unbindExchange(to, exchange, routingKey, header && matching(header));
+    await this.#connection.attempt(() => this.#found('exchange.unbind', send));
+  }
+
+  /** AMQP cannot look up bindings, so they are not checked, nor the taps and internal exchanges that consist of them. */
   async #check({ exchanges, queues }: Topology): Promise<void> {
     const missing: string[] = [];
-    for (const { name } of exchanges) {
-      if (!(await this.#exists(() => this.findExchange(name)))) missing.push(`exchange '${name}'`);
+    for (const { name, internal } of exchanges) {
+      if (!internal && !(await this.#exists(() => this.findExchange(name)))) missing.push(`exchange '${name}'`);
     }
     for (const { name, kind } of queues) {
       if (kind !== 'quorum' || this.#seenQueues.has(name)) continue;
@@ -343,9 +347,9 @@ export class Declarer {
   }
 }
 
-const exchangeStep = ({ name, type, alternate }: Exchange): Step => [
+const exchangeStep = ({ name, type, alternate, internal }: Exchange): Step => [
   'exchange.declare',
-  (channel) => channel.assertExchange(name, type, alternate === undefined ? {} : { alternateExchange: alternate }),
+  (channel) => channel.assertExchange(name, type, { alternateExchange: alternate, internal }),
 ];
 
 const queueStep = (queue: Queue): Step => {
@@ -363,9 +367,11 @@ const bindingStep = ({ queue, exchange, routingKey }: Binding): Step => [
   (channel) => channel.bindQueue(queue, exchange, routingKey),
 ];
 
-const linkStep = ({ to, exchange, routingKey }: Link): Step => [
+const matching = (header: string) => ({ 'x-match': 'all-with-x', [header]: true });
+
+const linkStep = ({ to, exchange, routingKey, header }: Link): Step => [
   'exchange.bind',
-  (channel) => channel.bindExchange(to, exchange, routingKey),
+  (channel) => channel.bindExchange(to, exchange, routingKey, header && matching(header)),
 ];
 
 /**
@@ -378,7 +384,7 @@ const tapSteps = ({ name, exchange, queue, routingKey, unless, to }: Tap): Step[
     'exchange.declare',
     (channel) => channel.assertExchange(name, 'headers', { autoDelete: true, internal: true, alternateExchange: to }),
   ],
-  ['queue.bind', (channel) => channel.bindQueue(queue, name, '', { 'x-match': 'all-with-x', [unless]: true })],
+  ['queue.bind', (channel) => channel.bindQueue(queue, name, '', matching(unless))],
   linkStep({ exchange, to: name, routingKey }),
 ];
 

@@ -42,11 +42,17 @@ export const ingestQueue = (prefix: string, ttlMs?: number): string =>
 /** The exchange that copies the published tasks of one queue to the ingest queue. */
 export const tapName = (prefix: string, capability: string, priority: PriorityClass): string =>
   `${prefix}.ingest.${capability}.p${priority}`;
+/** The exchange that keeps the tasks which other programs address to agents, or one of the exchanges behind it. */
+export const addressExchange = (prefix: string, part?: 'stored' | 'published' | 'inboxes'): string =>
+  `${prefix}.address${part === undefined ? '' : `.${part}`}`;
 /** The dead-letter queue for messages that cannot be read, and so belong to no capability. */
 export const malformedQueue = (prefix: string): string => `${prefix}.dlq.unknown`;
 
 export const taskQueue = (prefix: string, capability: string, priority: PriorityClass): string =>
   `${prefix}.task.${capability}.p${priority}`;
+/** '<capability>.p<class>' for a task queue, and undefined for any other. */
+export const sharedQueueOf = (prefix: string, queue: string): string | undefined =>
+  queue.startsWith(`${prefix}.task.`) ? queue.slice(`${prefix}.task.`.length) : undefined;
 export const deadLetterQueue = (prefix: string, capability: string): string => `${prefix}.dlq.${capability}`;
 export const inboxQueue = (prefix: string, agentId: string): string => `${prefix}.inbox.${agentId}`;
 export const instanceQueue = (prefix: string, instance: string): string => `${prefix}.instance.${instance}`;
@@ -120,6 +126,21 @@ export function priorityOfKey(routingKey: string): Priority | undefined {
   const digit = /^task\.[^.]+\.p([0-3])$/.exec(plainKey(routingKey))?.[1];
   return digit === undefined ? undefined : PRIORITIES[Number(digit)];
 }
+
+/** The agent to which a message was sent, also after it has left the inbox or passed through the delay ladder. */
+export function addressOf({ exchange, routingKey }: { exchange: string; routingKey: string }): string | undefined {
+  if (exchange.endsWith(exchangeName('', 'agent'))) return routingKey;
+  const key = plainKey(routingKey);
+  if (key !== routingKey) return key.startsWith(agentKey('')) ? key.slice(agentKey('').length) : undefined;
+  // Managers before 0.5 empty an inbox with the empty key.
+  return exchange.endsWith(exchangeName('', 'rescue')) && key !== '' ? key : undefined;
+}
+
+/**
+ * When a message with the AMQP property `expiration` expires, in epoch ms on the clock of its first receiver. The bus
+ * sets this header on receipt, so that copies of the message keep the time.
+ */
+export const EXPIRES_HEADER = 'x-muster-expires-at';
 
 /**
  * Marks a message that is resent although the broker may already have it. The value, a timestamp in epoch ms,

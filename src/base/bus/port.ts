@@ -106,9 +106,15 @@ export interface ConsumeOptions {
 
 export type BusState = 'connecting' | 'ready' | 'blocked' | 'closed';
 
-export type ExchangeType = 'topic' | 'direct' | 'fanout';
+export type ExchangeType = 'topic' | 'direct' | 'fanout' | 'headers';
 export interface Topology {
-  readonly exchanges: readonly { readonly name: string; readonly type: ExchangeType; readonly alternate?: string }[];
+  readonly exchanges: readonly {
+    readonly name: string;
+    readonly type: ExchangeType;
+    readonly alternate?: string;
+    /** Only other exchanges route to it. */
+    readonly internal?: boolean;
+  }[];
   readonly queues: readonly {
     readonly name: string;
     /**
@@ -119,9 +125,17 @@ export interface Topology {
     readonly arguments?: Readonly<Record<string, string | number | boolean>>;
   }[];
   readonly bindings: readonly { readonly exchange: string; readonly queue: string; readonly routingKey: string }[];
-  /** Exchange-to-exchange bindings: a matching message is forwarded to the exchange `to` with the same key. */
-  readonly links?: readonly { readonly exchange: string; readonly to: string; readonly routingKey: string }[];
+  readonly links?: readonly Link[];
   readonly taps?: readonly Tap[];
+}
+
+/** An exchange-to-exchange binding: a matching message is forwarded to the exchange `to` with the same key. */
+export interface Link {
+  readonly exchange: string;
+  readonly to: string;
+  readonly routingKey: string;
+  /** For a headers exchange: a message matches if this header is `true`. */
+  readonly header?: string;
 }
 
 /**
@@ -163,6 +177,8 @@ export interface Bus {
   forget(topology: Topology): void;
   /** Removes these bindings and taps from the broker. */
   unbind(bindings: Topology['bindings'], taps?: readonly Tap[]): Promise<void>;
+  /** Removes a link that was declared with 'once'. Idempotent. */
+  unlink(link: Link): Promise<void>;
   /**
    * Publishes a persistent message, and resolves once the broker confirms that a queue has it. For throughput, publish
    * concurrently instead of awaiting each call.

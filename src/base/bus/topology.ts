@@ -3,6 +3,7 @@
 import type { PriorityClass } from '../priority.js';
 import { LADDER_LEVELS, LADDER_UNIT_MS } from './delay-ladder.js';
 import {
+  addressExchange,
   agentKey,
   BROADCAST_KEY,
   CLASSES,
@@ -37,7 +38,7 @@ import {
   taskQueue,
   unroutedQueue,
 } from './names.js';
-import type { Tap, Topology } from './port.js';
+import type { Link, Tap, Topology } from './port.js';
 
 export {
   agentKey,
@@ -264,13 +265,15 @@ export function deadLetterTopology(prefix: string, capability: string): Topology
   };
 }
 
-/** The queue of tasks addressed to one agent. After five minutes they leave it, and are given to another agent. */
+/** The queue of tasks addressed to one agent. After five minutes they leave it for a manager to reroute. */
 export function inboxTopology(prefix: string, agentId: string): Topology {
+  const queue = inboxQueue(prefix, agentId);
+  const inboxes = inboxesExchange(prefix);
   return {
-    exchanges: [],
+    exchanges: [inboxes],
     queues: [
       {
-        name: inboxQueue(prefix, agentId),
+        name: queue,
         kind: 'quorum',
         arguments: {
           ...taskQueueArguments(prefix),
@@ -280,8 +283,61 @@ export function inboxTopology(prefix: string, agentId: string): Topology {
         },
       },
     ],
-    bindings: [{ exchange: exchangeName(prefix, 'agent'), queue: inboxQueue(prefix, agentId), routingKey: agentId }],
+    bindings: [exchangeName(prefix, 'agent'), inboxes.name].map((exchange) => ({
+      exchange,
+      queue,
+      routingKey: agentId,
+    })),
   };
+}
+
+const inboxesExchange = (prefix: string): Topology['exchanges'][number] => ({
+  name: addressExchange(prefix, 'inboxes'),
+  type: 'direct',
+  alternate: exchangeName(prefix, 'rescue'),
+  internal: true,
+});
+
+/**
+ * Routes a task that another program addresses to an agent: to its inbox, or to the managers if there is none, with a
+ * copy for the ingest queue. Muster's own messages end at an exchange without bindings, so RabbitMQ still returns them
+ * if the inbox is missing (docs/internals/adr/0031).
+ */
+export function addressTopology(prefix: string): Topology {
+  const filter = addressExchange(prefix);
+  const stored = addressExchange(prefix, 'stored');
+  const published = addressExchange(prefix, 'published');
+  const inboxes = inboxesExchange(prefix);
+  const ingest = exchangeName(prefix, 'ingest');
+  return {
+    exchanges: [
+      { name: ingest, type: 'fanout' },
+      inboxes,
+      { name: stored, type: 'fanout', internal: true },
+      { name: published, type: 'fanout', internal: true },
+      { name: filter, type: 'headers', alternate: published, internal: true },
+    ],
+    queues: [],
+    bindings: [],
+    links: [
+      { exchange: filter, to: stored, routingKey: '', header: STORED_HEADER },
+      { exchange: published, to: inboxes.name, routingKey: '' },
+      { exchange: published, to: ingest, routingKey: '' },
+    ],
+  };
+}
+
+/** An agent's address. It accepts tasks for as long as this link exists, with or without an inbox. */
+export const addressLink = (prefix: string, agentId: string): Link => ({
+  exchange: exchangeName(prefix, 'agent'),
+  to: addressExchange(prefix),
+  routingKey: agentId,
+});
+
+/** The address of one agent, with the exchanges behind it. */
+export function agentAddress(prefix: string, agentId: string): Topology {
+  const shared = addressTopology(prefix);
+  return { ...shared, links: [...shared.links!, addressLink(prefix, agentId)] };
 }
 
 /**

@@ -364,6 +364,10 @@ export const settings = z.object({
   MUSTER_QUEUE_IDLE_MS: number(10_000, 1000, 2_592_000_000).meta({
     description: 'Managers delete the empty queues of a capability after no agent has offered it for this long.',
   }),
+  MUSTER_ADDRESS_TTL_MS: number(86_400_000, 0, 31_536_000_000).meta({
+    description:
+      "For this long after managers have deleted the inbox of a departed agent, the exchange `agent` still accepts tasks for the agent's id.",
+  }),
   MUSTER_QUEUES: z.enum(['all', 'on-demand']).default('all').meta({
     description:
       'all: an agent with the SDK needs the queues of all four priority classes when it joins. on-demand: a manager creates each when its first task arrives.',

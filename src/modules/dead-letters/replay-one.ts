@@ -2,6 +2,7 @@
 // redriven. A task without a record is stored again under its id. Any other message goes back to the handler that could
 // not read it, under an idempotent id, and an event to its subscription.
 
+import { addressOf } from '../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../base/bus/port.js';
 import { subscriptionQueue } from '../../base/bus/topology.js';
 import { BASE_LEVEL, type DefaultsLevel } from '../../base/defaults.js';
@@ -10,12 +11,13 @@ import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { splitTaskId } from '../../base/names.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
+import { validate } from '../../base/validation/validate.js';
 import { GRACE_MS } from '../../core/queue/admission/grace.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { ownHeaders, subscriptionOf } from '../../core/queue/dead-letters/letter.js';
 import { scheduleOfTask } from '../../core/queue/schedules/rules.js';
 import { ATTEMPT_HEADER, REPLAY_HEADER } from '../../core/queue/subscriptions/held-event.js';
-import type { TaskMessage } from '../../core/queue/tasks/contract.js';
+import { publishedTask, type TaskMessage } from '../../core/queue/tasks/contract.js';
 import {
   decodeRun,
   decodeTask,
@@ -24,6 +26,7 @@ import {
   translateTask,
 } from '../../core/queue/tasks/dispatch/read-message.js';
 import { placeOf } from '../../core/queue/tasks/lineage.js';
+import type { Origin } from '../../core/queue/tasks/origin.js';
 import { prepareForeign } from '../../core/queue/tasks/prepare.js';
 import { copyOf } from '../../core/queue/tasks/recovery/left-inboxes.js';
 import type { Ancestry } from '../../core/queue/tasks/replay/ancestry.js';
@@ -197,7 +200,10 @@ function rewriteMessage(
   }
   if (to.agent !== undefined) message.assigned_to = to.agent;
   const headers = { ...from.headers, ...eventHeaders(from) };
-  return { ...from, headers, body: Buffer.from(JSON.stringify(message)), contentType: 'application/json' };
+  // The new destination replaces the agent to which the message was published.
+  const address = (to.capability ?? to.agent) !== undefined &&
+    addressOf(from) !== undefined && { exchange: '', routingKey: '' };
+  return { ...from, ...address, headers, body: Buffer.from(JSON.stringify(message)), contentType: 'application/json' };
 }
 
 /** The fields of a task's message. Throws MALFORMED, since any client can write a dead letter with any body. */
@@ -249,17 +255,33 @@ async function storeAgain(
 ): Promise<ReplayResult> {
   const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
   const record = { ...prepareForeign(id, task, traceparent, deps), ...(defaults && { defaults }) };
-  const outcome = await deps.taskCommands.submissions.resubmit(record, { traceparent, ...placeOf(id, task) });
+  const origin = { traceparent, ...placeOf(id, task) };
+  // A message that has no death may be as its publisher wrote it, with a budget or a delay to resolve.
+  const outcome = await (letter.death === 0 && defaults === undefined
+    ? storePublished(deps, id, task, origin)
+    : deps.taskCommands.submissions.resubmit(record, origin));
   switch (outcome) {
     case 'accepted':
+    case 'stored':
       return { outcome: 'done', task: id };
     case 'duplicate':
+    case 'known':
       return refused('SUPERSEDED', `task '${id}' has already been resubmitted, so there is nothing to replay`, true);
     case 'conflict':
       return refused('CONFLICT', `the id '${id}' belongs to another task or run; edit or discard the dead letter`);
     case 'deduplicated':
       return deduplicated('another task');
   }
+}
+
+async function storePublished({ taskCommands }: LetterDeps, id: string, message: TaskMessage, origin: Origin) {
+  const task = validate(publishedTask, message, 'The task message');
+  const adopted = await taskCommands.submissions.adopt(
+    { id, task, stated: task, kind: 'replayed' },
+    { ...origin, isAccepted: true },
+  );
+  if (adopted.outcome === 'stored' && adopted.ready !== undefined) taskCommands.release([adopted.ready]);
+  return adopted.outcome;
 }
 
 /**

@@ -4,7 +4,8 @@
 
 import { hash } from 'node:crypto';
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
-import { COPY_HEADER, exchangeName, inboxQueue, plainKey } from '../../../base/bus/names.js';
+import { withExpiry } from '../../../base/bus/codec.js';
+import { COPY_HEADER, EXPIRES_HEADER, exchangeName, inboxQueue, plainKey } from '../../../base/bus/names.js';
 import type { Delivery, HeaderValue, IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
@@ -26,7 +27,7 @@ import { deliverable } from './claimed-task.js';
 import { inputCheckOf } from './input-check.js';
 import { passesBreakers } from './probe.js';
 
-const NUMERIC_HEADERS: ReadonlySet<string> = new Set(['x-muster-attempt', COPY_HEADER]);
+const NUMERIC_HEADERS: ReadonlySet<string> = new Set(['x-muster-attempt', COPY_HEADER, EXPIRES_HEADER]);
 
 /** Records how the claim settles the agent's message. */
 class ForwardedDelivery implements Delivery {
@@ -66,9 +67,9 @@ export async function answerStart(
 ): Promise<ReportResponse | undefined> {
   if (agent.asks_to_start !== true)
     throw InvalidInput('The report', "'delivery' requires 'asks_to_start' in the agent's card");
-  const delivery = new ForwardedDelivery(messageOf(instance.config.MUSTER_PREFIX, agent, sent), report);
+  const delivery = new ForwardedDelivery(messageOf(instance, agent, sent), report);
   const claimer = claimerOf(instance, agent, sent.nonce);
-  const task = await readTask(instance, delivery, claimer);
+  const task = await readTask(instance, delivery, claimer, { storesFirst: true });
   const claimed = task && (await claimTask(instance, task, delivery, claimer));
   if (claimed !== undefined) return admit(instance, agent, claimed);
   if (report.lost) return undefined;
@@ -81,7 +82,8 @@ export async function answerStart(
   return { status: 'stale', task_id: task.id };
 }
 
-function messageOf(prefix: string, agent: AgentRecord, sent: ReportedDelivery): IncomingMessage {
+function messageOf({ config, ports }: Instance, agent: AgentRecord, sent: ReportedDelivery): IncomingMessage {
+  const { MUSTER_PREFIX: prefix } = config;
   const headers: Record<string, HeaderValue> = {};
   for (const [name, value] of Object.entries(sent.headers ?? {}))
     if (typeof value !== 'object') headers[name] = NUMERIC_HEADERS.has(name) ? Number(value) : (value as HeaderValue);
@@ -89,7 +91,7 @@ function messageOf(prefix: string, agent: AgentRecord, sent: ReportedDelivery): 
   const isShared = key.startsWith('task.');
   return {
     exchange: exchangeName(prefix, isShared ? 'task' : 'agent'),
-    routingKey: sent.routing_key,
+    routingKey: isShared ? sent.routing_key : agent.agent_id,
     queue: isShared ? `${prefix}.${key}` : inboxQueue(prefix, agent.agent_id),
     redelivered: sent.redelivered === true,
     body: Buffer.from(sent.body),
@@ -97,7 +99,7 @@ function messageOf(prefix: string, agent: AgentRecord, sent: ReportedDelivery): 
     messageId: sent.message_id || undefined,
     appId: sent.app_id || undefined,
     contentType: sent.content_type || undefined,
-    headers,
+    headers: withExpiry(headers, sent.expiration, ports.clock),
   };
 }
 

@@ -5,9 +5,9 @@
 import { InvalidConfig, NotSupported } from '../../errors/errors.js';
 import { type Clock, randomName, systemClock } from '../../time/clock.js';
 import { isDelayQueue } from '../delay-ladder.js';
-import type { Bus, IncomingMessage, Tap, Topology } from '../port.js';
+import type { Bus, IncomingMessage, Link, Tap, Topology } from '../port.js';
 import { MemoryBus } from './bus.js';
-import { MemoryExchange } from './exchange.js';
+import { MemoryExchange, type Routable } from './exchange.js';
 import { type DeathReason, MemoryQueue, type Stored } from './queue.js';
 
 export type Routed = 'taken' | 'unroutable' | 'refused';
@@ -118,11 +118,11 @@ export class MemoryBroker {
       this.findQueue(queue, owner, 'bind').used();
       from.bind(queue, routingKey);
     }
-    for (const { exchange, to, routingKey } of topology.links ?? []) {
-      const from = this.#exchanges.get(exchange);
-      if (from === undefined || from.type === 'direct' || !this.#exchanges.has(to))
-        throw InvalidConfig(`there is no topic or fanout exchange '${exchange}' to bind to the exchange '${to}'`);
-      from.link(to, routingKey);
+    for (const link of topology.links ?? []) {
+      const from = this.#exchanges.get(link.exchange);
+      if (from === undefined || !this.#exchanges.has(link.to))
+        throw InvalidConfig(`there is no exchange '${link.exchange}' to bind to the exchange '${link.to}'`);
+      from.link(link);
     }
     for (const tap of topology.taps ?? []) this.#taps.set(this.findQueue(tap.queue, owner, 'tap').spec.name, tap);
     for (const queue of this.#queues.values()) this.#retryStranded(queue);
@@ -170,6 +170,10 @@ export class MemoryBroker {
     for (const { exchange, queue, routingKey } of bindings) this.#exchanges.get(exchange)?.unbind(queue, routingKey);
   }
 
+  unlink(link: Link): void {
+    this.#exchanges.get(link.exchange)?.unlink(link);
+  }
+
   /** Called after the last user closes. Stops the timers, which would keep the process alive. */
   close(): void {
     for (const name of [...this.#queues.keys()]) this.removeQueue(name);
@@ -182,9 +186,10 @@ export class MemoryBroker {
   }
 
   route(message: Stored['message'], secondKey?: string): Routed {
-    const { exchange, routingKey } = message;
-    const second = secondKey === undefined ? [] : this.#targets(exchange, secondKey, new Set());
-    const queues = [...new Set([...this.#targets(exchange, routingKey, new Set()), ...second])];
+    const { exchange, headers } = message;
+    const second =
+      secondKey === undefined ? [] : this.#targets(exchange, { routingKey: secondKey, headers }, new Set());
+    const queues = [...new Set([...this.#targets(exchange, message, new Set()), ...second])];
     if (queues.length === 0) return 'unroutable';
     queues.push(...queues.flatMap((queue) => this.#tapped(queue, message)));
     let refused = false;
@@ -220,7 +225,8 @@ export class MemoryBroker {
     for (const handle of this.#handles) handle.queueDeclared(queue);
   }
 
-  #targets(exchange: string, routingKey: string, seen: Set<string>): MemoryQueue[] {
+  #targets(exchange: string, message: Routable, seen: Set<string>): MemoryQueue[] {
+    const { routingKey } = message;
     if (exchange === '') {
       const queue = this.#queues.get(routingKey);
       return queue === undefined ? [] : [queue];
@@ -229,12 +235,12 @@ export class MemoryBroker {
     if (from === undefined || seen.has(exchange)) return [];
     seen.add(exchange);
     const route = from.route(routingKey);
-    const onward = from.onward(routingKey);
+    const onward = from.onward(message);
     if (route.length + onward.length === 0) {
-      return from.alternate === undefined ? [] : this.#targets(from.alternate, routingKey, seen);
+      return from.alternate === undefined ? [] : this.#targets(from.alternate, message, seen);
     }
     const found = route.map((name) => this.#queues.get(name)!);
-    for (const to of onward) found.push(...this.#targets(to, routingKey, seen));
+    for (const to of onward) found.push(...this.#targets(to, message, seen));
     return [...new Set(found)];
   }
 
@@ -242,7 +248,7 @@ export class MemoryBroker {
   #tapped(queue: MemoryQueue, { exchange, routingKey, headers }: Stored['message']): MemoryQueue[] {
     const tap = this.#taps.get(queue.spec.name);
     if (tap?.exchange !== exchange || tap.routingKey !== routingKey || headers[tap.unless] === true) return [];
-    return this.#targets(tap.to, routingKey, new Set());
+    return this.#targets(tap.to, { routingKey, headers }, new Set());
   }
 
   #deadLetter(queue: MemoryQueue, stored: Stored, reason: DeathReason): void {

@@ -10,6 +10,7 @@ import type {
   BusState,
   ConsumeOptions,
   Delivery,
+  Link,
   OutgoingMessage,
   PulledDelivery,
   ReturnedMessage,
@@ -76,6 +77,11 @@ export class MemoryBus implements Bus {
       (binding) => !isGone(binding),
     );
     this.#broker.unbind(bindings, taps);
+  }
+
+  async unlink(link: Link): Promise<void> {
+    while (!isConnected(this.state)) await this.#connected();
+    this.#broker.unlink(link);
   }
 
   #keepOnly(

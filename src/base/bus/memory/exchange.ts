@@ -1,15 +1,17 @@
-// An in-memory exchange. It routes messages by the rules of AMQP's topic, direct and fanout exchanges.
-import type { ExchangeType } from '../port.js';
+// An in-memory exchange. It routes messages by the rules of AMQP's topic, direct, fanout and headers exchanges.
+import type { ExchangeType, IncomingMessage, Link } from '../port.js';
 
 // How many routing keys to cache routes for; a fleet uses a few hundred.
 const MAX_CACHED_ROUTES = 1000;
+
+export type Routable = Pick<IncomingMessage, 'routingKey' | 'headers'>;
 
 export class MemoryExchange {
   readonly name: string;
   readonly type: ExchangeType;
   readonly alternate: string | undefined;
   #bindings: { readonly queue: string; readonly routingKey: string; readonly words: readonly string[] }[] = [];
-  readonly #links: { readonly to: string; readonly words: readonly string[] }[] = [];
+  #links: (Link & { readonly words: readonly string[] })[] = [];
   readonly #routes = new Map<string, readonly string[]>();
 
   constructor(name: string, type: ExchangeType, alternate: string | undefined) {
@@ -25,16 +27,25 @@ export class MemoryExchange {
   }
 
   /** Forwards matching messages to another exchange. */
-  link(to: string, routingKey: string): void {
-    const isLinked = this.#links.some((link) => link.to === to && link.words.join('.') === routingKey);
-    if (!isLinked) this.#links.push({ to, words: routingKey.split('.') });
+  link(link: Link): void {
+    this.unlink(link);
+    this.#links.push({ ...link, words: link.routingKey.split('.') });
   }
 
-  /** The exchanges to which a message with this key is forwarded. */
-  onward(routingKey: string): readonly string[] {
+  unlink({ to, routingKey }: Link): void {
+    this.#links = this.#links.filter((link) => link.to !== to || link.routingKey !== routingKey);
+  }
+
+  /** The exchanges to which a message is forwarded. */
+  onward({ routingKey, headers }: Routable): readonly string[] {
     if (this.#links.length === 0) return [];
     const words = routingKey.split('.');
-    return this.#links.filter((link) => this.type === 'fanout' || matches(link.words, words)).map((link) => link.to);
+    const taken = this.#links.filter((link) => {
+      if (link.header !== undefined) return headers[link.header] === true;
+      if (this.type === 'direct') return link.routingKey === routingKey;
+      return this.type === 'fanout' || matches(link.words, words);
+    });
+    return taken.map((link) => link.to);
   }
 
   /** Without a key: removes all bindings of the queue. */

@@ -21,8 +21,9 @@ local keeps_token = {}
 -- -> 'ended': a manager ends it soon | 'outdated': see declared.lua | 'gate' | 'unfit' | 'limit' | 'locks' | nil
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
-  if has_outdated_limits(task) then return 'outdated' end
   local may_refuse = not has_started[task]
+  if may_refuse and is_late(task.start_by) and can_expire(task) then return 'ended' end
+  if has_outdated_limits(task) then return 'outdated' end
   if may_refuse and (task.withheld_by or has_gates() and gates().blocking_start(id, task)) then return 'gate' end
   if instance and may_refuse and not is_fit(id, task, instance) then return 'unfit' end
   if task.lost_alone and instance and may_refuse and not suspects().may_start(id, task, instance) then return 'gate' end
@@ -76,8 +77,9 @@ local function try_start(id, task, instance, level, batch, unsaved)
   if not instance then
     -- Only a grant from a claim or a settlement tells the agent about declared limits. A suspect has its agent already.
     if task.declared or is_suspect(task) or route_for(id, task) then return nil, 'agents' end
-    -- In the buffer of an agent, a task would hold a slot of its limit without running, or could be lost a second time.
-    local may_buffer = not task.limit and not task.lost_attempts
+    -- In the buffer of an agent, a task would hold a slot of its limit without running, could be lost a second time, or
+    -- could start after its message has expired.
+    local may_buffer = not task.limit and not task.lost_attempts and not task.start_by
     instance, level = free_agents().assign(id, task.capability, tonumber(task.priority), batch and batch.held, may_buffer)
     if not instance then return nil, 'agents' end
   elseif batch then

@@ -149,12 +149,14 @@ export class LetterIndexer implements Service {
   }
 
   /**
-   * The message exceeded the broker's delivery limit: every agent crashed or could not accept it. If the task is still
-   * ready, it dies here and gets its own dead letter.
+   * The message expired, or exceeded the broker's delivery limit because every agent crashed or could not accept it. If
+   * the task is still waiting, it dies here and gets its own dead letter.
    */
   async #giveUp({ task, death, reason }: DeadLetter): Promise<void> {
-    if (task === undefined || death > 0 || reason !== 'delivery_limit') return;
+    if (task === undefined || death > 0) return;
     const { tasks, taskCommands, emitter } = this.#deps;
+    if (reason === 'expired') return taskCommands.expire(task);
+    if (reason !== 'delivery_limit') return;
     const note = `The message of task ${task} was given back more often than its queue allows.`;
     // `onlyReady`: if the task is running, delayed or finished, the message was a duplicate.
     const answer = await tasks.cancel(task, { state: 'dead', reason, note, onlyReady: true });

@@ -17,6 +17,7 @@ import { PRIORITIES } from '../../../base/priority.js';
 import { subscriptionName } from '../subscriptions/contract.js';
 import { historyIn, innerErrorsOf } from '../tasks/attempts/dead-letter.js';
 import { decodeTask } from '../tasks/dispatch/read-message.js';
+import { NO_LIMITS } from '../tasks/prepare.js';
 import { positionIn } from '../tasks/replay/position.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
 import { type Failure, fingerprintText } from './rules/fingerprint.js';
@@ -153,11 +154,13 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
   const isTask =
     headers['x-muster-given-up'] === true ||
     (broker !== undefined && /\.task\./.test(from) && message.routingKey !== OF_SUBSCRIPTION);
+  const examined = isTask ? examine(message) : undefined;
+  const task = examined && (examined.id ?? messageId);
   return {
     id,
-    ...(isTask && messageId !== undefined && TASK_ID_PATTERN.test(messageId) ? { task: messageId } : {}),
+    ...(task !== undefined && TASK_ID_PATTERN.test(task) ? { task } : {}),
     reason,
-    error: errorOf(headers) ?? brokerError(reason, from, isTask ? whyNoTask(message) : ''),
+    error: errorOf(headers) ?? brokerError(reason, from, examined?.fault ?? ''),
     attempts: isEvent ? (numberHeader(headers, 'x-muster-attempts') ?? 0) : 0,
     history: isEvent ? historyIn(headers) : [],
     death: 0,
@@ -172,16 +175,18 @@ function fromOthers(message: IncomingMessage): LetterOrigin {
 const MAX_EXAMINED = 4 * 1024 * 1024;
 
 /**
- * Why a message cannot be decoded as a task, or ''. An agent that rejects a message or crashes on it gives no reason.
+ * The id of a message's task, or why it cannot be decoded. An agent that rejects a message or crashes on it gives no
+ * reason.
  */
-function whyNoTask(message: IncomingMessage): string {
+function examine(message: IncomingMessage): { readonly id?: string; readonly fault?: string } {
   const { length } = message.body;
-  if (length > MAX_EXAMINED) return ` It has ${length} bytes: check MUSTER_MAX_PAYLOAD.`;
+  if (length > MAX_EXAMINED) return { fault: ` It has ${length} bytes: check MUSTER_MAX_PAYLOAD.` };
   try {
-    decodeTask({ ...message, headers: ownHeaders(message) }, { maxPayload: Number.POSITIVE_INFINITY });
-    return '';
+    const { id, otherId } = decodeTask({ ...message, headers: ownHeaders(message) }, NO_LIMITS);
+    // The id of a CloudEvent may be that of a task from another source.
+    return otherId === undefined ? { id } : {};
   } catch (error) {
-    return ` ${errorMessage(error)}`;
+    return { fault: ` ${errorMessage(error)}` };
   }
 }
 
@@ -258,7 +263,7 @@ export function isNameless({ headers, messageId }: IncomingMessage, { id }: Dead
 
 /** Headers that describe why and where a message was dead-lettered, or that apply only to its first publication. */
 const ADDED_HEADERS =
-  /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|letter|reason|died-at|given-up|source|subscription|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
+  /^(x-death|x-first-death-.*|x-last-death-.*|x-delivery-count|CC|BCC|x-muster-(copy|expires-at|letter|reason|died-at|given-up|source|subscription|error-.*|exchange|key|agent|agent-version|death|attempts|history|submitted-at))$/;
 
 /** The headers that the original sender set. */
 export function ownHeaders({ headers }: IncomingMessage): Headers {

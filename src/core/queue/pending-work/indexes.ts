@@ -13,7 +13,7 @@ export const workIndexes = (keys: CoreKeys) => ({
   timers: [keys.timers, keys.releasing, keys.stopping, keys.gates, keys.refills, keys.unlocked, keys.suspended],
   ready: [keys.ready(0), keys.ready(1), keys.ready(2), keys.ready(3)],
   endings: [keys.endings],
-  overdue: [keys.deadlines],
+  overdue: [keys.deadlines, keys.expiring],
   sweeps: [keys.sweeps],
   deaths: [keys.burying],
   schedules: [keys.schedules],

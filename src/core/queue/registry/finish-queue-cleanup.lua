@@ -9,6 +9,8 @@
 local name, outcome, later_ms, are_swept = unpack(ARGV, 3, 6)
 if outcome == 'gone' then
   redis.call('ZREM', QUEUES, name)
+  local agent = string.match(name, '^inbox:(.*)')
+  if agent then redis.call('ZADD', PREFIX .. ':addresses', ms(now), agent) end
 else
   redis.call('ZADD', QUEUES, ms(now + tonumber(later_ms)), name)
 end

@@ -51,6 +51,10 @@ export const registryKeys = {
     'queues',
     'zset; capability, or inbox:<agent id> -> ms when its queues were last needed; if negative, a manager is deleting them until at most that time',
   ),
+  addresses: key(
+    'addresses',
+    'zset; id of a departed agent -> ms when its inbox was deleted; until its address expires',
+  ),
   leftovers: key(
     'leftovers',
     'hash; capability -> number of tasks that ended while queued; until their messages are removed',

@@ -372,7 +372,16 @@ export class MemoryAgentStore implements AgentStore {
     if (found === 'gone') world.queues.delete(name);
     else world.queues.set(name, { neededAt: world.clock.now() + found.laterMs });
     if (found === 'gone' || found.swept) world.leftovers.delete(name);
+    const agent = /^inbox:(.*)/.exec(name)?.[1];
+    if (found === 'gone' && agent !== undefined) world.addresses.set(agent, world.clock.now());
     return world.takesFrom(name);
+  }
+
+  async popExpiredAddresses(ttlMs: number, limit: number): Promise<readonly string[]> {
+    const { addresses, queues, clock } = this.#world;
+    const expired = [...addresses].filter(([, since]) => since <= clock.now() - ttlMs).slice(0, limit);
+    for (const [agent] of expired) addresses.delete(agent);
+    return expired.map(([agent]) => agent).filter((agent) => !queues.has(`inbox:${agent}`));
   }
 
   async onChange(listener: (change: RegistryChange) => void): Promise<Cancel> {

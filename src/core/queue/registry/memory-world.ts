@@ -100,6 +100,8 @@ export class MemoryRegistryWorld {
   readonly beats = new Map<string, number>();
   /** By capability: when its queues were last needed, or until when a manager is deleting them. */
   readonly queues = new Map<string, { neededAt: number } | { removingUntil: number }>();
+  /** By departed agent: when its inbox was deleted. */
+  readonly addresses = new Map<string, number>();
   readonly draining = new Set<string>();
   readonly health = new Map<string, AgentRecord['health_status']>();
   readonly paused = new Map<string, Pause>();
@@ -170,6 +172,7 @@ export class MemoryRegistryWorld {
       owners,
       beats,
       queues,
+      this.addresses,
       draining,
       health,
       paused,

@@ -48,6 +48,7 @@ const scripts = {
   needQueues: script('need-queues'),
   unneededQueues: script('unneeded-queues'),
   finishQueueCleanup: script('finish-queue-cleanup'),
+  popExpiredAddresses: script('pop-expired-addresses'),
 };
 
 /** Keeps the run time of the scripts below a millisecond or two. */
@@ -253,6 +254,10 @@ export class RedisAgentStore implements AgentStore {
   async finishQueueCleanup(...[capability, found]: Parameters<AgentStore['finishQueueCleanup']>): Promise<boolean> {
     const how = found === 'gone' ? ['gone', 0, 0] : ['kept', found.laterMs, found.swept ? 1 : 0];
     return (await this.#run('finishQueueCleanup', [capability, ...how])) === 1;
+  }
+
+  async popExpiredAddresses(ttlMs: number, limit: number): Promise<readonly string[]> {
+    return (await this.#run('popExpiredAddresses', [ttlMs, limit])) as string[];
   }
 
   async all(): Promise<readonly AgentRecord[]> {

@@ -148,6 +148,8 @@ export interface AgentStore {
     capability: string,
     found: 'gone' | { readonly laterMs: number; readonly swept: boolean },
   ): Promise<boolean>;
+  /** Agents whose inbox has been 'gone' for `ttlMs`, and that have not returned. Each is returned to one caller. */
+  popExpiredAddresses(ttlMs: number, limit: number): Promise<readonly string[]>;
   /** `missed` is called after a reconnect. Changes may have been lost, so the caller must reload. */
   onChange(listener: (change: RegistryChange) => void, missed?: () => void): Promise<Cancel>;
 }

@@ -4,6 +4,7 @@
 
 import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
 import type { Bus } from '../../../base/bus/port.js';
+import type { DefaultsLevel } from '../../../base/defaults.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { PRIORITIES, type Priority, toClass } from '../../../base/priority.js';
 import type { Emitter } from '../../emitter.js';
@@ -20,6 +21,7 @@ import type { Outcomes } from './outcomes.js';
 import type { PlacementDeps } from './placement.js';
 import type { Limits } from './prepare.js';
 import type { TaskBackup } from './recovery/backup.js';
+import { MESSAGE_EXPIRED } from './rules/states.js';
 import type { TaskStore } from './store.js';
 import type { ReadyTask, Redrive, RedriveAnswer, SettleAnswer } from './store-types.js';
 import { Submissions } from './submissions.js';
@@ -48,6 +50,8 @@ export interface TaskCommandsDeps extends PlacementDeps {
   readonly journal: Journal;
   readonly values: Values;
   readonly watermark: Watermark;
+  /** The level of this process, which applies to the keys of published tasks. */
+  readonly defaults: DefaultsLevel;
   /** Ms since 1970 on the store's clock. */
   readonly storeTime: () => Promise<number>;
   readonly history: HistoryRecorder;
@@ -110,6 +114,17 @@ export class TaskCommands {
     await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released)]);
     if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
     return { cancelled: true, state };
+  }
+
+  /** Ends a task whose published message has expired, unless it has started or has been replayed. */
+  async expire(id: string): Promise<void> {
+    const { tasks, emitter, history } = this.#deps;
+    const reason = 'deadline';
+    const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
+    const answer = await tasks.cancel(id, { state: 'dead', reason, code: MESSAGE_EXPIRED, note, onlyExpiring: true });
+    if (answer.outcome !== 'cancelled') return;
+    emitter.emit('task.dead', { task: id, capability: answer.capability ?? '', reason, attempt: 0, error: note });
+    await Promise.all([history.end(id), this.dispatchReleased(answer.released)]);
   }
 
   /** Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */

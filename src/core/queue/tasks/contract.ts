@@ -298,6 +298,14 @@ export const taskMessage = z.looseObject({
 });
 export type TaskMessage = z.infer<typeof taskMessage>;
 
+/** A task message from another program. Muster resolves the additional fields when it stores the task. */
+export const publishedTask = taskMessage.extend({
+  delay_ms: taskSpec.shape.delay_ms,
+  deadline_ms: taskSpec.shape.deadline_ms,
+  ...budgetFields,
+});
+export type PublishedTask = z.infer<typeof publishedTask>;
+
 /** Why a task is dead or cancelled. These values are metric labels, so the set is fixed. */
 export const TASK_REASONS = [
   'attempts_exhausted',

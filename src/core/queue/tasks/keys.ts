@@ -42,7 +42,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These ten are named like `waiters`, so that existing Redis users may access them.
+  // These twelve are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -71,6 +71,14 @@ export const taskKeys = {
   spare: key(
     'waiters:#spare',
     'zset; "<task id> <attempt>" -> ms when the attempt started ahead of its message; until an agent drops that message, or for 30 days',
+  ),
+  expiring: key(
+    'waiters:#expiring',
+    'zset; id of a task whose published message expires -> ms when to end it if it has not started',
+  ),
+  delivered: key(
+    (queue: string) => `waiters:#delivered:${queue}`,
+    'string per task queue; ms up to which the messages published to it have been delivered; 1 h',
   ),
   probes: key(
     'waiters:#probes',
@@ -194,6 +202,9 @@ export const TASK = defineHash('TASK', {
   timeout: number('n', 'timeout per attempt, in ms'),
   not_before: time('nb', 'ms before which it must not start'),
   deadline_at: time('d', 'ms after which it is dead'),
+  start_by: time('sb', 'ms when its published message expires, and its first attempt can no longer start'),
+  fingerprint: text('fi', 'digest of the published message from which it was stored'),
+  sent_at: time('ms', 'ms when the confirm of its latest message was recorded'),
   assigned_to: text('to', 'the only agent that may run it'),
   least_connections: flag('lc', '1: it is routed to the least loaded agent'),
   requires: text('rq', 'tags that its agent must have: sorted, percent-encoded and separated by commas'),
@@ -236,7 +247,10 @@ export const TASK = defineHash('TASK', {
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
-  merged: number('mg', 'debounced submissions that replaced its input; 0 if a routing key supplied its priority'),
+  merged: number(
+    'mg',
+    'debounced submissions that replaced its input; 0 if a routing key supplied its priority, -1 if its address or keys were derived too',
+  ),
   order_key: text('ok', 'its order key'),
   order_position: number('op', 'its position among the tasks of its order key'),
   in_run: flag('g', '1: it belongs to a run of several tasks'),

@@ -12,6 +12,7 @@ import type { Names } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { limitText, writeUses } from '../limits/uses.js';
 import { writeTags } from '../routes/names.js';
+import { keyOfTenant } from './confine.js';
 import {
   type FailureRule,
   type RunSpec,
@@ -147,8 +148,8 @@ export function digestOfPublished({ body }: NewTask): string {
   return digestOf([inputDigest(message), Object.fromEntries(fields)]);
 }
 
-/** A submission as its sender wrote it, before a default priority was filled in. */
-export type Stated = Pick<TaskMessage, 'priority'> & {
+/** A submission as its sender wrote it, before a default priority or an address was filled in. */
+export type Stated = Pick<TaskMessage, 'priority' | 'assigned_to'> & {
   /** A bus-only agent reported the task without the envelope of a CloudEvent, if it had one. */
   readonly isUnwrapped?: boolean;
   /** Set if the sender gave a duration. The stored task has only the time at which it ends. */
@@ -175,6 +176,9 @@ export function differingFields(stored: string, again: NewTask, stated: Stated):
   // A default priority depends on the parent, the routing key and the version that stored the task.
   if (stated.priority === undefined) given.priority = known.priority;
   if (stated.isUnwrapped === true) given.event_source ??= known.event_source;
+  // Versions before 0.5 store a published task without its address, and with the keys that its publisher wrote.
+  if (stated.assigned_to === undefined && known.assigned_to === undefined) given.assigned_to = undefined;
+  for (const message of [known, given]) removeTenantFromKeys(message);
   // A duration ends at another time in each submission, so it matches any stored time.
   if (stated.delay_ms !== undefined) given.not_before = known.not_before ?? '';
   if (stated.deadline_ms !== undefined) given.deadline_at = known.deadline_at ?? '';
@@ -183,6 +187,13 @@ export function differingFields(stored: string, again: NewTask, stated: Stated):
   );
   const differing = fields.filter((name) => canonical(known[name]) !== canonical(given[name]));
   return inputDigest(known) === inputDigest(given) ? differing : ['parameters', ...differing];
+}
+
+function removeTenantFromKeys(message: TaskMessage): void {
+  if (message.tenant === undefined) return;
+  const prefix = keyOfTenant(message.tenant, '');
+  if (message.order_key?.startsWith(prefix)) message.order_key = message.order_key.slice(prefix.length);
+  if (message.unique?.key.startsWith(prefix)) message.unique.key = message.unique.key.slice(prefix.length);
 }
 
 /** The stored body of a task with the priority that it was submitted with. */

@@ -48,6 +48,12 @@ export interface NewTask {
    * message for a different task with the same id.
    */
   readonly hasPriorityOfKey?: boolean;
+  /** Likewise for an address or the keys of a tenant, which versions before 0.5 do not derive from a message. */
+  readonly hasDerivedFields?: boolean;
+  /** Identifies the published message from which the task is stored. */
+  readonly fingerprint?: string | undefined;
+  /** When that message expires. The first attempt cannot start from then on. */
+  readonly startBy?: number | undefined;
   /** Another program has published a message from which the first attempt can start. */
   readonly hasMessage?: boolean;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */
@@ -157,8 +163,8 @@ export interface Openings {
 
 export type SubmitAnswer =
   | { readonly outcome: 'accepted'; readonly ready?: ReadyTask }
-  /** The same task is already stored under this id. */
-  | { readonly outcome: 'duplicate' }
+  /** The same task is already stored under this id. `traceparent`: its trace, if it has the same fingerprint. */
+  | { readonly outcome: 'duplicate'; readonly traceparent?: string }
   /** A different task is already stored under this id. */
   | { readonly outcome: 'conflict' }
   /** Nothing was stored, because the root would exceed `maxDescendants`. */
@@ -227,7 +233,8 @@ export interface Grant {
 /** `ready`: tasks for which the claim made room at their limits. The caller must dispatch them. */
 export type ClaimAnswer = ClaimOutcome & { readonly ready?: readonly ReadyTask[] };
 type ClaimOutcome =
-  | ({ readonly outcome: 'granted' } & Grant)
+  /** `traceparent`: the stored trace, for a claim with a fingerprint. */
+  | ({ readonly outcome: 'granted'; readonly traceparent?: string } & Grant)
   /**
    * Instance `by` is running an attempt. `second`: the claimer is that instance, a bus-only agent that started the
    * attempt from another copy of the message, or with another nonce.
@@ -259,6 +266,10 @@ export interface ClaimRequest {
   readonly priority?: PriorityClass;
   /** Set for a bus-only agent that waits for this decision. A repeat of its request has the same number. */
   readonly nonce?: number | undefined;
+  /** Set for a published message. The task counts as unknown unless it was stored from that message. */
+  readonly fingerprint?: string | undefined;
+  /** '<capability>.p<class>' if the message comes from a task queue, whose progress the store then records. */
+  readonly queue?: string | undefined;
   /** The holder's level of defaults. */
   readonly defaults?: DefaultsLevel | undefined;
 }
@@ -342,6 +353,10 @@ export interface ConfirmedMessage {
   readonly deaths?: number;
   /** The message of a retry, which waits in the delay ladder (base/bus/delay-ladder.ts) until it is due. */
   readonly waits?: boolean;
+  /** The message has just been published. Otherwise an earlier one is presumed to be queued still. */
+  readonly isNew?: boolean;
+  /** The opposite of a confirm: a manager has removed the message, so the task needs another. */
+  readonly isGone?: boolean;
   /** How many times the dispatcher found the task unclaimed. Default: 0. */
   readonly checks?: number;
 }
@@ -603,6 +618,23 @@ export interface Overdue {
   readonly body: string;
 }
 
+/** A task whose published message has expired. It may have started in time. */
+export interface Expiring {
+  readonly id: string;
+  readonly cause: 'expiration';
+}
+
+/** A ready task that a relay must dispatch or check. */
+export interface DueTask {
+  readonly task: ReadyTask;
+  /** RabbitMQ has confirmed its message. */
+  readonly confirmed: boolean;
+  /** The value passed to dispatched(). */
+  readonly checks: number;
+  /** Set if its queue has delivered a message that was published at least this much later than its own. */
+  readonly overtakenByMs?: number;
+}
+
 export interface RunningAttempt
   extends Pick<
     Overdue,
@@ -626,6 +658,8 @@ export type CancelOptions = {
   readonly onlyReady?: boolean;
   /** Like `onlyReady`, for the state 'limited'. */
   readonly onlyLimited?: boolean;
+  /** Like `onlyReady`, for a task with `startBy` that has neither started nor been replayed. */
+  readonly onlyExpiring?: boolean;
   /** Unless the task needs an approval in order to start, it is unchanged and the result is 'already_final'. */
   readonly onlyUnapproved?: boolean;
   /** Recorded for the journal if this call ends the task. */

@@ -19,7 +19,9 @@ import type {
   ClaimRequest,
   ClosedGates,
   ConfirmedMessage,
+  DueTask,
   EndedRun,
+  Expiring,
   FollowedEnds,
   FollowRequest,
   HandoffAnswer,
@@ -175,12 +177,9 @@ export interface TaskStore extends CancellationStore, TaskRepair {
 
   /**
    * Ready tasks that are due for dispatch, or for a recheck because no agent claimed them, P0 first. Each is reserved
-   * for the caller for 2 s. `confirmed`: RabbitMQ has confirmed its message. `checks`: the value passed to
-   * dispatched().
+   * for the caller for 2 s.
    */
-  due(
-    limit: number,
-  ): Promise<readonly { readonly task: ReadyTask; readonly confirmed: boolean; readonly checks: number }[]>;
+  due(limit: number): Promise<readonly DueTask[]>;
   /**
    * Makes due scheduled and retrying tasks ready, and continues releasing the dependents of finished tasks. A retry
    * that waits in RabbitMQ is considered lost, and made ready here, 2 s after it was due. With `assigns`, the tasks may
@@ -195,9 +194,9 @@ export interface TaskStore extends CancellationStore, TaskRepair {
   missing(ids: readonly string[]): Promise<readonly string[]>;
   /**
    * Tasks past their deadline, and running tasks that timed out more than `graceMs` ago without being ended by their
-   * agents.
+   * agents. A task past its `startBy` is returned until it is cancelled with `onlyExpiring`.
    */
-  overdue(graceMs: number, limit: number): Promise<readonly Overdue[]>;
+  overdue(graceMs: number, limit: number): Promise<readonly (Overdue | Expiring)[]>;
   /**
    * Reclaims the tasks of a lost instance and makes them ready again, without counting a failed attempt. A task lost
    * more than `maxLost` times is dead. With `spareAlive`, atomically checks the instance's lease and does nothing if it

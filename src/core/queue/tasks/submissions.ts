@@ -1,42 +1,23 @@
-// The ways in which tasks enter the store: new tasks and runs (submit/pipeline.ts), tasks that another program has
-// published, and tasks that Redis has lost.
+// The ways in which tasks enter the store: submitted and published work (submit/pipeline.ts),
+// and tasks that Redis has lost.
 
 import { splitTaskId } from '../../../base/names.js';
-import { isKnown, PartitionUnknown } from '../../../base/partitions.js';
-import { toClass } from '../../../base/priority.js';
 import { storeFull } from '../../../base/redis/memory.js';
 import type { TaskCommandsDeps } from './commands.js';
-import type { RunSpec, SingleTaskSpec, Task, TaskMessage } from './contract.js';
+import type { RunSpec, SingleTaskSpec, TaskMessage } from './contract.js';
 import { IdempotencyConflict, OrderKeyFull } from './errors.js';
 import type { Origin } from './origin.js';
-import {
-  asSubmitted,
-  differingFields,
-  digestOfPublished,
-  isSameTask,
-  NO_LIMITS,
-  prepareForeign,
-  prepareTask,
-  type Stated,
-} from './prepare.js';
+import { asSubmitted, differingFields, NO_LIMITS, prepareForeign, prepareTask, type Stated } from './prepare.js';
 import { RESTORED_DIGEST } from './recovery/backup.js';
 import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewTask, ReadyTask, SubmitAnswer } from './store-types.js';
 import { conflictOf } from './submit/conflict.js';
 import { submit } from './submit/pipeline.js';
+import { type Adoption, findSame, type Published, PublishedSubmission } from './submit/published.js';
 import { RunSubmission, readJoined, type SubmittedRun } from './submit/run.js';
 import { SingleSubmission, type Submitted } from './submit/single.js';
 import { type SubmitCommands, TaskWriter } from './submit/writer.js';
-import { isForeign } from './tenant-names.js';
 import { withoutDebounce } from './unique.js';
-
-export type Adoption =
-  /** `ready`: this call stored the task, and it may start. `earlier`: another call stored it. */
-  | { readonly outcome: 'stored'; readonly ready?: ReadyTask | undefined; readonly earlier?: Task }
-  /** Another task holds its unique key. */
-  | { readonly outcome: 'deduplicated' }
-  /** Another task or a run has its id. */
-  | { readonly outcome: 'conflict' };
 
 /** The data needed to restore a lost task. */
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
@@ -67,41 +48,14 @@ export class Submissions {
     return submit(this.#deps, new RunSubmission(this.#writer, spec, appendTo), caller);
   }
 
-  /** Stores a task published by another program. It does not dispatch the task, which already has a message. */
-  async adopt(task: NewTask, origin: Origin, stated: Stated): Promise<Adoption> {
-    if (!isKnown(task.id, this.#deps.partitions)) throw PartitionUnknown(task.id);
-    await this.#deps.backup?.prepare(task, true);
-    const mergeDigest = digestOfPublished(task);
-    const hasPriorityOfKey = stated.priority === undefined && task.priority !== toClass(undefined);
-    const { watermark, full } = await this.#deps.watermark.entrance(task.id, origin, false);
-    const answer = await this.#writer.store({ ...task, hasPriorityOfKey }, origin, {
-      mode: 'published',
-      mergeDigest,
-      watermark,
-    });
-    if (answer.outcome === 'full') throw storeFull(full ?? answer.memory);
-    const { outcome } = answer;
-    await this.#writer.save(task, origin, { digest: RESTORED_DIGEST }, outcome);
-    if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
-    if (answer.outcome === 'accepted') return { outcome: 'stored', ready: answer.ready };
-    if (answer.outcome === 'deduplicated') await this.#writer.requireOwnHolder(answer.id, task);
-    if (outcome === 'deduplicated') return { outcome };
-    const earlier = await this.#findSame(task, stated);
-    return earlier === undefined ? { outcome: 'conflict' } : { outcome: 'stored', earlier };
+  /** Stores the task of a message, without dispatching it. */
+  adopt(published: Published, origin: Origin): Promise<Adoption> {
+    return submit(this.#deps, new PublishedSubmission(this.#writer, published), origin);
   }
 
   /** Whether the task stored under this id is the same task, not another one with the same id. */
   async isStored(task: NewTask, stated: Stated): Promise<boolean> {
-    return (await this.#findSame(task, stated)) !== undefined;
-  }
-
-  async #findSame(task: NewTask, stated: Stated): Promise<Task | undefined> {
-    const { tasks } = this.#deps;
-    const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
-    if (known === undefined || body === undefined || isForeign(known, task)) return undefined;
-    // The body of a redriven or debounced task may differ from its original message.
-    if ((known.deaths ?? 0) > 0 || known.merged !== undefined) return known;
-    return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
+    return (await findSame(this.#deps.tasks, task, stated)) !== undefined;
   }
 
   /** Rejects with IDEMPOTENCY_CONFLICT unless the stored task with this id matches `spec`, apart from dependencies. */

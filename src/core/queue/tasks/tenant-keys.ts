@@ -72,3 +72,16 @@ export function withStoredKeys<Spec extends Keyed>(
   };
   return Promise.all(specs.map((spec) => (hasTenantKeys(spec) ? withStored(spec) : spec)));
 }
+
+/** The same for a standalone task. A repeat is not refused because another tenant has taken its unique key since. */
+export function withStoredKeysOfOne<Spec extends Keyed>(
+  tasks: TaskStore,
+  id: string,
+  spec: Spec,
+  origin: Origin,
+): Promise<Spec> {
+  return withStoredKeys(tasks, id, [spec], origin).then(
+    ([stored]) => stored!,
+    async (error) => ((await findOwner(tasks, id)) === undefined ? Promise.reject(error) : spec),
+  );
+}

@@ -97,6 +97,10 @@ export class BusLink implements Bus {
     this.#bus.forget(topology);
   }
 
+  unlink(...link: Parameters<Bus['unlink']>): Promise<void> {
+    return this.#retrying(() => this.#bus.unlink(...link));
+  }
+
   unbind(bindings: Topology['bindings'], taps?: Topology['taps']): Promise<void> {
     return this.#retrying(() => this.#bus.unbind(bindings, taps));
   }

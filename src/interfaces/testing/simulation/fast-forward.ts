@@ -75,13 +75,13 @@ export class FastForward {
  * in `renewed` do not count.
  */
 export function nextStoredDeadline({ tasks, votes, locks, clock }: MemoryWorld, renewed?: ReadonlySet<string>): number {
-  const { timers, deadlines, scheduleTurns, refills, burying, suspended, stopping } = tasks.model;
+  const { timers, deadlines, expiring, scheduleTurns, refills, burying, suspended, stopping } = tasks.model;
   const now = clock.now();
   let next = Number.POSITIVE_INFINITY;
   const consider = (at: number | undefined): void => {
     if (at !== undefined && at > now && at < next) next = at;
   };
-  for (const index of [timers, deadlines, scheduleTurns, refills, burying, stopping]) index.forEach(consider);
+  for (const index of [timers, deadlines, expiring, scheduleTurns, refills, burying, stopping]) index.forEach(consider);
   for (const [ticket, at] of locks.ends) if (renewed?.has(ticket) !== true) consider(at);
   for (const { probeAt } of tasks.model.closedGates.values()) consider(probeAt);
   // The index itself holds the time of the next routine check, which is at most a minute away.

@@ -104,6 +104,7 @@ export function joinAgentStores(
       }));
     },
     finishQueueCleanup: (...args) => everywhere((store) => store.finishQueueCleanup(...args)),
+    popExpiredAddresses: (...args) => everywhere((store) => store.popExpiredAddresses(...args)),
     onChange: (...args) => first.onChange(...args),
   };
 }

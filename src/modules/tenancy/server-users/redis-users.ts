@@ -130,6 +130,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'notified',
     'blobLocation',
     'memory',
+    'addresses',
   ] as const),
 ];
 /** The subset that they may read: the last data loss, why capabilities are paused, the blob store, and the memory. */

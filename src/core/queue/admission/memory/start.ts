@@ -6,7 +6,7 @@ import { agentsOf, findFree } from '../../tasks/memory/assign.js';
 import { isStopped } from '../../tasks/memory/cancel-marks.js';
 import { hasLocks, locksOf } from '../../tasks/memory/locks.js';
 import { addTo, type TaskModel, type TaskRecord } from '../../tasks/memory/model.js';
-import { forgetTargets, isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
+import { canExpire, forgetTargets, isLate, moveTo, releaseUnique } from '../../tasks/memory/moves.js';
 import { unlist } from '../../tasks/memory/pick-lists.js';
 import { fitsTask, fleetOf, routeOfTask } from '../../tasks/memory/routes.js';
 import { markOf } from '../../tasks/memory/untrusted.js';
@@ -39,8 +39,9 @@ export const isDraining = (model: TaskModel, holder: string): boolean =>
 export function tryStart(model: TaskModel, record: TaskRecord, agent?: Starter): Assignment | Obstacle {
   if (agent !== undefined && isDraining(model, agent.holder)) return 'agents';
   if (isLate(model, record) || isStopped(model, record)) return 'ended';
-  if (hasOutdatedLimits(model, record)) return 'outdated';
   const mayRefuse = !hasStarted(agent);
+  if (mayRefuse && canExpire(record) && record.task.startBy! <= model.now) return 'ended';
+  if (hasOutdatedLimits(model, record)) return 'outdated';
   if (mayRefuse && (record.withheldBy ?? blockingStart(model, record)) !== undefined) return 'gate';
   if (mayRefuse && agent !== undefined && !fitsTask(model, record, agent.holder)) return 'unfit';
   if (mayRefuse && agent !== undefined && !isApart(model, record, agent.holder)) return 'gate';

@@ -2,7 +2,7 @@
 
 import { RETRY_DELAY_MS } from '../../../../base/async/retry-call.js';
 import { reportFailure } from '../../../../base/async/service.js';
-import { COPY_HEADER } from '../../../../base/bus/names.js';
+import { COPY_HEADER, sharedQueueOf } from '../../../../base/bus/names.js';
 import type { Bus, Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { type DefaultsLevel, levelField } from '../../../../base/defaults.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
@@ -10,7 +10,7 @@ import { agentOf } from '../../../../base/instances.js';
 import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
 import { toClass, toPriority } from '../../../../base/priority.js';
 import type { Config } from '../../../../base/process/config.js';
-import { isTracing, newTraceparent } from '../../../../base/telemetry/tracing.js';
+import { newTraceparent } from '../../../../base/telemetry/tracing.js';
 import { type Clock, type Names, type Random, sleep } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import type { Partitioning } from '../../../stores.js';
@@ -20,13 +20,14 @@ import type { TaskCommands } from '../commands.js';
 import type { Task, TaskMessage } from '../contract.js';
 import type { ArrivalOrder } from '../dispatch/arrival-order.js';
 import type { Dispatcher } from '../dispatch/dispatcher.js';
+import { expiryOf, messageFingerprint } from '../dispatch/envelope.js';
 import { type DecodedTask, decodeTask } from '../dispatch/read-message.js';
 import { attemptFields } from '../events.js';
 import { placeOf } from '../lineage.js';
 import type { Stated } from '../prepare.js';
 import type { TaskStore } from '../store.js';
 import type { ClaimAnswer, ClaimRequest, Grant, PickRequest, SettleAnswer } from '../store-types.js';
-import { deadLetter, storeDelivery } from './store-message.js';
+import { deadLetter, needsStoring, storeDelivery } from './store-message.js';
 
 /** A task, and the right to run one attempt of it. */
 export interface ClaimedTask {
@@ -43,12 +44,16 @@ export interface ClaimedTask {
 /** A task as described by its message, plus the message properties that the claim needs. */
 export interface TaskToClaim
   extends Omit<ClaimedTask, 'grant' | 'isRepeat'>,
-    Required<Omit<ClaimRequest, 'holder' | 'priority' | 'defaults' | 'nonce'>> {
+    Required<Pick<ClaimRequest, 'id' | 'redelivered' | 'attempt' | 'copy' | 'deaths'>> {
   /** For a CloudEvent: the fallback id, used if an event from another source already has the first id. */
   readonly otherId: string | undefined;
   readonly stated: Stated;
   /** The message names no trace, so each reader has made up its own `traceparent`. The stored one counts. */
   readonly isUntraced?: boolean;
+  /** Set for a published task until it is known to be stored. */
+  readonly fingerprint: string | undefined;
+  /** When its published message expires, in epoch ms. */
+  readonly expiresAt: number | undefined;
 }
 
 /** A subset of Instance. */
@@ -104,19 +109,21 @@ export interface Claimer {
 }
 
 /**
- * Decodes the task of a delivery. A task published by another program is stored first, to detect id conflicts. If there
- * is nothing to claim, settles the delivery and resolves to undefined. Never rejects.
+ * Decodes the task of a delivery. A manager has usually stored a published task, so most are stored here only with
+ * `storesFirst`, and otherwise if their claim fails. If there is nothing to claim, settles the delivery and resolves to
+ * undefined. Never rejects.
  */
 export async function readTask(
   deps: ClaimDeps,
   delivery: Delivery,
   claimer: Pick<Claimer, 'isOver'>,
+  { storesFirst = false } = {},
 ): Promise<TaskToClaim | undefined> {
   let task: TaskToClaim;
   try {
     const decoded = decodeTask(delivery.message, { maxPayload: deps.config.MUSTER_MAX_PAYLOAD });
     task = toClaim(deps, delivery.message, decoded);
-    if (!decoded.foreign) return task;
+    if (!decoded.foreign || !(storesFirst || needsStoring(task.message, delivery.message))) return task;
   } catch (error) {
     await deadLetter(deps, delivery, error);
     return undefined;
@@ -167,13 +174,13 @@ export async function claimTask(
         priority,
         defaults: claimer.defaults,
         nonce: claimer.nonce,
+        fingerprint: task.fingerprint,
+        queue: sharedQueueOf(deps.config.MUSTER_PREFIX, delivery.message.queue),
       });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
-        case 'granted': {
-          const stored = task.isUntraced && isTracing() ? await storedTrace(deps, id) : undefined;
-          return { grant: answer, message, traceparent: stored ?? traceparent, root, hops };
-        }
+        case 'granted':
+          return { grant: answer, message, traceparent: answer.traceparent ?? traceparent, root, hops };
         case 'held': {
           const mayBeOwn = claimer.nonce === undefined ? isAnswerLost : answer.second !== true;
           if (!mayBeOwn || answer.by !== holder || claimer.knows(id)) {
@@ -182,7 +189,14 @@ export async function claimTask(
           }
           const held = await heldTask(tasks, id, holder);
           if (held !== undefined)
-            return { grant: held.grant, message, traceparent, root, hops, isRepeat: !isAnswerLost };
+            return {
+              grant: held.grant,
+              message,
+              traceparent: held.traceparent || traceparent,
+              root,
+              hops,
+              isRepeat: !isAnswerLost,
+            };
           break;
         }
         case 'draining':
@@ -198,11 +212,11 @@ export async function claimTask(
           delivery.ack();
           return undefined;
         case 'unknown': {
-          if (!isKnown(id, deps.ports.partitions)) {
+          if (task.fingerprint === undefined && !isKnown(id, deps.ports.partitions)) {
             await leaveToOthers(deps, id, delivery);
             return undefined;
           }
-          // Redis lost the task, or deleted it after the retention period.
+          // No manager has stored this published message, or Redis has lost the task or deleted it after its retention.
           const stored = await storeDelivery(deps, task, delivery);
           if (stored === undefined) return undefined;
           task = stored;
@@ -361,20 +375,15 @@ export function announceStart(
   });
 }
 
-/** Never rejects, since the attempt is granted already. */
-async function storedTrace({ ports, emitter }: ClaimDeps, id: string): Promise<string | undefined> {
-  const task = await ports.tasks.find(id).catch((error) => void reportFailure(emitter, 'read trace', error));
-  return task?.traceparent;
-}
-
 // ---------------------------------------------------------------- messages
 
 /** Throws INVALID_INPUT. */
 export function toClaim(
   { emitter, ports }: ClaimDeps,
-  { headers, redelivered }: IncomingMessage,
-  { id, otherId, task, stated, unknown }: DecodedTask,
+  incoming: IncomingMessage,
+  { id, otherId, task, stated, unknown, foreign }: DecodedTask,
 ): TaskToClaim {
+  const { headers, redelivered } = incoming;
   if (unknown.length > 0) warn(emitter, task.capability, unknown);
   const place = placeOf(id, task);
   const traceparent = text(headers.traceparent) ?? task.traceparent;
@@ -389,6 +398,8 @@ export function toClaim(
     message: task,
     traceparent: traceparent ?? newTraceparent(ports.random, true),
     isUntraced: traceparent === undefined,
+    fingerprint: foreign ? messageFingerprint(incoming, task) : undefined,
+    expiresAt: foreign ? expiryOf(incoming, ports.clock.now()) : undefined,
     root: text(headers['x-muster-root']) ?? place.root,
     hops: countOf(headers, 'x-muster-hops') || place.hops,
   };

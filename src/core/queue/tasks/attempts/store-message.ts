@@ -1,21 +1,20 @@
 // Stores the task of a message that Redis does not know: another program has published it, or its record is gone.
 
 import { reportAndWait } from '../../../../base/async/retry-call.js';
-import { agentKey, inboxQueue, ladderEntrance, plainKey } from '../../../../base/bus/names.js';
+import { addressOf, agentKey, inboxQueue, ladderEntrance, plainKey } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import { toClass } from '../../../../base/priority.js';
 import { isStoreFull } from '../../../../base/redis/memory.js';
+import { validate } from '../../../../base/validation/validate.js';
 import { publishedTaskSpan } from '../../../spans.js';
-import type { TaskMessage } from '../contract.js';
+import { type PublishedTask, publishedTask, type TaskMessage } from '../contract.js';
 import { orderedBy } from '../dispatch/arrival-order.js';
 import { parseBody } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
-import { prepareForeign } from '../prepare.js';
 import { copyOf } from '../recovery/left-inboxes.js';
 import type { ReadyTask } from '../store-types.js';
-import { withoutDebounce } from '../unique.js';
 import type { ClaimDeps, TaskToClaim } from './claim.js';
 import { deadLetterMalformed } from './dead-letter.js';
 
@@ -28,35 +27,43 @@ const DEFERRED_MS = 3200;
  * another task has its id. `hasMessage`: the message is still queued, and the task can start from it.
  */
 export async function storeTask(
-  { config, taskCommands }: ClaimDeps,
+  { ports, taskCommands }: ClaimDeps,
   task: TaskToClaim,
   message: IncomingMessage,
   hasMessage = false,
 ): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
-  const { otherId, stated, hops } = task;
+  const { otherId, stated, hops, fingerprint, expiresAt } = task;
   const { capability, priority } = task.message;
   const traced = { id: task.id, capability, priority: toClass(priority), attempt: 0 };
   const span = task.isUntraced ? publishedTaskSpan(traced, message.exchange) : undefined;
   const traceparent = span?.traceparent ?? task.traceparent;
   const isOwn = message.appId === 'muster';
-  // Runs the checks that decodeTask() skips for messages with this app id.
-  if (isOwn) parseBody(message);
+  const valid = isOwn ? validateOwn(task, message) : (task.message as PublishedTask);
+  const kind = isOwn ? 'restored' : 'new';
+  const expiresInMs = expiresAt === undefined ? undefined : expiresAt - ports.clock.now();
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
-    const record = prepareForeign(id, task.message, traceparent, { maxPayload: config.MUSTER_MAX_PAYLOAD });
     const adopted = await taskCommands.submissions.adopt(
-      isOwn ? withoutDebounce(record) : { ...record, hasMessage },
+      { id, task: valid, stated, kind, hasMessage, fingerprint, expiresInMs },
       { traceparent, root, hops, isAccepted: isOwn },
-      stated,
     );
     if (adopted.outcome === 'deduplicated') return undefined;
-    if (adopted.outcome !== 'stored') continue;
+    if (adopted.outcome === 'conflict') continue;
+    const stored = { ...task, id, root, traceparent, isUntraced: false, fingerprint: undefined };
+    if (adopted.outcome === 'known')
+      return { task: { ...stored, traceparent: adopted.traceparent ?? traceparent }, ready: undefined };
     // Only the reader that has stored the task exports its span.
-    if (adopted.earlier === undefined) span?.end();
-    const stored = adopted.earlier?.traceparent ?? traceparent;
-    return { task: { ...task, id, root, traceparent: stored, isUntraced: false }, ready: adopted.ready };
+    span?.end();
+    return { task: stored, ready: adopted.ready };
   }
   throw IdempotencyConflict(task.id);
+}
+
+/** Runs the checks that decodeTask() skips for the app id 'muster', which any program can set. */
+function validateOwn(task: TaskToClaim, message: IncomingMessage): PublishedTask {
+  parseBody(message);
+  validate(publishedTask.shape.id, task.id, 'The task id');
+  return validate(publishedTask, task.message, 'The task message');
 }
 
 /**
@@ -88,7 +95,8 @@ async function defer({ config, ports, dispatcher }: ClaimDeps, delivery: Deliver
   const { MUSTER_PREFIX: prefix } = config;
   const { queue, routingKey } = delivery.message;
   const inboxes = inboxQueue(prefix, '');
-  const key = queue.startsWith(inboxes) ? agentKey(queue.slice(inboxes.length)) : plainKey(routingKey);
+  const address = queue.startsWith(inboxes) ? queue.slice(inboxes.length) : addressOf(delivery.message);
+  const key = address === undefined ? plainKey(routingKey) : agentKey(address);
   const later = ladderEntrance(prefix, DEFERRED_MS, key);
   await dispatcher.openLadder();
   await ports.bus.publish(copyOf(delivery, later.exchange, later.routingKey));
@@ -106,6 +114,12 @@ export function isWorthRetrying(error: unknown): boolean {
   return (retryable === true || isStoreOutage(error)) && code !== 'ORDER_KEY_FULL';
 }
 
+/** Whether the agent must store a published task before it claims it, even if a manager has already stored it. */
+export function needsStoring(task: TaskMessage, message: IncomingMessage): boolean {
+  if (orderedBy(task).length > 0) return true;
+  return addressOf(message) === undefined && (task.assigned_to ?? task.requires ?? task.route) !== undefined;
+}
+
 /**
  * Whether the task must start from a message of Muster instead of the published one, which may have outdated parameters
  * or may have reached the wrong agent.
@@ -113,7 +127,7 @@ export function isWorthRetrying(error: unknown): boolean {
 async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, message: IncomingMessage): Promise<boolean> {
   if (message.appId === 'muster') return false;
   if (task.unique?.debounce_ms !== undefined) return true;
-  if (message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
+  if (addressOf(message) !== undefined || message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
   if (task.assigned_to !== undefined || task.requires?.length) return true;
   // Only a manager keeps looking for a free agent.
   return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;

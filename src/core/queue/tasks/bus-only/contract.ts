@@ -28,6 +28,11 @@ const delivery = z.looseObject({
   message_id: z.string().max(255).optional(),
   app_id: z.string().max(255).optional(),
   content_type: z.string().max(255).optional(),
+  expiration: z
+    .string()
+    .regex(/^\d{0,15}$/)
+    .optional()
+    .meta({ description: 'The AMQP property, in ms.' }),
   headers: z.record(z.string(), json).optional().meta({ description: 'All headers. Values may be sent as strings.' }),
 });
 export type ReportedDelivery = z.infer<typeof delivery>;

@@ -25,17 +25,16 @@ import { reportUnenforced } from '../../registry/unenforced.js';
 import { claimReported } from '../attempts/claim.js';
 import { failedWith } from '../attempts/settle.js';
 import { heldAttempt, type SettleForDeps, settleFor, settleForDeps } from '../attempts/settle-on-behalf.js';
-import type { Task } from '../contract.js';
+import type { Task, TaskMessage } from '../contract.js';
 import { openAgentQueues, whileJoining } from '../dispatch/agent-queues.js';
-import { readForeignTask, withPriorityOfKey } from '../dispatch/read-message.js';
+import { withAddress, withPriorityOfKey } from '../dispatch/envelope.js';
+import { readForeignTask } from '../dispatch/read-message.js';
 import { IdempotencyConflict } from '../errors.js';
-import { type Lineage, placeOf } from '../lineage.js';
+import { placeOf } from '../lineage.js';
 import { type Limits, prepareForeign, type Stated } from '../prepare.js';
 import { rescueAll } from '../recovery/rescuer.js';
 import { ORDER } from '../rules/reserved-keys.js';
 import type { AttemptEnd } from '../rules/verdict.js';
-import type { NewTask } from '../store-types.js';
-import { withoutDebounce } from '../unique.js';
 import { guardOf } from '../untrusted/rules.js';
 import { isStartRequest, type Report, type ReportResponse, type StartRequest } from './contract.js';
 import { failureInPlaceOf, readReport } from './read-report.js';
@@ -234,15 +233,16 @@ export class Reports {
   async #ofTask(report: OfTask, awaitsResponse: boolean): Promise<boolean | 'early'> {
     const { tasks, taskCommands, emitter } = this.#deps;
     const holder = holderOf(report.agent_id);
-    const record = this.#recordOf(report);
     const known = await tasks.find(report.task_id);
+    const message = messageIn(report, known);
+    const record = message && prepareForeign(report.task_id, message, '', this.#deps.limits);
     if (
       known !== undefined &&
       record !== undefined &&
       !(await taskCommands.submissions.isStored(record, statedIn(report)))
     )
       throw IdempotencyConflict(report.task_id);
-    const task = known ?? (await this.#adopt(report, record)) ?? (await this.#adopted(report));
+    const task = known ?? (await this.#adopt(report, message)) ?? (await this.#adopted(report));
     if (task === undefined) {
       // Progress can be dropped, and a task may be missing because another one holds its unique key. Dropping a result
       // must be an error.
@@ -296,34 +296,20 @@ export class Reports {
     return (await settleFor(this.#deps, held, end)) === 'settled';
   }
 
-  /** The record for the task message in the report. A published task may not be stored yet. */
-  #recordOf(report: OfTask): NewTask | undefined {
-    if (report.type !== 'task.started' || report.task === undefined) return undefined;
-    const { task_id: id, task } = report;
-    if (task.id !== undefined && task.id !== id)
-      throw InvalidInput('The report', `its task_id '${id}' is not the id '${task.id}' of its task`);
-    const traceparent = task.traceparent ?? newTraceparent(this.#deps.random, true);
-    // The report does not show who published the message, and only Muster may set the level.
-    const message = { ...withPriorityOfKey(task, report.routing_key ?? ''), defaults: undefined };
-    return prepareForeign(id, message, traceparent, this.#deps.limits);
-  }
-
-  async #adopt(report: OfTask, record: NewTask | undefined): Promise<Task | undefined> {
-    if (record === undefined || report.type !== 'task.started') return undefined;
-    readForeignTask({ ...report.task, defaults: undefined });
-    const { tasks, taskCommands } = this.#deps;
-    const { id, body } = record;
-    const message = JSON.parse(body) as Lineage & { traceparent: string };
-    // Drop what would delay the task: the agent has already started, and the task would otherwise run again later.
-    const { notBefore: _, orderKey: __, ...begun } = withoutDebounce(record);
-    const origin = { traceparent: message.traceparent, ...placeOf(id, message), isAccepted: true };
+  /** Stores the task in a report. A published task may not be stored yet. */
+  async #adopt(report: OfTask, message: TaskMessage | undefined): Promise<Task | undefined> {
+    if (message === undefined) return undefined;
+    const { tasks, taskCommands, random } = this.#deps;
+    const { task_id: id } = report;
+    const task = readForeignTask(message);
+    const traceparent = task.traceparent ?? newTraceparent(random, true);
+    const hasMessage = task.constraints?.requires_approval !== true;
     const { outcome } = await taskCommands.submissions.adopt(
-      { ...begun, hasMessage: !record.requiresApproval },
-      origin,
-      statedIn(report),
+      { id, task, stated: statedIn(report), kind: 'begun', hasMessage },
+      { traceparent, ...placeOf(id, task), isAccepted: true },
     );
     if (outcome === 'conflict') throw IdempotencyConflict(id);
-    return outcome === 'stored' ? tasks.find(id) : undefined;
+    return outcome === 'deduplicated' ? undefined : tasks.find(id);
   }
 
   /** Waits for a task that another manager may be storing in response to 'task.started'. */
@@ -347,8 +333,21 @@ export function refused(error: unknown): Extract<ReportResponse, { status: 'refu
 const waitsForTurn = ({ status, attempt, waiting_for }: Task): boolean =>
   attempt === 0 && (status === 'limited' || (status === 'blocked' && waiting_for.join() === ORDER));
 
+/** The task message in a report, with what its routing key supplies. Throws INVALID_INPUT. */
+function messageIn(report: OfTask, known: Task | undefined): TaskMessage | undefined {
+  if (report.type !== 'task.started' || report.task === undefined) return undefined;
+  const { task_id: id, agent_id: agent, routing_key: key, task } = report;
+  if (task.id !== undefined && task.id !== id)
+    throw InvalidInput('The report', `its task_id '${id}' is not the id '${task.id}' of its task`);
+  // Muster also sends unassigned tasks to an inbox, but those are stored.
+  const isAddressed = task.assigned_to === undefined && (known === undefined ? key : known.assigned_to) === agent;
+  const addressed = withAddress(task, isAddressed ? agent : undefined);
+  // The report does not show who published the message, and only Muster may set the level.
+  return { ...withPriorityOfKey(addressed, key ?? ''), defaults: undefined };
+}
+
 const statedIn = (report: OfTask): Stated => ({
-  priority: report.type === 'task.started' ? report.task?.priority : undefined,
+  ...(report.type === 'task.started' && report.task),
   isUnwrapped: true,
 });
 

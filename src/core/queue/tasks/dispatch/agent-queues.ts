@@ -5,6 +5,8 @@
 import { inBackground, listener, type Service } from '../../../../base/async/service.js';
 import type { Bus, Topology } from '../../../../base/bus/port.js';
 import {
+  addressTopology,
+  agentAddress,
   capabilityReturns,
   capabilityTaps,
   capabilityTopology,
@@ -159,6 +161,11 @@ export async function tapQueues(
   await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
 }
 
+/** Declares the address of an agent whose inbox exists. An earlier version declares an inbox with only one binding. */
+function openAddress({ bus, prefix }: QueuePorts, agentId: string): Promise<void> {
+  return bus.declare({ ...agentAddress(prefix, agentId), bindings: inboxTopology(prefix, agentId).bindings }, 'once');
+}
+
 /** The manager's service that declares missing queues of agents. */
 export function agentQueues({ ports, emitter, config }: CoreInstance): Service {
   return listener(() => keepAgentQueues({ ...ports, emitter, prefix: config.MUSTER_PREFIX }));
@@ -173,10 +180,11 @@ async function keepAgentQueues(deps: AgentQueuesDeps): Promise<Cancel> {
   /** Capabilities whose taps were declared since `tappedAt`. Many agents with the same ones may join together. */
   const tapped = new Set<string>();
   let tappedAt = clock.monotonic();
-  const open = async (agent: AgentRecord): Promise<void> => {
+  const open = async (agent: AgentRecord, hasAddress: boolean): Promise<void> => {
     const names = agent.capabilities.map(({ name }) => name);
     const onDemand = hasLazyQueues(agent);
     await openWhereMissing({ ...deps, onDemand }, agent.agent_id, names);
+    if (!hasAddress) await openAddress(deps, agent.agent_id);
     // Its task queues get their taps when they are declared.
     if (onDemand) return;
     if (clock.monotonic() - tappedAt > TAPPED_MS) {
@@ -189,12 +197,13 @@ async function keepAgentQueues(deps: AgentQueuesDeps): Promise<Cancel> {
       await tapQueues(deps, name);
     }
   };
-  const keep = (agent: AgentRecord): void => inBackground(emitter, 'places', open(agent));
+  const keep = (agent: AgentRecord, hasAddress = false): void =>
+    inBackground(emitter, 'places', open(agent, hasAddress));
   const keepAll = async (): Promise<void> => {
     for (const agent of await agents.all()) if (agent.status !== 'offline') keep(agent);
   };
   const off = await agents.onChange((change) => {
-    if (change.kind === 'joined' || change.kind === 'changed') keep(change.agent);
+    if (change.kind === 'joined' || change.kind === 'changed') keep(change.agent, change.kind === 'changed');
   });
   let wasDisconnected = false;
   const offState = bus.onState((state) => {
@@ -208,6 +217,8 @@ async function keepAgentQueues(deps: AgentQueuesDeps): Promise<Cancel> {
     offState();
   };
   try {
+    // A policy may route unknown ids to these exchanges before any agent has joined.
+    await bus.declare(addressTopology(deps.prefix));
     // Agents may have joined while no manager was running.
     await keepAll();
   } catch (error) {

@@ -38,6 +38,11 @@ export class Confirmations {
     this.#timer ??= this.#deps.clock.after(FLUSH_MS, () => void this.flush());
   }
 
+  /** Whether the store has yet to learn of the confirm of this task's message. */
+  has({ id, attempt }: ReadyTask): boolean {
+    return this.#confirmed.get(id)?.confirmed.attempt === attempt;
+  }
+
   /** The task has finished, so its publisher confirm need not be stored. */
   ended(id: string): void {
     this.#confirmed.delete(id);

@@ -6,7 +6,7 @@ import { nextTurn } from '../../../../base/async/event-loop.js';
 import { Memoized } from '../../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../../base/bus/names.js';
-import type { Bus, HeaderValue, OutgoingMessage } from '../../../../base/bus/port.js';
+import type { Bus, HeaderValue, OutgoingMessage, QueueState } from '../../../../base/bus/port.js';
 import {
   agentKey,
   exchangeName,
@@ -17,6 +17,8 @@ import {
   taskQueue,
 } from '../../../../base/bus/topology.js';
 import { within } from '../../../../base/bus/within.js';
+import { BrokerRefused } from '../../../../base/errors/errors.js';
+import { errorRecord } from '../../../../base/errors/record.js';
 import { agentOf, BUS_ONLY } from '../../../../base/instances.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { PRIORITIES, toClass } from '../../../../base/priority.js';
@@ -28,6 +30,7 @@ import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
 import type { TaskMessage } from '../contract.js';
 import { placeOf } from '../lineage.js';
+import { SECOND_CHECK_MS } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import type { ReadyTask } from '../store-types.js';
 import type { AssignedTask } from './assigned/message.js';
@@ -82,6 +85,10 @@ export class Dispatcher {
   readonly #packer: Packer;
   /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
   readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
+  /** The tasks of the relay that are being published. They become due again if the confirm is slow. */
+  readonly #relaying = new Set<string>();
+  /** The inspections in progress, by queue, which the tasks of a released backlog share. */
+  readonly #inspections = new Map<string, Promise<QueueState | undefined>>();
   /** Tasks passed to this dispatcher that are neither confirmed nor abandoned. */
   #inFlight = 0;
   /** How many of these are being published now. */
@@ -135,11 +142,6 @@ export class Dispatcher {
     this.dispatch([replacement], 1);
   }
 
-  /** Records that RabbitMQ has a message for this task that this dispatcher did not publish. */
-  queued(task: ReadyTask): void {
-    this.#confirmations.add(messageOf(task));
-  }
-
   /** Resolves once no task is waiting for a publish slot. Await it before dispatching more, to bound memory. */
   waitForCapacity(): Promise<void> {
     return this.#waiting.length === 0
@@ -176,7 +178,13 @@ export class Dispatcher {
   }
 
   #start(task: Sending, tries: number): void {
-    this.#track(this.#publish(task, tries));
+    const published = this.#publish(task, tries);
+    if (tries < LAST_TRY) {
+      this.#track(published);
+      return;
+    }
+    this.#relaying.add(task.id);
+    this.#track(published.finally(() => this.#relaying.delete(task.id)));
   }
 
   #track(published: Promise<void>): void {
@@ -214,7 +222,10 @@ export class Dispatcher {
   async #publish(task: Sending, tries: number): Promise<void> {
     const { bus, clock, prefix, emitter, cloudEvents } = this.#deps;
     const mayHaveMessage = tries === 0 && (task.hasMessage === true || task.elsewhere === true);
-    if (mayHaveMessage && (await this.#hasEarlierMessage(task))) return this.queued(task);
+    if (mayHaveMessage && (await this.#hasEarlierMessage(task))) return this.#confirmations.add(messageOf(task));
+    // The message outlasts a pause, unless the queue was purged. A relay finds that out.
+    if (mayHaveMessage && (await this.#isInBacklog(task)))
+      return this.#confirmations.add(messageOf(task), SECOND_CHECK_MS);
     // On a retry the broker may already have the message, so it is marked as a copy.
     const copy = tries === 0 ? undefined : clock.now();
     let exchange = exchangeName(prefix, 'task');
@@ -257,7 +268,7 @@ export class Dispatcher {
       );
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add(messageOf(task, task.checks));
+    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true });
   }
 
   #reserve({ capability, id, isLost }: Sending): ReturnType<AgentStore['reserve']> {
@@ -268,6 +279,21 @@ export class Dispatcher {
     this.#reserving = reserving;
     reserving.then(ended, ended);
     return reserving;
+  }
+
+  /** Whether the task has an unclaimed message in a shared queue that is not empty. */
+  async #isInBacklog({ hasMessage, assignedTo, leastConnections, capability, priority }: Sending): Promise<boolean> {
+    if (hasMessage !== true || assignedTo !== undefined || leastConnections === true) return false;
+    const { bus, prefix } = this.#deps;
+    const queue = taskQueue(prefix, capability, priority);
+    const inspection =
+      this.#inspections.get(queue) ?? bus.inspect(queue).finally(() => this.#inspections.delete(queue));
+    this.#inspections.set(queue, inspection);
+    // Since RabbitMQ 4.2.6, a user may publish to queues that it may not inspect.
+    const state = await inspection.catch((error) => {
+      if (errorRecord(error).code !== BrokerRefused.code) throw error;
+    });
+    return (state?.messages ?? 0) > 0;
   }
 
   /** Whether an eager agent could run the task from a message that RabbitMQ already has. */
@@ -330,6 +356,7 @@ export class Dispatcher {
     const outlet: RelayOutlet = {
       confirmations: this.#confirmations,
       lossWatch: this.#lossWatch,
+      isSending: (task) => this.#relaying.has(task.id) || this.#confirmations.has(task),
       isFull: () => this.#waiting.length > 0,
       send: (tasks) => this.dispatch(tasks, LAST_TRY),
     };

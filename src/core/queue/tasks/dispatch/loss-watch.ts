@@ -9,9 +9,9 @@ import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import type { Registry } from '../../registry/registry.js';
 import type { Task } from '../contract.js';
-import { minAgeMs, recheck } from '../rules/outbox.js';
+import { minAgeMs, REORDER_MS, recheck } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
-import type { ReadyTask } from '../store-types.js';
+import type { DueTask, ReadyTask } from '../store-types.js';
 import { type Confirmations, messageOf } from './confirmations.js';
 import { routeOf, takersOf } from './takers.js';
 
@@ -25,8 +25,6 @@ const MANY_SAMPLES = 96;
 const CONFIRM_MS = 20_000;
 /** Twice RabbitMQ's default consumer_timeout, after which it takes back a prefetched message. */
 const MAX_PREFETCHED_MS = 3_600_000;
-/** Tasks that became ready within this time of each other may be queued in either order. */
-const REORDER_MS = 60_000;
 
 export interface LossWatchDeps {
   readonly bus: Bus;
@@ -36,8 +34,6 @@ export interface LossWatchDeps {
   readonly emitter: Emitter;
   readonly registry: () => Promise<Registry>;
 }
-
-export type DueTask = Awaited<ReturnType<TaskStore['due']>>[number];
 
 interface Suspect extends DueTask {
   /** Its message was published no later than this. */

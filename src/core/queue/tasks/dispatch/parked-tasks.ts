@@ -2,6 +2,7 @@
 // Managers consume that queue, declare the queue for the task's capability and priority class, and forward the task
 // there to wait for an agent.
 
+import { addressOf } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import {
   agentKey,
@@ -72,6 +73,9 @@ export class ParkedTasks {
       await bus.publish(copyOf(delivery, exchange, plainKey(delivery.message.routingKey)));
       return;
     }
+    // A published task was deferred, and the inbox of its agent has been deleted since.
+    const address = delivery.message.appId === 'muster' ? undefined : addressOf(delivery.message);
+    if (address !== undefined) return bus.publish(copyOf(delivery, exchangeName(prefix, 'rescue'), address));
     let routingKey = plainKey(delivery.message.routingKey);
     // A retry for an agent whose inbox was deleted can be dropped: the store's timer makes the task ready again, and a
     // relay publishes it once the agent rejoins.

@@ -2,7 +2,7 @@
 // untrusted and validated here. The errors are written for the authors of those programs.
 import { createHash } from 'node:crypto';
 import { retryPolicy } from '../../../../base/async/retry.js';
-import { priorityOfKey } from '../../../../base/bus/names.js';
+import { addressOf } from '../../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../../base/errors/errors.js';
 import { readJson } from '../../../../base/json/parse.js';
@@ -10,9 +10,19 @@ import { splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { RUN_ALIASES, TASK_ALIASES, translate } from '../../../../base/wire/requests.js';
 import { rootOfBlob } from '../../blobs/contract.js';
-import { constraints, type RunSpec, runSpec, type TaskMessage, taskMessage, uniqueness } from '../contract.js';
+import {
+  constraints,
+  type PublishedTask,
+  publishedTask,
+  type RunSpec,
+  runSpec,
+  type TaskMessage,
+  taskMessage,
+  uniqueness,
+} from '../contract.js';
 import { MAX_LINEAGE_BYTES } from '../lineage.js';
 import { type Limits, type Stated, validateRunSpec } from '../prepare.js';
+import { withAddress, withPriorityOfKey } from './envelope.js';
 
 /** The size limit for a run or report. A run of 200,000 small tasks is 20 MiB. Parsing 64 MiB takes about 200 MiB. */
 const MAX_BYTES = 64 * 1024 * 1024;
@@ -32,7 +42,7 @@ export interface DecodedTask {
   readonly otherId?: string;
   readonly task: TaskMessage;
   readonly stated: Stated;
-  /** Another program published it, so the store has no record of it yet. */
+  /** Another program published it, so the store may have no record of it yet. */
   readonly foreign: boolean;
   /** Unknown fields, sent by a newer version of Muster. */
   readonly unknown: readonly string[];
@@ -59,13 +69,11 @@ export const decodeRun = (message: IncomingMessage): RunSpec =>
  */
 export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTask {
   const decoded = decodeBody(message, limits);
-  return { ...decoded, task: withPriorityOfKey(decoded.task, message.routingKey), stated: decoded.task };
-}
-
-/** The routing key supplies the priority of a task whose body states none. */
-export function withPriorityOfKey(task: TaskMessage, routingKey: string): TaskMessage {
-  const priority = task.priority ?? priorityOfKey(routingKey);
-  return priority === task.priority ? task : { ...task, priority };
+  const stated: Stated = decoded.task;
+  const prioritized = withPriorityOfKey(decoded.task, message.routingKey);
+  if (!decoded.foreign) return { ...decoded, task: prioritized, stated };
+  const task = withAddress(prioritized, addressOf(message));
+  return { ...decoded, task: task.budget === undefined ? task : { ...task, budgeted: true }, stated };
 }
 
 function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask, 'stated'> {
@@ -127,11 +135,11 @@ function ownBody({ appId, messageId, contentType, body }: IncomingMessage): Retu
 
 // ---------------------------------------------------------------- fields
 
-const FIELDS: ReadonlySet<string> = new Set(Object.keys(taskMessage.shape));
+const FIELDS: ReadonlySet<string> = new Set(Object.keys(publishedTask.shape));
 /**
- * Like taskMessage, but rejects unknown fields: ignoring them would make the task do what the sender did not intend.
+ * Like publishedTask, but rejects unknown fields: ignoring them would make the task do what the sender did not intend.
  */
-const foreignTask = taskMessage
+const foreignTask = publishedTask
   .extend({
     constraints: constraints.strict().optional(),
     retry: retryPolicy.optional(),
@@ -144,8 +152,9 @@ const TASK_SYNONYMS: Synonyms = {
   parameters: ['input', 'inputs', 'args', 'arguments', 'kwargs', 'params', 'payload', 'data', 'body'],
   capability: ['task', 'name', 'job', 'action', 'function'],
   id: ['taskid', 'messageid', 'jobid'],
-  not_before: ['eta', 'runat', 'delayuntil', 'delayms'],
-  deadline_at: ['deadline', 'expires', 'expiresat', 'deadlinems'],
+  not_before: ['eta', 'runat', 'delayuntil'],
+  delay_ms: ['delay', 'countdown'],
+  deadline_at: ['deadline', 'expires', 'expiresat'],
   'constraints.requires_approval': ['requiresapproval'],
   'constraints.timeout': ['timeout'],
   'retry.max_attempts': ['maxattempts', 'attempts', 'retries'],
@@ -172,10 +181,10 @@ export function misnamedIn(data: unknown, fields: Iterable<string>, synonyms: Sy
 }
 
 /** A task message without aliases and nulls. Throws INVALID_INPUT. */
-export const translateTask = (data: unknown): unknown => translate(TASK_ALIASES, taskMessage, data);
+export const translateTask = (data: unknown): unknown => translate(TASK_ALIASES, publishedTask, data);
 
 /** Validates a task from another program. Throws INVALID_INPUT, including for unknown fields. */
-export function readForeignTask(data: unknown): TaskMessage {
+export function readForeignTask(data: unknown): PublishedTask {
   const misnamed = misnamedIn(data, FIELDS, TASK_SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The task message', misnamed);
   const task = validate(foreignTask, translateTask(data), 'The task message');

@@ -1,15 +1,19 @@
-// Publishes due tasks that other processes failed to publish. Runs in every manager; the store gives each task to only
-// one relay.
+// Publishes due tasks that other processes failed to publish, and replaces lost messages. Runs in every manager; the
+// store gives each task to only one relay.
+//
+// Invariant: waiting is no evidence of a loss. A queue delivers in order, so a task gets another message only if its
+// queue is empty or missing, if the queue has delivered a later message, or if its sender never reports a confirm.
 
 import { Memoized } from '../../../../base/async/memoized.js';
 import { repeat, type Service } from '../../../../base/async/service.js';
 import type { QueueState } from '../../../../base/bus/port.js';
 import { taskQueue } from '../../../../base/bus/topology.js';
 import { type PendingWork, whenPending } from '../../pending-work/indexes.js';
-import { recheck } from '../rules/outbox.js';
+import { REORDER_MS, recheck } from '../rules/outbox.js';
+import type { DueTask, ReadyTask } from '../store-types.js';
 import { type Confirmations, messageOf } from './confirmations.js';
 import type { DispatcherDeps, Sending } from './dispatcher.js';
-import type { DueTask, LossWatch } from './loss-watch.js';
+import type { LossWatch } from './loss-watch.js';
 import { routeOf, type Takers, takersOf } from './takers.js';
 
 const RELAY_MS = 250;
@@ -20,6 +24,8 @@ export interface RelayOutlet {
   readonly confirmations: Confirmations;
   readonly lossWatch: LossWatch;
   isFull(): boolean;
+  /** Whether this process is publishing the task, or has yet to record its confirm. */
+  isSending(task: ReadyTask): boolean;
   send(tasks: readonly Sending[]): void;
 }
 
@@ -43,38 +49,43 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet): Promise<boo
   const watch: DueTask[] = [];
   for (const one of due) {
     const { task } = one;
+    if (outlet.isSending(task)) continue;
     const route = routes.get(routeOf(task)) ?? {
       takers: takersOf(registry, task),
       queue: new Memoized(() => bus.inspect(taskQueue(deps.prefix, task.capability, task.priority))),
     };
     routes.set(routeOf(task), route);
-    const action = await relayAction(one, route.takers, () => route.queue.get());
-    const { checks, copy, nextInMs } = recheck(one.checks);
-    if (action === 'await confirm' && !outlet.lossWatch.isConfirmOverdue(task)) continue;
-    if (action === 'watch' || action === 'await confirm') watch.push(one);
-    else if (action !== 'recheck') send.push(task);
-    else if (copy) send.push({ ...task, checks });
-    else outlet.confirmations.add(messageOf(task, checks), nextInMs);
+    let action = await relayAction(one, route.takers, () => route.queue.get());
+    if (action === 'await confirm' && outlet.lossWatch.isConfirmOverdue(task))
+      action = route.takers.kind === 'eager' ? 'watch' : 'send';
+    const { checks, nextInMs } = recheck(one.checks);
+    if (action === 'send') send.push(task);
+    else if (action === 'send to missing queue') send.push({ ...task, checks });
+    else if (action === 'watch') watch.push(one);
+    else if (action === 'recheck') outlet.confirmations.add(messageOf(task, checks), nextInMs);
   }
   outlet.send(send);
   await outlet.lossWatch.add(watch);
   return due.length === RELAY_BATCH;
 }
 
-/** What a relay does with a due task. 'recheck': its message is probably queued, and a spare one does no harm. */
+/** What a relay does with a due task. 'recheck': its message is probably queued. 'watch': see loss-watch.ts. */
 async function relayAction(
-  { task, confirmed }: DueTask,
+  { task, confirmed, checks, overtakenByMs = 0 }: DueTask,
   { kind }: Takers,
   readQueue: () => Promise<QueueState | undefined>,
-): Promise<'send' | 'await confirm' | 'recheck' | 'watch'> {
+): Promise<'send' | 'send to missing queue' | 'await confirm' | 'recheck' | 'watch'> {
   const isSent = confirmed || (task.hasMessage === true && kind !== 'claiming');
   // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
   const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
   if (kind === 'eager' && isSent) return 'watch';
   if (kind === 'eager') return needsAgent ? 'send' : 'await confirm';
-  if (!isSent || needsAgent || task.assignedTo !== undefined) return 'send';
+  if (needsAgent || task.assignedTo !== undefined) return 'send';
   const queue = await readQueue();
-  if (queue === undefined) return 'recheck';
-  if (kind === 'claiming') return queue.messages > 0 ? 'recheck' : 'send';
+  const hasBacklog = queue !== undefined && queue.messages > 0;
+  // A sender under load is late with its confirms. Waiting for them costs nothing while older tasks are queued.
+  if (!isSent) return hasBacklog && overtakenByMs === 0 ? 'await confirm' : 'send';
+  if (queue === undefined) return recheck(checks).copy ? 'send to missing queue' : 'recheck';
+  if (kind === 'claiming') return hasBacklog && overtakenByMs <= REORDER_MS ? 'recheck' : 'send';
   return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';
 }

@@ -118,7 +118,8 @@ export function findFree(model: TaskModel, { task, lost }: TaskRecord): Opening 
     const agent = openings[(turn + i) % openings.length]!;
     const slots = priority === 0 ? agent.urgent : agent.slots;
     const running = model.held.get(agent.instance)?.size ?? 0;
-    const load = loadOf(running, slots, isAnyClosed || limit !== undefined || lost > 0 ? 0 : agent.prefetch);
+    const mayBuffer = !isAnyClosed && limit === undefined && lost === 0 && task.startBy === undefined;
+    const load = loadOf(running, slots, mayBuffer ? agent.prefetch : 0);
     if (load === undefined || (best !== undefined && load >= smallest)) continue;
     best = agent;
     smallest = load;

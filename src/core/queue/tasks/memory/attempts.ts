@@ -8,12 +8,14 @@ import { admitFreed, admitLater } from '../../admission/memory/limits.js';
 import { freeSlots, giveBack, stepBack, stopWaiting } from '../../admission/memory/slots.js';
 import { hasStarted, isDraining, type Starter, tryStart } from '../../admission/memory/start.js';
 import { forgiveCompany, isSuspect, putBack, recordCompany, recordLoss } from '../../admission/memory/suspects.js';
+import { RESTORED_DIGEST } from '../recovery/backup.js';
 import { NEW_CLASS_ORDER, nextClass } from '../rules/class-order.js';
 import { lostTooOften, SUSPECTS } from '../rules/suspects.js';
 import type { TaskStore } from '../store.js';
 import type {
   ClaimAnswer,
   ClaimRequest,
+  Expiring,
   Grant,
   Heartbeat,
   Overdue,
@@ -33,6 +35,7 @@ import {
   describe,
   endAttempt,
   endTask,
+  hasFingerprint,
   isLate,
   makeReady,
   moveTo,
@@ -60,10 +63,12 @@ export function claim(model: TaskModel, requests: readonly ClaimRequest[]): Clai
 }
 
 function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes): ClaimAnswer {
-  const { id, holder, deaths, attempt, copy, nonce } = request;
+  const { id, holder, deaths, attempt, copy, nonce, fingerprint } = request;
   const record = model.tasks.get(id);
+  if (record && fingerprint !== undefined && !hasFingerprint(record, fingerprint)) return { outcome: 'unknown' };
   if (isSpare(model, record, request) && !hasStarted(request)) return { outcome: 'obsolete', state: 'picked' };
   if (record === undefined) return { outcome: 'unknown' };
+  recordDelivery(model, record, request);
   // The task was redriven after the message was published, possibly with another payload, capability or agent.
   if (deaths !== undefined && deaths !== record.deaths) return { outcome: 'obsolete', state: record.state };
   if (hasOldPriority(record, request.priority)) return { outcome: 'obsolete', state: record.state };
@@ -91,7 +96,20 @@ function answerClaim(model: TaskModel, request: ClaimRequest, changes: Changes):
     model.queued.set(record.task.capability, model.now + QUEUED_MS);
     if (hasStarted(request)) model.busOnly.set(record.task.capability, model.now + BUS_ONLY_MS);
   }
-  return { outcome: 'granted', ...grant };
+  return {
+    outcome: 'granted',
+    ...grant,
+    ...(fingerprint !== undefined && { traceparent: record.context.traceparent }),
+  };
+}
+
+/** Uses the earliest time at which the message can have been published: a later one would make queued tasks look lost. */
+function recordDelivery(model: TaskModel, record: TaskRecord, { queue, copy = 0 }: ClaimRequest): void {
+  if (queue === undefined) return;
+  // An agent stores a task only when it takes the message, however old that is.
+  const isDated = record.digest !== RESTORED_DIGEST || record.queuedFor !== undefined;
+  const publishedAt = copy === 0 && isDated ? record.submittedAt : Math.min(copy, model.now);
+  if (publishedAt > (model.delivered.get(queue) ?? 0)) model.delivered.set(queue, publishedAt);
 }
 
 /** Whether this is the message of an attempt that was picked ahead of it. Forgets that message. */
@@ -416,8 +434,8 @@ function renew({ now }: TaskModel, record: TaskRecord, { holding, leaseMs }: Hea
   return now < Math.max(record.startedAt ?? 0, record.renewedAt ?? 0) + leaseMs;
 }
 
-export function overdue(model: TaskModel, graceMs: number, limit: number): Overdue[] {
-  const found: Overdue[] = [];
+export function overdue(model: TaskModel, graceMs: number, limit: number): (Overdue | Expiring)[] {
+  const found: (Overdue | Expiring)[] = [];
   for (const id of earliest(model.deadlines, model.now, Number.POSITIVE_INFINITY)) {
     if (found.length >= limit) break;
     const record = model.tasks.get(id)!;
@@ -441,5 +459,6 @@ export function overdue(model: TaskModel, graceMs: number, limit: number): Overd
       body: task.body,
     });
   }
+  for (const id of earliest(model.expiring, model.now, limit - found.length)) found.push({ id, cause: 'expiration' });
   return found;
 }

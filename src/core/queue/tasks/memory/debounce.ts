@@ -17,6 +17,7 @@ export function mergeDebounced(model: TaskModel, holder: string, body: string, d
   // A limited task has finished its delay, and keeps its position at the limit.
   const delay = state === 'limited' ? 0 : debounce.ms;
   const notBefore = Math.min(model.now + delay, submittedAt + (debounce.maxWaitMs ?? Number.POSITIVE_INFINITY));
+  if ((record.task.startBy ?? Number.POSITIVE_INFINITY) <= Math.max(notBefore, model.now)) return false;
   if ((record.task.deadlineAt ?? Number.POSITIVE_INFINITY) <= Math.max(notBefore, model.now)) return false;
   const [stored, latest] = [Buffer.from(record.task.body), Buffer.from(body)];
   const merged = Buffer.concat([

@@ -17,6 +17,7 @@ import type {
   ApprovalAnswer,
   CancelAnswer,
   ClaimRequest,
+  DueTask,
   EndedRun,
   HandoffAnswer,
   HandoffRequest,
@@ -40,7 +41,7 @@ import { follow } from './follow.js';
 import { answerHandoff, handOff } from './handoffs.js';
 import { locksOf } from './locks.js';
 import { addTo, DEPENDENT_BATCH_SIZE, earliest, type TaskModel } from './model.js';
-import { accepted, describe, endTask, newChanges, notify } from './moves.js';
+import { accepted, canExpire, describe, endTask, newChanges, notify } from './moves.js';
 import { observe, taskTimes } from './observe.js';
 import { giveUpOrder } from './order.js';
 import { unlist } from './pick-lists.js';
@@ -162,8 +163,14 @@ export function apply<Name extends CommandName>(
   return carryOut(model, command);
 }
 
+const EXPIRY_RECHECK_MS = 10_000;
+
 function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
   const record = accepted(model, id);
+  const wasExpiring = how.onlyExpiring === true && model.expiring.delete(id);
+  // An agent may yet decline a first attempt, which then has not started after all.
+  if (wasExpiring && record?.state === 'running' && record.attempt === 1)
+    model.expiring.set(id, model.now + EXPIRY_RECHECK_MS);
   const nothing = { ready: [], ended: [], more: false };
   if (record === undefined) return { outcome: 'unknown', state: '', released: { outcome: 'unknown', ...nothing } };
   const { state } = record;
@@ -173,6 +180,7 @@ function cancel(model: TaskModel, id: string, how: CancelHow): CancelAnswer {
     isFinalState(state) ||
     (how.onlyReady === true && state !== 'ready') ||
     (how.onlyLimited === true && state !== 'limited') ||
+    (how.onlyExpiring === true && !canExpire(record)) ||
     (how.onlyUnapproved === true && !isUnapproved)
   ) {
     return { outcome: 'already_final', state, capability, released: { outcome: 'settled', ...nothing } };
@@ -193,22 +201,28 @@ function dispatched(
   model: TaskModel,
   { tasks, recheckMs }: { tasks: Parameters<TaskStore['dispatched']>[0]; recheckMs: number },
 ): void {
-  for (const { id, priority, attempt, deaths = 0, waits = false, checks = 0 } of tasks) {
+  for (const { id, priority, attempt, deaths = 0, waits, isNew, isGone, checks = 0 } of tasks) {
     const record = model.tasks.get(id);
     // The confirm is for an outdated message, not for the next attempt.
     if (attempt !== undefined && ((record?.attempt ?? 0) + 1 !== attempt || (record?.deaths ?? 0) !== deaths)) continue;
+    const index = model.ready[priority];
+    if (isGone) {
+      if (record !== undefined) record.queuedFor = undefined;
+      if (index.has(id)) index.set(id, model.now);
+      continue;
+    }
     if (waits) {
       if (record?.state === 'retrying' && record.dueAt !== undefined) record.confirmedDueAt = record.dueAt;
       continue;
     }
-    const index = model.ready[priority];
+    if (isNew && record?.state === 'ready') record.sentAt = model.now;
     // A task missing from the index was claimed in the meantime.
     if (index.has(id)) index.set(id, model.now + recheckMs + confirmedPart(checks));
   }
 }
 
 function due(model: TaskModel, limit: number): Answer<'due'> {
-  const found: { task: ReturnType<typeof describe>; confirmed: boolean; checks: number }[] = [];
+  const found: DueTask[] = [];
   checkRoutes(model);
   for (const index of model.ready) {
     for (const id of earliest(index, model.now, limit - found.length)) {
@@ -223,7 +237,14 @@ function due(model: TaskModel, limit: number): Answer<'due'> {
       if (isRoute(record.listedIn ?? '') && routeOfTask(model, record) !== record.listedIn) unlist(model, record);
       // Keep the fraction, which encodes the confirm and the check count (rules/outbox.ts).
       index.set(id, model.now + DISPATCH_MS + (entry % 1));
-      found.push({ task: describe(model, record), confirmed: isConfirmed(entry), checks: checksOf(entry) });
+      const deliveredUntil = model.delivered.get(`${record.task.capability}.p${record.task.priority}`) ?? 0;
+      const overtakenByMs = deliveredUntil - Math.max(record.sentAt ?? 0, record.readyAt ?? model.now);
+      found.push({
+        task: describe(model, record),
+        confirmed: isConfirmed(entry),
+        checks: checksOf(entry),
+        ...(overtakenByMs > 0 && { overtakenByMs }),
+      });
     }
   }
   return found;

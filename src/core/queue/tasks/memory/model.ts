@@ -101,6 +101,8 @@ export interface TaskRecord {
   renewedAt?: number;
   /** The attempt for which RabbitMQ has a message from before the task last became ready. */
   queuedFor?: number | undefined;
+  /** When the confirm of its latest message was recorded. */
+  sentAt?: number;
   /** For a retry whose message waits in RabbitMQ: when it is due. */
   dueAt?: number;
   /** The last `dueAt` whose message RabbitMQ confirmed. */
@@ -313,6 +315,10 @@ export interface TaskModel {
   readonly spare: Index;
   readonly timers: Index;
   readonly deadlines: Index;
+  /** Tasks whose published message expires, and when to end them if they have not started. */
+  readonly expiring: Index;
+  /** By '<capability>.p<class>': the time up to which the messages of that queue have been delivered. */
+  readonly delivered: Map<string, number>;
   /** Suspended tasks, and when a manager next checks whether they can resume. */
   readonly suspended: Index;
   /** By task id or `#run:<id>`: the suspended tasks that wait for its end, and since when. */
@@ -414,6 +420,8 @@ export function emptyModel(retentionMs = 86_400_000): TaskModel {
     spare: new Map(),
     timers: new Map(),
     deadlines: new Map(),
+    expiring: new Map(),
+    delivered: new Map(),
     suspended: new Map(),
     waiters: new Map(),
     kept: new Map(),

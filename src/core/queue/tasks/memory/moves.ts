@@ -116,6 +116,14 @@ export function isLate(model: TaskModel, { task }: TaskRecord): boolean {
   return task.deadlineAt !== undefined && task.deadlineAt <= model.now;
 }
 
+/** The expiry of a published message applies until its task starts, and a replay ends it. */
+export const canExpire = ({ task, attempt, deaths }: TaskRecord): boolean =>
+  task.startBy !== undefined && attempt === 0 && deaths === 0;
+
+/** A handoff changes the body, so that the published message no longer describes the task. */
+export const hasFingerprint = ({ task, handedOver }: TaskRecord, fingerprint: string | undefined): boolean =>
+  fingerprint !== undefined && task.fingerprint === fingerprint && handedOver === undefined;
+
 /** Ends an attempt but not its task: removes its timeout, and keeps the deadline of the task. */
 export function endAttempt(model: TaskModel, { task, holder }: TaskRecord): void {
   removeFrom(model.held, holder!, task.id);
@@ -236,6 +244,7 @@ export function endTask(model: TaskModel, record: TaskRecord, end: End, changes:
   unlist(model, record);
   model.timers.delete(id);
   model.deadlines.delete(id);
+  model.expiring.delete(id);
   if (end.isStopping !== true) leaveOrder(model, record);
   releaseUnique(model, record);
   // A task that can be reopened keeps its pending dependencies.

@@ -4,6 +4,7 @@ import { splitTaskId } from '../../../../base/names.js';
 import { mayPublish, withholds } from '../../admission/memory/gates.js';
 import { admitLater } from '../../admission/memory/limits.js';
 import { inviteOrWait } from '../../admission/memory/slots.js';
+import { confirmedPart, RECHECK_MS } from '../rules/outbox.js';
 import { APPROVAL } from '../rules/reserved-keys.js';
 import type { NewTask, ReadyTask, SubmitAnswer, SubmitContext } from '../store-types.js';
 import { isForeign } from '../tenant-names.js';
@@ -12,7 +13,7 @@ import { cancelledAbove } from './cancel-marks.js';
 import { mergeDebounced } from './debounce.js';
 import { findMerge, recordMerge } from './merges.js';
 import { NEW_RECORD, type TaskModel, type TaskRecord } from './model.js';
-import { askIfLast, describe, enterOutbox } from './moves.js';
+import { askIfLast, describe, enterOutbox, hasFingerprint } from './moves.js';
 import { hasRoomInOrder, joinOrder } from './order.js';
 import { inheritPin } from './pins.js';
 
@@ -26,6 +27,8 @@ export function submit(
   }: { readonly task: NewTask; readonly context: SubmitContext; readonly digest: string; readonly assigns?: boolean },
 ): SubmitAnswer {
   const known = model.tasks.get(task.id);
+  if (known !== undefined && hasFingerprint(known, task.fingerprint))
+    return { outcome: 'duplicate', traceparent: known.context.traceparent };
   if (known !== undefined) return { outcome: known.digest === digest ? 'duplicate' : 'conflict' };
   const mark = cancelledAbove(model, task, context);
   if (mark !== undefined) return { outcome: 'tree_cancelled', top: mark.top };
@@ -67,6 +70,7 @@ export function submit(
   model.tasks.set(task.id, record);
   model.submitted.set(task.id, model.now);
   if (task.deadlineAt !== undefined) model.deadlines.set(task.id, task.deadlineAt);
+  if (task.startBy !== undefined) model.expiring.set(task.id, task.startBy);
   if (unique !== undefined) {
     model.uniques.set(unique.digest, task.id);
     if (typeof unique.until === 'number') model.windows.set(unique.digest, model.now + unique.until);
@@ -84,6 +88,7 @@ export function submit(
 function dispatch(model: TaskModel, record: TaskRecord, assigns: boolean): ReadyTask {
   const ready = describe(model, record);
   enterOutbox(model, record);
+  if (ready.hasMessage === true) model.ready[ready.priority].set(ready.id, model.now + RECHECK_MS + confirmedPart(0));
   const assigned = assigns ? assign(model, record) : undefined;
   return assigned === undefined ? ready : { ...ready, assigned };
 }

@@ -63,7 +63,7 @@ export async function emptyInbox({ bus, prefix }: { bus: Bus; prefix: string }, 
         staying.push(delivery);
         continue;
       }
-      await replace(bus, delivery, exchangeName(prefix, 'rescue'), '');
+      await replace(bus, delivery, exchangeName(prefix, 'rescue'), agentId);
     }
   } catch (error) {
     // The inbox may have been deleted since the inspection.
@@ -91,10 +91,11 @@ async function replace(bus: Bus, delivery: Delivery, exchange: string, routingKe
 }
 
 /**
- * Whether only this agent may run the task. False for a malformed message, which the consumer of muster.rescue
- * dead-letters.
+ * Whether Muster has sent a task that only this agent may run. False for the message of another program, which the
+ * consumer of muster.rescue stores or dead-letters.
  */
 function isAddressed({ message }: Delivery): boolean {
+  if (message.appId !== 'muster') return false;
   try {
     return (JSON.parse(message.body.toString()) as { assigned_to?: unknown } | null)?.assigned_to != null;
   } catch {

@@ -8,7 +8,7 @@ import { errorRecord } from '../../../../base/errors/record.js';
 import { agentOf } from '../../../../base/instances.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work/indexes.js';
 import { type SettleForDeps, settleFor } from '../attempts/settle-on-behalf.js';
-import type { Heartbeat, Overdue } from '../store-types.js';
+import type { Expiring, Heartbeat, Overdue } from '../store-types.js';
 
 const INTERVAL_MS = 1000;
 /**
@@ -85,7 +85,8 @@ class Rescuer {
     }
   }
 
-  async #end(task: Overdue): Promise<void> {
+  async #end(task: Overdue | Expiring): Promise<void> {
+    if (task.cause === 'expiration') return this.#deps.taskCommands.expire(task.id);
     if (task.cause === 'deadline') {
       await this.#deps.taskCommands.cancel(task.id, 'deadline', `Task ${task.id} was not done by its deadline.`);
       return;

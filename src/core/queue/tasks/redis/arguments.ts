@@ -10,7 +10,16 @@ import { hasOwnBudget, pathOf } from '../lineage.js';
 import { lineageFields } from '../records.js';
 import { isAssignable } from '../rules/assignable.js';
 import { countByOrderKey } from '../rules/order.js';
-import type { Debounce, NewRun, NewTask, SubmitContext, UniqueClaim } from '../store-types.js';
+import { RECHECK_MS } from '../rules/outbox.js';
+import type {
+  CancelOptions,
+  ConfirmedMessage,
+  Debounce,
+  NewRun,
+  NewTask,
+  SubmitContext,
+  UniqueClaim,
+} from '../store-types.js';
 import { markJson } from '../untrusted/rules.js';
 import { rootOf } from './replies.js';
 import { indexNames } from './run-indexes.js';
@@ -72,6 +81,8 @@ export function taskFields(task: NewTask): (string | number)[] {
     timeout: task.timeoutMs,
     not_before: task.notBefore,
     deadline_at: task.deadlineAt,
+    start_by: task.startBy,
+    fingerprint: task.fingerprint,
     assigned_to: task.assignedTo,
     least_connections: task.leastConnections,
     requires: task.requires,
@@ -85,14 +96,22 @@ export function taskFields(task: NewTask): (string | number)[] {
     order_key: task.orderKey,
     queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,
-    // Earlier versions do not compare a message with a task that has this field.
-    merged: task.hasPriorityOfKey === true ? 0 : undefined,
+    merged: mergedMark(task),
   });
   const { lineage } = task;
   if (lineage === undefined) return fields;
   const labels = lineage.labels && JSON.stringify(lineage.labels);
   const untrusted = lineage.untrusted && markJson(lineage.untrusted);
   return fields.concat(hashArguments(TASK, { ...lineageFields(lineage), labels, untrusted }));
+}
+
+/**
+ * Keeps earlier versions from comparing a task with its published message, which they would dead-letter as a conflict.
+ * The oldest skip the comparison if the field `merged` is set, and the others if it is not 0.
+ */
+function mergedMark({ hasDerivedFields, hasPriorityOfKey }: NewTask): number | undefined {
+  if (hasDerivedFields === true) return -1;
+  return hasPriorityOfKey === true ? 0 : undefined;
 }
 
 /** The hash fields shared by all tasks of one call. `own` is their run. */
@@ -164,6 +183,9 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
     task.orderKey ?? '',
     unique?.debounce === undefined ? '' : debounceText(unique.debounce),
     context.mergeDigest ?? '',
+    task.fingerprint ?? '',
+    task.startBy ?? '',
+    task.hasMessage === true ? RECHECK_MS : '',
   ];
   const sent = options.every((option) => option === '') ? [] : options;
   const direct = assigns && isAssignable(task) ? task.capability : '';
@@ -180,4 +202,19 @@ export function span({ until }: UniqueClaim): string | number {
 export function lineageArgument(task: NewTask | undefined, context: SubmitContext): string {
   if (task === undefined || !isRefusable(task, context)) return '';
   return `${context.root} ${task.lineage!.detached_ancestor ?? ''} ${pathOf(task.lineage!).join(' ')}`;
+}
+
+/** The argument `only` of cancel.lua. */
+export function cancelCondition(how: CancelOptions): string {
+  if (how.onlyUnapproved === true) return 'approval';
+  if (how.onlyExpiring === true) return 'expiring';
+  if (how.onlyReady === true) return 'ready';
+  return how.onlyLimited === true ? 'limited' : '';
+}
+
+/** The argument `kind` of dispatched.lua. */
+export function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string {
+  if (isGone === true) return 'gone';
+  if (waits === true) return 'waits';
+  return isNew === true ? 'new' : '';
 }

@@ -58,7 +58,16 @@ import type {
 } from '../store-types.js';
 import type { Untrusted } from '../untrusted/contract.js';
 import { markJson } from '../untrusted/rules.js';
-import { acceptedTask, CHUNK_TASKS, chunkRun, lineageArgument, runHead, span } from './arguments.js';
+import {
+  acceptedTask,
+  CHUNK_TASKS,
+  cancelCondition,
+  chunkRun,
+  lineageArgument,
+  messageKind,
+  runHead,
+  span,
+} from './arguments.js';
 import type { TaskConnection } from './connection.js';
 import {
   approvalAnswered,
@@ -124,18 +133,11 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
   async function claimBatch(items: readonly ClaimRequest[]): Promise<ClaimAnswer[]> {
     const args: Argument[] = [];
-    for (const {
-      id,
-      holder,
-      redelivered,
-      deaths = '',
-      attempt = '',
-      copy = '',
-      priority = '',
-      defaults,
-      nonce,
-    } of items)
-      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority, indexOfLevel(defaults), nonce ?? '');
+    for (const claim of items) {
+      const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '', defaults } = claim;
+      args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority, indexOfLevel(defaults));
+      args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.queue ?? '');
+    }
     const replies = (await call('claim', args)) as Reply[];
     return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));
   }
@@ -358,9 +360,7 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
 
     async cancel(id: string, how: Parameters<TaskStore['cancel']>[1]): Promise<CancelAnswer> {
       const error = JSON.stringify(cancelError(id, how));
-      const onlyIn = how.onlyReady === true ? 'ready' : how.onlyLimited === true ? 'limited' : '';
-      const only = how.onlyUnapproved === true ? 'approval' : onlyIn;
-      const args = [id, how.state, how.reason, error, only, JSON.stringify(how.decision) ?? ''];
+      const args = [id, how.state, how.reason, error, cancelCondition(how), JSON.stringify(how.decision) ?? ''];
       const [outcome, state, holder, capability, ...released] = (await call('cancel', args)) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
         ...Released,
@@ -381,19 +381,20 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
       for (let from = 0; from < tasks.length; from += CHUNK_TASKS) {
         const args: Argument[] = [recheckMs];
         for (const task of tasks.slice(from, from + CHUNK_TASKS)) {
-          const { id, priority, attempt = '', deaths = 0, waits, checks = 0 } = task;
-          args.push(priority, id, attempt, deaths, waits === true ? 1 : '', checks);
+          const { id, priority, attempt = '', deaths = 0, checks = 0 } = task;
+          args.push(priority, id, attempt, deaths, messageKind(task), checks);
         }
         await call('dispatched', args);
       }
     },
 
     async due(limit: number): ReturnType<TaskStore['due']> {
-      const replies = (await call('due', [limit])) as [Reply, number, number][];
-      return replies.map(([task, confirmed, checks]) => ({
+      const replies = (await call('due', [limit])) as [Reply, number, number, number][];
+      return replies.map(([task, confirmed, checks, overtakenByMs]) => ({
         task: readyTask(task),
         confirmed: confirmed === 1,
         checks,
+        ...(overtakenByMs > 0 && { overtakenByMs }),
       }));
     },
 

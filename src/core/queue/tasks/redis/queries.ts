@@ -29,6 +29,7 @@ import { RUN_PATTERN } from '../rules/of-pattern.js';
 import { isConfirmed } from '../rules/outbox.js';
 import type { TaskStore } from '../store.js';
 import {
+  type Expiring,
   type ListedRun,
   type Overdue,
   PAGE_BYTES,
@@ -550,10 +551,10 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    overdue(graceMs: number, limit: number): Promise<readonly Overdue[]> {
+    overdue(graceMs: number, limit: number): Promise<readonly (Overdue | Expiring)[]> {
       return query('overdue', async () => {
         const now = await storeTime();
-        const found: Overdue[] = [];
+        const found: (Overdue | Expiring)[] = [];
         for (let from = 0; found.length < limit; from += PAGE) {
           const { deadlines } = keys;
           const entries = await redis.zrangebyscore(deadlines, '-inf', now, 'WITHSCORES', 'LIMIT', from, PAGE);
@@ -575,6 +576,8 @@ export function taskQueries(connection: TaskConnection) {
           });
           if (ids.length < PAGE) break;
         }
+        const expiring = await redis.zrangebyscore(keys.expiring, '-inf', now, 'LIMIT', 0, limit);
+        for (const id of expiring) found.push({ id, cause: 'expiration' });
         return found.slice(0, limit);
       });
     },

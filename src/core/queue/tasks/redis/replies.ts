@@ -142,6 +142,8 @@ export function claimAnswer(id: string, reply: Reply): ClaimAnswer {
   if (typeof reply === 'string') return Object.assign(grant(id, reply), { outcome: 'granted' as const });
   const [outcome, ...rest] = reply as [string, ...Reply[]];
   switch (outcome) {
+    case 'traced':
+      return Object.assign(claimAnswer(id, rest[0]!), { traceparent: rest[1] as string });
     case 'released':
       return { ...claimAnswer(id, rest[0]!), ready: readyTasks(rest[1]!) };
     case 'held': {
@@ -224,6 +226,8 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   if (typeof reply !== 'string') {
     if (Array.isArray(reply) && reply[0] === 'tree_cancelled') return { outcome: reply[0], top: reply[1] as string };
     if (Array.isArray(reply) && reply[0] === 'full') return fullAnswer(reply);
+    if (Array.isArray(reply) && reply[0] === 'duplicate' && typeof reply[1] === 'string')
+      return { outcome: reply[0], traceparent: reply[1] };
     const [outcome, id] = reply as
       | ['deduplicated' | 'merged', string]
       | ['duplicate' | 'conflict' | 'order_full' | 'too_many', undefined];

@@ -10,7 +10,9 @@ export const RECHECK_MS = 600_000;
  * The second check comes sooner: the broker's counts lag by up to five seconds, so a just-emptied queue appears to have
  * messages.
  */
-const SECOND_CHECK_MS = 6000;
+export const SECOND_CHECK_MS = 6000;
+/** Messages that were published within this time of each other may be claimed in either order. */
+export const REORDER_MS = 60_000;
 /** The resolution of a score's fraction. A double has enough precision for it until the year 2109. */
 const STEPS = 2048;
 /** The largest check count that fits in the fraction. The count then wraps around to the middle of its range. */
@@ -35,16 +37,15 @@ export const minAgeMs = (checks: number): number => Math.max(0, checks - 1) * RE
 export interface Recheck {
   /** Number of checks, including this one. */
   readonly checks: number;
-  /** Whether to publish a copy, because the message may be lost even though its queue is not empty (see takers.ts). */
+  /** Whether to publish a copy if the task's queue does not exist. */
   readonly copy: boolean;
   readonly nextInMs: number;
 }
 
 /**
- * Decides what to do with a confirmed, unclaimed task whose queue still has messages, after `checks` earlier checks.
- * Its message is probably still queued. In case it was lost, a copy is sent at checks 2, 4, 8 and so on. A task that
- * waits an hour thus costs two extra messages, and a lost message is replaced within twice the time it has waited. From
- * check 512 on, a copy is sent every 512 checks (three and a half days).
+ * Schedules the next check of a confirmed, unclaimed task, after `checks` earlier ones. A missing queue has either been
+ * deleted with the message, or cannot be declared yet while the message is parked. Such a task therefore gets a copy
+ * only at checks 2, 4, 8 and so on, and from check 512 on every 512 checks (three and a half days).
  */
 export function recheck(checks: number): Recheck {
   const copy = checks >= 2 && Number.isInteger(Math.log2(checks));

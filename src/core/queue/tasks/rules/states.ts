@@ -54,3 +54,6 @@ export function cancelError(
     message: how.note ?? `Task ${id}: ${how.reason.replaceAll('_', ' ')}.`,
   };
 }
+
+/** The error code of a task whose published message expired. RabbitMQ's own dead letter has the same. */
+export const MESSAGE_EXPIRED = 'EXPIRED';

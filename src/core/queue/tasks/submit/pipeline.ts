@@ -1,4 +1,5 @@
-// The stages that all new work passes through. A kind of submission supplies what differs: single.ts and run.ts.
+// The stages that all new work passes through. A kind of submission supplies what differs: single.ts, run.ts and
+// published.ts.
 
 import { BrokerUnavailable, InvalidInput, Throttled } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
@@ -30,6 +31,8 @@ export interface SubmitRequest {
   readonly key?: string | undefined;
   /** The existing run that the tasks join. */
   readonly appendTo?: string | undefined;
+  /** Set if the task comes from a message. 'restored': Muster has accepted it before, and no longer has its record. */
+  readonly message?: 'published' | 'restored';
 }
 
 export interface Placed {
@@ -58,8 +61,11 @@ export async function submit<Answer, Result>(
   submission: Submission<Answer, Result>,
   caller: Origin,
 ): Promise<Result> {
-  if (deps.bus.state === 'connecting' && deps.bus.reconnected !== undefined) await deps.bus.reconnected();
-  checkAccepting(deps);
+  // An alarm of RabbitMQ ends only if the messages that it already has are consumed.
+  if (submission.request.message === undefined) {
+    if (deps.bus.state === 'connecting' && deps.bus.reconnected !== undefined) await deps.bus.reconnected();
+    checkAccepting(deps);
+  }
   const origin = await submission.admit(caller);
   let placed = await place(deps, submission.request, origin);
   if (placed.tasks.some(hasRelativeTime)) placed = await resolveTimes(deps, placed);
@@ -80,6 +86,7 @@ function checkAccepting({ bus }: TaskCommandsDeps): void {
 
 /** Decides the tenant of each task, and the id, which also selects the partition. */
 async function place(deps: TaskCommandsDeps, request: SubmitRequest, origin: Origin): Promise<Placed> {
+  if (request.message === 'restored') return { id: request.id!, origin, tasks: request.tasks };
   refuseChosenId(origin.scope, request.id);
   const tasks = request.tasks.map((task) => confine(withDefaults(task, origin), origin.scope));
   const { key } = request;

@@ -12,7 +12,7 @@ import { mayJoinPayer, originBelowPayer } from '../parent.js';
 import { asSubmitted, isSameTask, NO_LIMITS, prepareTask } from '../prepare.js';
 import { MAX_PER_ORDER_KEY } from '../rules/order.js';
 import type { NewTask, SubmitAnswer } from '../store-types.js';
-import { findOwner, hasTenantKeys, withStoredKeys } from '../tenant-keys.js';
+import { hasTenantKeys, withStoredKeysOfOne } from '../tenant-keys.js';
 import type { Entrance } from '../watermark.js';
 import { conflictOf, taskDifferences } from './conflict.js';
 import { isRepeatable, type Placed, type Submission, type SubmitRequest } from './pipeline.js';
@@ -52,12 +52,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const { labels } = this.#spec;
     checkLabels(origin.labels, labels);
     let spec = specs[0]!;
-    // A repeated submission is not refused because another tenant has taken its unique key since.
-    if (hasTenantKeys(spec))
-      spec = await withStoredKeys(tasks, id, specs, origin).then(
-        ([stored]) => stored!,
-        async (error) => ((await findOwner(tasks, id)) === undefined ? Promise.reject(error) : spec),
-      );
+    if (hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec, origin);
     const submitted_by = submitterOf(origin);
     const isPlain = (submitted_by ?? origin.parent ?? origin.untrusted ?? labels) === undefined;
     const template = isPlain ? spec : extended(extended(spec, inherit(origin, labels)), { submitted_by });

@@ -206,6 +206,8 @@ export class TaskRunner {
     tasks.set(work, state);
     const task = await readTask(instance, delivery, claimer);
     if (task === undefined) return false;
+    // A claimed task no longer expires, however long it waits for a slot.
+    if (state === 'prefetching' && task.expiresAt !== undefined) return true;
     // The claim would release the unique key, or take locks, slots and tokens, so it waits until the task has a slot.
     const { capability, unique, limits, locks, tenant } = task.message;
     const ofTenant = tenant && tenantLimitKey(tenant);

@@ -1,6 +1,7 @@
 // What a fleet needs of RabbitMQ, derived from the topology. Pure functions.
 import type { Topology } from '../../../../base/bus/port.js';
 import {
+  addressTopology,
   baseTopology,
   capabilityTopology,
   deadLetterTopology,
@@ -51,6 +52,7 @@ export function needsOf(config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_RETENTION
   const topologies = [
     baseTopology(prefix),
     ladderTopology(prefix),
+    addressTopology(prefix),
     feedTopology(prefix),
     ingestTopology(prefix, config.MUSTER_RETENTION_MS),
     pushedRequestsTopology(prefix),

@@ -3,6 +3,8 @@
 
 import type { Bus, Topology } from '../../../../base/bus/port.js';
 import {
+  addressTopology,
+  agentAddress,
   capabilityReturns,
   capabilityTopology,
   feedTopology,
@@ -40,8 +42,9 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
       ladderTopology(prefix),
       feedTopology(prefix),
       ingestTopology(prefix, instance.config.MUSTER_RETENTION_MS),
+      addressTopology(prefix),
       ...capabilities.flatMap((one) => [capabilityTopology(prefix, one), capabilityReturns(prefix, one)]),
-      ...agents.flatMap((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id)]),
+      ...agents.flatMap((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id), agentAddress(prefix, id)]),
     ];
     const created = await missingQueues(bus, topologies);
     const declare = async (): Promise<void> => {

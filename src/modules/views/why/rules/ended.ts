@@ -10,6 +10,7 @@ import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/
 import { quotedFailure, withoutStepIds } from '../../../../core/queue/tasks/rules/error-line.js';
 import { retiredText } from '../../../../core/queue/tasks/rules/of-workflow.js';
 import { stateName } from '../../../../core/queue/tasks/rules/state-names.js';
+import { MESSAGE_EXPIRED } from '../../../../core/queue/tasks/rules/states.js';
 import { budgetDeath } from './budget.js';
 import {
   durationSince,
@@ -74,7 +75,9 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   invalid_input: (snapshot) =>
     `its input does not match the schema of '${snapshot.task.capability}'${lastError(snapshot)}`,
   deadline: (snapshot) =>
-    `it missed its deadline, ${snapshot.task.deadline_at ?? 'unknown'}, after ${count(attemptsBegun(snapshot.task), 'attempt')}${whileWaiting(snapshot)}${tooLate(snapshot)}`,
+    snapshot.task.error?.code === MESSAGE_EXPIRED
+      ? "it did not start within the 'expiration' of its AMQP message"
+      : `it missed its deadline, ${snapshot.task.deadline_at ?? 'unknown'}, after ${count(attemptsBegun(snapshot.task), 'attempt')}${whileWaiting(snapshot)}${tooLate(snapshot)}`,
   timeout: (snapshot) =>
     `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} timed out${lastError(snapshot)}`,
   agents_lost: ({ task }) =>

@@ -43,7 +43,7 @@ local function must_wait(id, limit, tenant, locks, first, last, release)
   return not limits().invite_or_wait(id, task)
 end
 
-local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
+local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 
 -- ARGV[i..], as written by `acceptedTask` in arguments.ts; '' where unset:
 --   id
@@ -67,11 +67,14 @@ local NO_OPTIONS = { '', '', '', '', '', '', '', '', '', '', '', '', '', '' }
 --   order_key
 --   debounce: see debounce.lua
 --   merge_digest: set if the id becomes an alias in a merge. The script must then include merges.lua
+--   fingerprint of its published message
+--   start_by: ms when that message expires
+--   recheck_ms: if that message is queued, the time until a manager checks for its loss
 -- Record: field, value, field, value ..., stored verbatim
 -- -> one of the following, and the index in ARGV after the task:
 --   "ready" | "routed": ready, see routes.lua | "waits" |
 --     "running <instance of the assigned agent> <token>[ <level of defaults>]": stored
---   {"duplicate"}: the same task was already submitted
+--   {"duplicate"[, its trace if it has the same fingerprint]}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"merged", id of that task}: the same submission was merged earlier
@@ -82,7 +85,7 @@ local function accept(i, watermark, lineage)
   local first, following = i + 6 + option_count, skip(i)
   local options = option_count == '0' and NO_OPTIONS or { unpack(ARGV, i + 6, first - 1) }
   local not_before, deadline, limit, tenant, approval, digest, unique, span, locks, timeout, indexes, order_key,
-    debounce, merge_digest = unpack(options)
+    debounce, merge_digest, fingerprint, start_by, recheck_ms = unpack(options)
   local name = tag(id)
   local key, body_key = PREFIX .. ':task:' .. name, PREFIX .. ':body:' .. name
   -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
@@ -106,12 +109,16 @@ local function accept(i, watermark, lineage)
   if full and redis.call('EXISTS', body_key) == 0 then return full, following end
   -- NX checks that the id is free and writes the body in one command.
   if taken or not redis.call('SET', body_key, body, 'NX') then
-    local known = HMGET(key, TASK.submitted_at, TASK.digest)
+    local known = HMGET(key, TASK.submitted_at, TASK.digest, TASK.fingerprint, TASK.handed_over, TASK.traceparent)
+    if known.fingerprint == fingerprint and not known.handed_over then
+      return { 'duplicate', known.traceparent }, following
+    end
     return { (known.submitted_at and (known.digest or '') == digest) and 'duplicate' or 'conflict' }, following
   end
   collect(into_sorted_sets, RUNS, NOW, id)
   if indexes ~= '' then index_run(id, NOW, indexes, true) end
   if deadline ~= '' then redis.call('ZADD', DEADLINES, deadline, id) end
+  if start_by ~= '' then collect(into_sorted_sets, EXPIRING, start_by, id) end
   if unique ~= '' then
     local window = tonumber(span)
     redis.call('HSET', UNIQUES, unique, id)
@@ -159,10 +166,12 @@ local function accept(i, watermark, lineage)
       end
       if agent then enlist(id, { assigned_to = agent, priority = class }, now, false, is_routed) end
     end
-    -- The caller already has the task's data, so the reply omits it.
-    collect(into_sorted_sets, ready_key(class), digits(now + DISPATCH_MS), id)
+    -- The fraction marks a confirmed message (rules/outbox.ts).
+    local check_at = recheck_ms == '' and digits(now + DISPATCH_MS) or digits(now + recheck_ms) .. '.5'
+    collect(into_sorted_sets, ready_key(class), check_at, id)
     redis.call('HSET', key, TASK.state, 'ready', TASK.submitted_at, NOW, TASK.ready_at, NOW,
       unpack(ARGV, first, following - 1))
+    -- The caller already has the task's data, so the reply omits it.
     return is_routed and 'routed' or 'ready', following
   end
   redis.call('HSET', key, TASK.state, state, TASK.submitted_at, NOW, unpack(ARGV, first, following - 1))

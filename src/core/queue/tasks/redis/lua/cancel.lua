@@ -6,7 +6,8 @@
 --   ends_as: "cancelled" | "dead"
 --   reason
 --   err: JSON
---   only: "ready" | "limited": only in that state | "approval": only if it needs approval to start | ''
+--   only: "ready" | "limited": only in that state | "approval": only if it needs approval to start |
+--     "expiring": only if the expiry of its message still applies | ''
 --   decision: JSON for the journal | ''
 -- Reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
@@ -15,9 +16,18 @@
 local id, ends_as, reason, err, only, decision = unpack(ARGV, 4, 9)
 local task = read_task(id)
 local state = task.state
+if only == 'expiring' then
+  -- An agent may yet decline a first attempt, which then has not started after all.
+  local RECHECK_MS = 10000
+  if state == 'running' and task.attempt == '1' then
+    redis.call('ZADD', EXPIRING, 'XX', digits(now + RECHECK_MS), id)
+  else
+    redis.call('ZREM', EXPIRING, id)
+  end
+end
 if not state or is_open(id) then return { 'unknown' } end
 local capability = redis.call('HGET', key_of('task', id), TASK.capability)
-local is_eligible = only == '' or state == only
+local is_eligible = only == '' or state == only or only == 'expiring' and can_expire(task)
 if only == 'approval' then
   is_eligible = state == 'blocked' and redis.call('SISMEMBER', key_of('open', id), '#approval') == 1
 end

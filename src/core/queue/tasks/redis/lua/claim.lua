@@ -10,12 +10,15 @@
 --   class: the priority in the message
 --   level: the index of the holder's level of defaults
 --   nonce: identifies the request of a bus-only agent that waits for this decision
+--   fingerprint: identifies a published message
+--   queue: '<capability>.p<class>' if the message comes from a task queue
 -- Reply, per claim:
 --   a grant, in the format of start.lua
+--   {"traced", a grant, the task's trace}: instead, for a claim with a fingerprint
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
 --   {"obsolete", state | "picked" | "unfit"}: the message is stale, or the task gets another
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
---   {"unknown"}
+--   {"unknown"}: also if the task does not have the fingerprint
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
 
 -- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
@@ -104,10 +107,36 @@ local function is_spare(id, task, attempt)
   return redis.call('ZREM', SPARE, id .. ' ' .. attempt) == 1
 end
 
-local function claim(id, holder, redelivered, deaths, attempt, copy, class, level, nonce)
+-- By queue: a time up to which its messages have been delivered. A relay infers lost messages from it (due.lua).
+local delivered = {}
+local DELIVERED_MS = 3600000
+
+-- Uses the earliest time at which the message can have been published: a later one would make queued tasks look lost.
+local function record_delivery(queue, task, copy)
+  local published_at = math.min(tonumber(copy) or 0, now)
+  -- An agent stores a task only when it takes the message, however old that is.
+  if published_at == 0 and (task.digest ~= 'adopted' or task.queued_for) then
+    published_at = tonumber(task.submitted_at) or 0
+  end
+  if published_at > (delivered[queue] or 0) then delivered[queue] = published_at end
+end
+
+local function write_deliveries()
+  for queue, at in pairs(delivered) do
+    local key = PREFIX .. ':waiters:#delivered:' .. queue
+    if at > (tonumber(redis.call('GET', key)) or 0) then redis.call('SET', key, digits(at), 'PX', DELIVERED_MS) end
+  end
+end
+
+local function claim(id, holder, redelivered, deaths, attempt, copy, class, level, nonce, fingerprint, queue)
   local task = read_task(id)
+  -- A handoff changes the body, so that the published message no longer describes the task.
+  if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
+    return { 'unknown' }
+  end
   if is_spare(id, task, attempt) and not (is_bus_only(holder) and nonce == '') then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
+  if queue ~= '' then record_delivery(queue, task, copy) end
   -- The task was redriven since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
@@ -146,12 +175,13 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, leve
     leased[holder] = true
     redis.call('ZADD', PREFIX .. ':instances', 'NX', 1, holder)
   end
-  return grant
+  return fingerprint == '' and grant or { 'traced', grant, task.traceparent }
 end
 
 local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 9 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 8)) end
+  for i = 4, #ARGV, 11 do answers[#answers + 1] = claim(unpack(ARGV, i, i + 10)) end
+  write_deliveries()
   admit_freed(BUDGET, ready)
   if #ready > 0 then answers[#answers] = { 'released', answers[#answers], ready } end
 end, function()

@@ -9,7 +9,7 @@ local function before_parameters(body) return select(2, string.find(body, '"para
 return function(holder, body, debounce)
   local key, body_key = key_of('task', holder), key_of('body', holder)
   local task = HMGET(key, TASK.state, TASK.ready_at, TASK.deaths, TASK.submitted_at, TASK.body_tail,
-    TASK.deadline_at, TASK.order_key)
+    TASK.deadline_at, TASK.order_key, TASK.merged, TASK.start_by)
   local waits = task.state == 'scheduled' or task.state == 'blocked' or task.state == 'limited'
   -- Once a task has been ready, a message with its input may have been published.
   if not waits or task.ready_at or task.deaths or not task.body_tail then return false end
@@ -20,10 +20,11 @@ return function(holder, body, debounce)
   local starts = task.state == 'limited' and now or now + delay
   if max_wait ~= '0' then starts = math.min(starts, task.submitted_at + max_wait) end
   if task.deadline_at and tonumber(task.deadline_at) <= math.max(starts, now) then return false end
+  if task.start_by and tonumber(task.start_by) <= math.max(starts, now) then return false end
   local stored = redis.call('GET', body_key)
   redis.call('SET', body_key, string.sub(stored, 1, before_parameters(stored))
     .. string.sub(body, before_parameters(body) + 1, #body - tail) .. string.sub(stored, #stored - task.body_tail + 1))
-  redis.call('HINCRBY', key, TASK.merged, 1)
+  redis.call('HSET', key, TASK.merged, math.max(0, tonumber(task.merged) or 0) + 1)
   if task.state == 'limited' then return true end
   redis.call('HSET', key, TASK.not_before, digits(starts))
   if task.state == 'scheduled' then redis.call('ZADD', PREFIX .. ':timers', digits(starts), holder) end

@@ -9,7 +9,8 @@
 --   id
 --   attempt: the attempt that it is for | '' any
 --   deaths: the task's number of deaths when it was published
---   waits: 1 if it is a retry delayed in the broker | ''
+--   kind: "new": just published | "waits": a retry delayed in the broker | "gone": a manager has removed it |
+--     '': presumably still queued
 --   checks: how many times a manager found the task unclaimed (rules/outbox.ts)
 -- Reply: 0
 local function read_to_confirm(key)
@@ -24,14 +25,18 @@ local function waits_for(task, attempt, deaths)
 end
 
 for i = 5, #ARGV, 6 do
-  local class, id, attempt, deaths, waits, checks = unpack(ARGV, i, i + 5)
+  local class, id, attempt, deaths, kind, checks = unpack(ARGV, i, i + 5)
   local key = key_of('task', id)
-  local task = (attempt ~= '' or waits ~= '') and read_to_confirm(key)
+  local task = (attempt ~= '' or kind ~= '') and read_to_confirm(key)
   if attempt ~= '' and not waits_for(task, attempt, deaths) then
     -- The message that the task expects is not confirmed yet.
-  elseif waits ~= '' then
+  elseif kind == 'gone' then
+    redis.call('HDEL', key, TASK.queued_for)
+    redis.call('ZADD', ready_key(class), 'XX', NOW, id)
+  elseif kind == 'waits' then
     if task.state == 'retrying' and task.due_at then redis.call('HSET', key, TASK.confirmed_due_at, task.due_at) end
   else
+    if kind == 'new' and task.state == 'ready' then redis.call('HSET', key, TASK.sent_at, NOW) end
     local list = lists[class]
     if not list then
       list = {}

@@ -3,7 +3,8 @@
 --
 -- ARGV[4]: the maximum number of tasks
 -- Reply, per task:
---   {ready task, 1 if the broker has confirmed a message | 0, how many times a manager since found the task unclaimed}
+--   {ready task, 1 if the broker has confirmed a message | 0, how many times a manager since found the task unclaimed,
+--     by how many ms its message has been overtaken in its queue | 0}
 local max = tonumber(ARGV[4])
 local found = {}
 
@@ -26,6 +27,14 @@ for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT',
   end
 end
 
+-- How much younger than the task's message the latest one is that its queue has delivered (claim.lua).
+local delivered = {}
+local function overtaken_by(task)
+  local queue = task.capability .. '.p' .. task.priority
+  delivered[queue] = delivered[queue] or tonumber(redis.call('GET', PREFIX .. ':waiters:#delivered:' .. queue)) or 0
+  return math.max(0, delivered[queue] - math.max(tonumber(task.sent_at) or 0, tonumber(task.ready_at) or now))
+end
+
 for class = 0, 3 do
   local index = ready_key(class)
   local entries = redis.call('ZRANGEBYSCORE', index, '-inf', now, 'WITHSCORES', 'LIMIT', 0, max - #found)
@@ -42,7 +51,8 @@ for class = 0, 3 do
       if is_route(task.listed_in) and route_for(id, task) ~= task.listed_in then unlist(id, task) end
       local is_confirmed = fraction > 0
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
-      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, is_confirmed and (fraction - 0.5) * 2048 or 0 }
+      local checks = is_confirmed and (fraction - 0.5) * 2048 or 0
+      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, checks, overtaken_by(task) }
     elseif score % 1 > 0 then
       redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
     end

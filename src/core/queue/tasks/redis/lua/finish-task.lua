@@ -81,6 +81,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   end
   if task.reserved_agent then redis.call('SREM', PREFIX .. ':reserved:' .. task.reserved_agent, id) end
   if task.timeout or task.deadline_at then redis.call('ZREM', PREFIX .. ':deadlines', id) end
+  if task.start_by then redis.call('ZREM', EXPIRING, id) end
   if task.unique then release_unique(id, task.unique) end
   if task.order_key and not is_stopping then order().leave(id, task.order_key) end
   if task.limit then limits().leave_limit(id, task.limit, task.state, task.lender) end

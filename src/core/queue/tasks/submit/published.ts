@@ -1,0 +1,144 @@
+// The stages of pipeline.ts that are specific to a task that arrives as a message. A manager and an agent may both
+// submit the same message, so every stage is idempotent.
+
+import { InvalidInput } from '../../../../base/errors/errors.js';
+import { isKnown, PartitionUnknown } from '../../../../base/partitions.js';
+import { toClass } from '../../../../base/priority.js';
+import { storeFull } from '../../../../base/redis/memory.js';
+import type { PublishedTask, SingleTaskSpec, Task } from '../contract.js';
+import { OrderKeyFull } from '../errors.js';
+import type { Origin } from '../origin.js';
+import { asSubmitted, digestOfPublished, isSameTask, NO_LIMITS, prepareTask, type Stated } from '../prepare.js';
+import { RESTORED_DIGEST } from '../recovery/backup.js';
+import { MAX_PER_ORDER_KEY } from '../rules/order.js';
+import type { TaskStore } from '../store.js';
+import type { NewTask, ReadyTask, SubmitAnswer } from '../store-types.js';
+import { hasTenantKeys, withStoredKeysOfOne } from '../tenant-keys.js';
+import { isForeign } from '../tenant-names.js';
+import { withoutDebounce } from '../unique.js';
+import type { Entrance } from '../watermark.js';
+import type { Placed, Submission, SubmitRequest } from './pipeline.js';
+import type { TaskWriter } from './writer.js';
+
+export interface Published extends Pick<NewTask, 'id' | 'hasMessage' | 'fingerprint'> {
+  /** Validated, and with the fields that its routing key supplies. */
+  readonly task: PublishedTask;
+  readonly stated: Stated;
+  /**
+   * new: another program has published it. begun: an eager agent is already running it. restored: Muster has published
+   * it. replayed: it comes from a dead letter.
+   */
+  readonly kind: 'new' | 'begun' | 'restored' | 'replayed';
+  /** The time within which its first attempt must start. */
+  readonly expiresInMs?: number | undefined;
+}
+
+export type Adoption =
+  /** `ready`: the task may start. The caller must dispatch it, unless it has a message. */
+  | { readonly outcome: 'stored'; readonly ready: ReadyTask | undefined }
+  /** Another call has stored it, with this trace. */
+  | { readonly outcome: 'known'; readonly traceparent: string | undefined }
+  /** Another task holds its unique key. */
+  | { readonly outcome: 'deduplicated' }
+  /** Another task or a run has its id. */
+  | { readonly outcome: 'conflict' };
+
+export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
+  readonly request: SubmitRequest;
+  readonly #writer: TaskWriter;
+  readonly #published: Published;
+
+  constructor(writer: TaskWriter, published: Published) {
+    const { id, task, kind } = published;
+    this.request = { tasks: [task], terms: task, id, message: kind === 'restored' ? kind : 'published' };
+    this.#writer = writer;
+    this.#published = published;
+  }
+
+  async admit(origin: Origin): Promise<Origin> {
+    const { id, task } = this.#published;
+    if (!isKnown(id, this.#writer.deps.partitions)) throw PartitionUnknown(id);
+    if (task.budget !== undefined && origin.root !== id)
+      throw InvalidInput(
+        'The task message',
+        `its budget would belong to all of '${origin.root}'; use an id without a dot, or publish a run to the exchange 'submit'`,
+      );
+    return origin;
+  }
+
+  async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
+    const { tasks, limits, defaults, storeTime } = this.#writer.deps;
+    const { kind, stated, hasMessage, fingerprint, expiresInMs } = this.#published;
+    let spec = placed!;
+    if (kind !== 'restored' && hasTenantKeys(spec))
+      spec = await withStoredKeysOfOne(tasks, id, spec, { ...origin, defaults });
+    const record = prepareTask(id, spec, origin.traceparent, limits);
+    const arrival: Partial<NewTask> = {
+      hasMessage,
+      fingerprint,
+      startBy: expiresInMs === undefined ? undefined : Math.floor((await storeTime()) + expiresInMs),
+      hasPriorityOfKey: stated.priority === undefined && record.priority !== toClass(undefined),
+      hasDerivedFields: this.#hasDerivedFields(spec),
+    };
+    Object.assign(record, arrival);
+    if (kind === 'new') return [record];
+    // A task that is running must not wait, because it would then run again.
+    return [withoutDebounce(kind === 'begun' ? { ...record, notBefore: undefined, orderKey: undefined } : record)];
+  }
+
+  #hasDerivedFields({ assigned_to, order_key, unique }: SingleTaskSpec): boolean {
+    const { task, stated } = this.#published;
+    return assigned_to !== stated.assigned_to || order_key !== task.order_key || unique?.key !== task.unique?.key;
+  }
+
+  store({ origin }: Placed, [record]: readonly NewTask[], { watermark }: Entrance): Promise<SubmitAnswer> {
+    return this.#writer.store(record!, origin, { mode: 'published', mergeDigest: this.#mergeDigest(), watermark });
+  }
+
+  /** Covers only what the publisher wrote, because each reader resolves a duration to another time. */
+  #mergeDigest(): string | undefined {
+    const { id, task, stated, kind } = this.#published;
+    if (kind === 'replayed') return undefined;
+    // Without a unique key, it differs from every submission that was merged.
+    if (task.unique === undefined) return RESTORED_DIGEST;
+    return digestOfPublished(prepareTask(id, { ...task, assigned_to: stated.assigned_to }, '', NO_LIMITS));
+  }
+
+  async conclude(
+    { origin }: Placed,
+    records: readonly NewTask[],
+    entrance: Entrance,
+    answer: SubmitAnswer,
+  ): Promise<Adoption> {
+    const writer = this.#writer;
+    const record = records[0]!;
+    const { budget, on_budget_spent } = this.#published.task;
+    await writer.save(record, origin, { digest: RESTORED_DIGEST, budget, on_budget_spent }, answer.outcome);
+    switch (answer.outcome) {
+      case 'accepted':
+        return { outcome: 'stored', ready: answer.ready };
+      case 'full':
+        throw storeFull(entrance.full ?? answer.memory);
+      case 'order_full':
+        throw OrderKeyFull(record.orderKey!, MAX_PER_ORDER_KEY);
+      case 'tree_cancelled':
+        throw await writer.treeCancelled(origin, answer.top);
+      case 'deduplicated':
+        await writer.requireOwnHolder(answer.id, record);
+        return { outcome: 'deduplicated' };
+      case 'duplicate':
+        if (answer.traceparent !== undefined) return { outcome: 'known', traceparent: answer.traceparent };
+    }
+    const earlier = await findSame(writer.deps.tasks, record, this.#published.stated);
+    return earlier === undefined ? { outcome: 'conflict' } : { outcome: 'known', traceparent: earlier.traceparent };
+  }
+}
+
+/** The task that is stored under this id, unless it is another one. */
+export async function findSame(tasks: TaskStore, task: NewTask, stated: Stated): Promise<Task | undefined> {
+  const [known, body] = await Promise.all([tasks.find(task.id), tasks.body(task.id)]);
+  if (known === undefined || body === undefined || isForeign(known, task)) return undefined;
+  // The body of a redriven or debounced task may differ from its original message.
+  if ((known.deaths ?? 0) > 0 || known.merged !== undefined) return known;
+  return isSameTask(asSubmitted(body, known), task, stated) ? known : undefined;
+}
