@@ -80,7 +80,7 @@ export async function startAmqpAgent(options: AmqpAgentOptions) {
     const about = { agent_id: id, task_id: task.id, attempt: task.attempt };
     const end = await options.work(task);
     const fields = typeof end === 'string' ? `{${end},${JSON.stringify(about).slice(1)}` : { ...about, ...end };
-    await (asks ? ask : send)('task.completed', fields);
+    await (asks ? ask : send)(typeof end === 'object' && 'error' in end ? 'task.failed' : 'task.completed', fields);
     holding.delete(task.id);
   }
 

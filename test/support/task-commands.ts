@@ -274,6 +274,8 @@ function randomSubmit(chance: Chance, model: TaskModel): Command {
       : undefined;
   const task = { ...given, ...(lineage && { lineage }), ...maybe(chance, 'unique', claim, 0.5) };
   if (chance.hit(0.2)) task.hasMessage = true;
+  if (chance.hit(0.3)) task.fingerprint = chance.one(['f1', 'f2']);
+  if (chance.hit(0.1)) task.startBy = model.now + chance.one([0, 1000, 4_000_000]);
   if (task.unique === claim && claim !== unique) delete task.notBefore;
   const plain = randomContext(chance, id.split('.')[0]!);
   const digest = chance.one(['d1', 'd2']);
@@ -395,6 +397,8 @@ function randomClaim(chance: Chance, model: TaskModel): Command {
     ...maybe(chance, 'deaths', chance.below(2), 0.3),
     ...maybe(chance, 'attempt', 1 + chance.below(2), 0.5),
     ...maybe(chance, 'copy', chance.one([0, 1_766_038_682_000]), 0.5),
+    ...maybe(chance, 'fingerprint', 'f1', model.tasks.get(id)?.task.fingerprint === undefined ? 0.02 : 0.5),
+    ...maybe(chance, 'queue', `${model.tasks.get(id)?.task.capability}.p${chance.below(4)}`, 0.7),
   };
 }
 
@@ -482,6 +486,10 @@ function randomCancel(chance: Chance, model: TaskModel): Command {
   if (chance.hit(0.1)) {
     const how = { state: 'cancelled', reason: 'refused', onlyUnapproved: true } as const;
     return { do: 'cancel', id: anyTask(chance, model, 'blocked'), how };
+  }
+  if (model.expiring.size > 0 && chance.hit(0.3)) {
+    const how = { state: 'dead', reason: 'deadline', onlyExpiring: true } as const;
+    return { do: 'cancel', id: chance.one([...model.expiring.keys()]), how };
   }
   const how = chance.hit(0.7)
     ? { state: 'cancelled' as const, reason: 'cancelled_by_request' as const, ...maybe(chance, 'note', 'not needed') }
@@ -630,6 +638,8 @@ function randomDispatched(chance: Chance, model: TaskModel): Command {
     ...maybe(chance, 'attempt', attempt + (chance.hit(0.8) ? 1 : 0), 0.7),
     ...maybe(chance, 'deaths', chance.hit(0.8) ? deaths : 0, 0.8),
     ...maybe(chance, 'checks', chance.one([1, 2, 3, MAX_CHECKS]), 0.5),
+    ...maybe(chance, 'isNew', true, 0.5),
+    ...maybe(chance, 'isGone', true, 0.1),
   }));
   const waiting = [...model.tasks.values()].filter(({ state }) => state === 'retrying');
   const waits = chance.some(waiting, 4).map(({ task: { id, priority }, attempt, deaths }) => ({

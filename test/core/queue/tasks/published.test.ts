@@ -4,7 +4,7 @@ import { agent } from '../../../../src/app/agent/define.js';
 import { storeReader } from '../../../../src/app/stores.js';
 import { sleep } from '../../../../src/base/time/clock.js';
 import type { SubmitOptions } from '../../../../src/core/queue/tasks/client.js';
-import { taskMessage } from '../../../../src/core/queue/tasks/contract.js';
+import { publishedTask } from '../../../../src/core/queue/tasks/contract.js';
 import { findOrSurvivor } from '../../../../src/core/queue/tasks/merged.js';
 import { capability } from '../../../../src/core/runtime/agent/capability.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/simulation/manual-world.js';
@@ -78,6 +78,29 @@ const ROWS: Record<string, Row> = {
   },
   not_before: { tasks: (at) => [[{ notBefore: at(60) }, { not_before: iso(at(60)) }]], starts: anyStarts(1) },
   deadline_at: { tasks: (at) => [[{ deadlineAt: at(3) }, { deadline_at: iso(at(3)) }]], starts: [] },
+  delay_ms: { tasks: () => [[{ delayMs: 60_000 }, { delay_ms: 60_000 }]], starts: anyStarts(1) },
+  deadline_ms: { tasks: () => [[{ deadlineMs: 3000 }, { deadline_ms: 3000 }]], starts: [] },
+  budget: {
+    tasks: () => [
+      [
+        { budget: { usd: 1 }, onBudgetSpent: 'ask' },
+        { budget: { usd: 1 }, on_budget_spent: 'ask' },
+      ],
+    ],
+    starts: ['ann 0 1'],
+  },
+  'the keys of two tenants': {
+    tasks: () => ['acme', 'acme', 'zeta'].map((tenant) => same({ tenant, unique: { key: 'k' } })),
+    starts: ['ann 0 1', 'bob 2 1'],
+  },
+  'unique with a delay': {
+    tasks: () =>
+      thrice([
+        { unique: { key: 'k' }, delayMs: 30_000 },
+        { unique: { key: 'k' }, delay_ms: 30_000 },
+      ]),
+    starts: anyStarts(1),
+  },
   'labels, step and detached': {
     tasks: () => [same({ labels: { customer: 'Acme' }, step: 'intake', detached: true })],
     starts: ['ann 0 1'],
@@ -94,7 +117,7 @@ const ROWS: Record<string, Row> = {
 async function observe(row: Row, way: 'submitted' | 'published') {
   const world = await ManualWorld.open();
   const { client, clock } = world;
-  const { bus, tasks } = client.instance.ports;
+  const { bus, tasks, budgets } = client.instance.ports;
   const began = clock.now();
   const starts: { what: string; second: number; priority: string }[] = [];
   const agents: RunningAgent[] = [];
@@ -138,6 +161,7 @@ async function observe(row: Row, way: 'submitted' | 'published') {
         error: task?.error?.code,
       })),
       why: await Promise.all(ids.map(async (id) => (await explain(storeReader(client.instance), id)).reason)),
+      budgets: await Promise.all(ids.map(async (id) => (await budgets.find(id))?.limits)),
       listed: (await client.tasks()).length,
     });
     return JSON.parse(text, (name, value) => (/_at$|^traceparent$|^agent$/.test(name) ? typeof value : value));
@@ -168,5 +192,5 @@ it('the table covers every field that a publisher may set', () => {
     ...['parent', 'root', 'hops', 'ancestors', 'detached_ancestor', 'budgeted', 'untrusted', 'fork_of', 'defaults'],
     'edited_in',
   ];
-  expect([...new Set([...sent, ...always, ...setByMuster])].sort()).toEqual(Object.keys(taskMessage.shape).sort());
+  expect([...new Set([...sent, ...always, ...setByMuster])].sort()).toEqual(Object.keys(publishedTask.shape).sort());
 });

@@ -91,11 +91,10 @@ async function replace(bus: Bus, delivery: Delivery, exchange: string, routingKe
 }
 
 /**
- * Whether Muster has sent a task that only this agent may run. False for the message of another program, which the
- * consumer of muster.rescue stores or dead-letters.
+ * Whether the body says that only this agent may run the task. The consumer of muster.rescue stores a published task
+ * that only its routing key assigns, and dead-letters a malformed message.
  */
 function isAddressed({ message }: Delivery): boolean {
-  if (message.appId !== 'muster') return false;
   try {
     return (JSON.parse(message.body.toString()) as { assigned_to?: unknown } | null)?.assigned_to != null;
   } catch {
