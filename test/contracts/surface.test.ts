@@ -1,10 +1,11 @@
-// The public surface stays backward compatible: commands, HTTP operations, settings, errors, metrics, Redis keys, queues
-// and types. Each kind is compared with the recording of every release. Additions pass; a failure names what was removed
-// or changed. Message fields are compared in versions.test.ts.
+// The public surface stays backward compatible: commands, HTTP operations, settings, errors, metrics, Redis keys, queues,
+// chart values and types. Each kind is compared with the recording of every release. Additions pass; a failure names what
+// was removed or changed. Message fields are compared in versions.test.ts.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Command, Option } from 'commander';
+import { parse as parseYaml } from 'yaml';
 import { z } from 'zod';
 import { errorTable, KEYS, keysFor, loadMetrics } from '../../src/app/catalog.js';
 import * as topology from '../../src/base/bus/topology.js';
@@ -147,6 +148,21 @@ it('exchanges, queues and bindings keep their declarations, since RabbitMQ rejec
     bindings: setOf(parts.flatMap(({ bindings }) => bindings.map(whole))),
   };
   expect(changesSinceReleases('rabbitmq', now, lost)).toEqual([]);
+});
+
+describe('the values of the Helm chart', () => {
+  it('accept what they accepted', () => {
+    const sourceOf = (schema: Schema) => ({ schema, named: schema.definitions as Record<string, Schema> });
+    const changes = (before: Schema, now: Schema) => schemaChanges(sourceOf(before), sourceOf(now), 'sent');
+    expect(changesSinceReleases('chart-schema', json('deploy/k8s/chart/values.schema.json'), changes)).toEqual([]);
+  });
+
+  it('keep their defaults, except for the tags of images', () => {
+    const now = parseYaml(readFileSync(path.join(root, 'deploy/k8s/chart/values.yaml'), 'utf8'), (key, value) =>
+      key === 'image' && typeof value === 'string' ? value.split(':')[0] : value,
+    );
+    expect(changesSinceReleases('chart-defaults', now, lost)).toEqual([]);
+  });
 });
 
 it('packages and programs keep their names', () => {
