@@ -56,17 +56,22 @@ it('a message lost from a queue that is never empty is republished, and the othe
   const { ids, first } = await backlog();
   first.ack();
   await joinBusyAgent();
-  await world.advance(20 * 60_000);
+  await world.advance(21 * 60_000);
   expect(await waiting()).toBe(3);
-  await world.advance(60_000);
-  // It is unknown which message was lost, so each is republished once.
-  expect(await waiting()).toBe(7);
+  // A later task is delivered, which shows that the first is no longer ahead of it. Another keeps the queue filled.
+  const later = await world.client.submit('work', { n: 4 });
+  const brief = await agent('hand', work()).start(world.client);
+  await world.until(world.client.result(later));
+  await world.until(brief.stop());
+  await world.client.submit('work', { n: 5 });
+  await world.advance(10 * 60_000);
+  expect(await waiting()).toBe(2);
   const hand = await agent('hand', work()).start(world.client);
   const results = Promise.all(ids.map((id) => world.client.result(id)));
   // Long before the relay's next check.
   expect(await world.until(results, 5000)).toEqual(['done', 'done', 'done', 'done']);
   await world.advance(5000);
-  expect([await waiting(), runs]).toEqual([0, 4]);
+  expect([await waiting(), runs]).toEqual([0, 6]);
   await world.until(hand.stop());
 });
 
@@ -75,7 +80,8 @@ it('a requeued duplicate does not take a task from a bus-only agent, but the ori
   const { bus, tasks } = world.client.instance.ports;
   const { MUSTER_PREFIX: prefix } = world.client.instance.config;
   await joinBusyAgent();
-  await world.advance(21 * 60_000);
+  for (const id of ids) await world.client.instance.dispatcher.replaceMessage(id);
+  await world.advance(1000);
   const began = { type: 'task.started', task_id: ids[0], agent_id: 'cat', attempt: 1, copy: 0 };
   const body = Buffer.from(JSON.stringify(began));
   await world.until(bus.publish({ exchange: exchangeName(prefix, 'result'), routingKey: began.type, body }));

@@ -400,7 +400,6 @@ async function indexesOf({ redis, keys, storedKeys }: LiveTasks): Promise<unknow
     fallen: await collect('fallen', (key) => redis.lrange(key, 0, -1)),
     reviving: await collect('reviving', (key) => redis.lrange(key, 0, -1)),
     burying: await scores(keys.burying),
-    delivered: await collect('waiters:#delivered', async (key) => Number(await redis.get(key))),
     pickLists: await collect('waiters:#pick', scores),
     spare: await scores(keys.spare),
     leftovers: sorted(Object.entries(await redis.hgetall(keys.leftovers)).map(([name, n]) => [name, Number(n)])),
@@ -460,7 +459,6 @@ function indexesOfModel(model: TaskModel): unknown {
     reviving: sorted([...model.reviving]),
     burying: scores(model.burying),
     pickLists: sorted([...model.pickLists].map(([name, list]) => [name, scores(list)])),
-    delivered: scores(model.delivered),
     spare: scores(model.spare),
     leftovers: sorted([...model.leftovers]),
     effects: sorted(
@@ -478,9 +476,7 @@ async function waitersOf(redis: Redis, stored: readonly string[], keys: Keys): P
     .filter(
       (name) => name.startsWith(start) && ![keys.merges, keys.mergeChecks, keys.probes, keys.seats].includes(name),
     )
-    .filter(
-      (name) => name !== keys.spare && !name.startsWith(keys.pickList('')) && !name.startsWith(keys.delivered('')),
-    )
+    .filter((name) => name !== keys.spare && !name.startsWith(keys.pickList('')))
     .map(async (name) => {
       const flat = await redis.zrange(name, 0, '-1', 'WITHSCORES');
       const since = flat.flatMap((id, i) => (i % 2 === 0 ? [[id, Number(flat[i + 1])]] : []));

@@ -64,7 +64,9 @@ export async function liveTasks(options: { readonly retentionMs?: number } = {})
             keys.leftovers,
             `${keys.prefix}:redriven`,
           ].includes(key) &&
-          ![keys.pulse(''), keys.openings(''), keys.offers(''), keys.queued('')].some((start) => key.startsWith(start)),
+          ![keys.pulse(''), keys.openings(''), keys.offers(''), keys.queued(''), keys.delivered('')].some((start) =>
+            key.startsWith(start),
+          ),
       )
       .sort();
   return {

@@ -633,6 +633,8 @@ export interface DueTask {
   readonly checks: number;
   /** Set if its queue has delivered a message that was published at least this much later than its own. */
   readonly overtakenByMs?: number;
+  /** It is unconfirmed, but has been ready for less than LATE_CONFIRM_MS. */
+  readonly isRecent?: true;
 }
 
 export interface RunningAttempt

@@ -121,7 +121,7 @@ it('addressed tasks keep one message each, although their inbox expires them eve
 
 it.each([
   ['waits for the confirm of a slow sender behind a backlog', 1, 15_000, 1],
-  ['publishes for a sender that never reports a confirm', 1, 30_000, 2],
+  ['publishes for a sender that never reports a confirm', 1, 35_000, 2],
   ['does not wait for a sender while the queue is empty', 0, 3000, 1],
 ])('the relay %s', async (_, backlog, afterMs, messages) => {
   const ann = await startDrained();

@@ -23,7 +23,7 @@ it('an entry encodes its time, confirmation and check count, also in Redis numbe
   );
 });
 
-it('rechecks an unclaimed task indefinitely, but republishes it rarely', () => {
+it('rechecks an unclaimed task indefinitely, but republishes it rarely while its queue is missing', () => {
   const copiesAt: number[] = [];
   let atMs = RECHECK_MS;
   let seen = 0;

@@ -24,7 +24,7 @@ const REDIS = {
   emptiedByCancelling: words(
     'orderQueue withheld suspended approvals ready timers deadlines releasing using turns waiting resumed lane lanes',
     'sideLines invitations held reserved unplaced locks lock lockLine lockTicket lockInner locksOf locksOfTask',
-    'lockChecks lockEnds lockTasks unlocked',
+    'lockChecks lockEnds lockTasks unlocked expiring',
   ),
   onlyIdsDigestsAndCounts: words(
     'orderCounter stopping pickList spare probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
@@ -38,7 +38,7 @@ const REDIS = {
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
-    'subscriptions subscriptionLeader memory unscraped',
+    'subscriptions subscriptionLeader memory unscraped addresses delivered',
   ),
   /** docs/reference/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),

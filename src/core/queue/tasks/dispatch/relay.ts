@@ -55,14 +55,14 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet): Promise<boo
       queue: new Memoized(() => bus.inspect(taskQueue(deps.prefix, task.capability, task.priority))),
     };
     routes.set(routeOf(task), route);
-    let action = await relayAction(one, route.takers, () => route.queue.get());
-    if (action === 'await confirm' && outlet.lossWatch.isConfirmOverdue(task))
-      action = route.takers.kind === 'eager' ? 'watch' : 'send';
+    const action = await relayAction(one, route.takers, () => route.queue.get());
+    if (action === 'await confirm' && !(route.takers.kind === 'eager' && outlet.lossWatch.isConfirmOverdue(task)))
+      continue;
     const { checks, nextInMs } = recheck(one.checks);
     if (action === 'send') send.push(task);
     else if (action === 'send to missing queue') send.push({ ...task, checks });
-    else if (action === 'watch') watch.push(one);
     else if (action === 'recheck') outlet.confirmations.add(messageOf(task, checks), nextInMs);
+    else watch.push(one);
   }
   outlet.send(send);
   await outlet.lossWatch.add(watch);
@@ -71,7 +71,7 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet): Promise<boo
 
 /** What a relay does with a due task. 'recheck': its message is probably queued. 'watch': see loss-watch.ts. */
 async function relayAction(
-  { task, confirmed, checks, overtakenByMs = 0 }: DueTask,
+  { task, confirmed, checks, overtakenByMs = 0, isRecent }: DueTask,
   { kind }: Takers,
   readQueue: () => Promise<QueueState | undefined>,
 ): Promise<'send' | 'send to missing queue' | 'await confirm' | 'recheck' | 'watch'> {
@@ -83,8 +83,8 @@ async function relayAction(
   if (needsAgent || task.assignedTo !== undefined) return 'send';
   const queue = await readQueue();
   const hasBacklog = queue !== undefined && queue.messages > 0;
-  // A sender under load is late with its confirms. Waiting for them costs nothing while older tasks are queued.
-  if (!isSent) return hasBacklog && overtakenByMs === 0 ? 'await confirm' : 'send';
+  // The sender of a burst is late with its confirms. Waiting for them costs nothing while older tasks are queued.
+  if (!isSent) return isRecent && task.attempt === 1 && hasBacklog && overtakenByMs === 0 ? 'await confirm' : 'send';
   if (queue === undefined) return recheck(checks).copy ? 'send to missing queue' : 'recheck';
   if (kind === 'claiming') return hasBacklog && overtakenByMs <= REORDER_MS ? 'recheck' : 'send';
   return confirmed && queue.messages + queue.consumers === 0 ? 'send' : 'watch';

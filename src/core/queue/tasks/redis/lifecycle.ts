@@ -389,12 +389,13 @@ export function taskLifecycle({ redis, keys, execute }: TaskConnection, subscrib
     },
 
     async due(limit: number): ReturnType<TaskStore['due']> {
-      const replies = (await call('due', [limit])) as [Reply, number, number, number][];
-      return replies.map(([task, confirmed, checks, overtakenByMs]) => ({
+      const replies = (await call('due', [limit])) as [Reply, number, number, number, number][];
+      return replies.map(([task, confirmed, checks, overtakenByMs, isRecent]) => ({
         task: readyTask(task),
         confirmed: confirmed === 1,
         checks,
         ...(overtakenByMs > 0 && { overtakenByMs }),
+        ...(isRecent === 1 && { isRecent: true }),
       }));
     },
 

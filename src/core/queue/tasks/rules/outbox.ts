@@ -4,6 +4,8 @@
 
 /** How long a ready task is reserved for the process that must dispatch it. After that, a manager dispatches it. */
 export const DISPATCH_MS = 2000;
+/** A sender under load may report a confirm up to this long after the task became ready. */
+export const LATE_CONFIRM_MS = 30_000;
 /** The interval for rechecking a confirmed but unclaimed task, whose queue may have been purged or lost. */
 export const RECHECK_MS = 600_000;
 /**

@@ -4,9 +4,11 @@
 -- ARGV[4]: the maximum number of tasks
 -- Reply, per task:
 --   {ready task, 1 if the broker has confirmed a message | 0, how many times a manager since found the task unclaimed,
---     by how many ms its message has been overtaken in its queue | 0}
+--     by how many ms its message has been overtaken in its queue | 0, 1 if its confirm may only be late | 0}
 local max = tonumber(ARGV[4])
 local found = {}
+-- LATE_CONFIRM_MS in rules/outbox.ts.
+local LATE_CONFIRM_MS = 30000
 
 -- Makes the first task of each route's list due (routes/waiting.lua), and those before it that have another route by now.
 local ROUTES, ROUTE_CHECK_MS, ROUTES_PER_CALL = PREFIX .. ':waiters:#routes', 500, 50
@@ -52,7 +54,8 @@ for class = 0, 3 do
       local is_confirmed = fraction > 0
       redis.call('ZADD', index, now + DISPATCH_MS + fraction, id)
       local checks = is_confirmed and (fraction - 0.5) * 2048 or 0
-      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, checks, overtaken_by(task) }
+      local is_recent = not is_confirmed and now - (tonumber(task.ready_at) or 0) < LATE_CONFIRM_MS
+      found[#found + 1] = { describe(id, task), is_confirmed and 1 or 0, checks, overtaken_by(task), is_recent and 1 or 0 }
     elseif score % 1 > 0 then
       redis.call('HSET', key_of('task', id), TASK.queued_for, (tonumber(task.attempt) or 0) + 1)
     end
