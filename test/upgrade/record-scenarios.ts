@@ -18,7 +18,7 @@ import { spawnPythonAgent } from './scenarios/python.js';
 import { BLOB_THRESHOLD, LAST_PHASE_MS, type Scenario, UNOFFERED } from './scenarios/scenario.js';
 import { startService } from './scenarios/service.js';
 import { HEALTHY_BEFORE_UPGRADE } from './scenarios/triggers.js';
-import { emptyWorld, takeSnapshot, topologyOf } from './snapshot.js';
+import { deliveryTopologyOf, emptyWorld, takeSnapshot, topologyOf } from './snapshot.js';
 
 /** The slower a workflow replays, the longer it waits in memory before it is suspended. */
 const CONCURRENCY = 8;
@@ -82,10 +82,16 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
   const connectAs = (actor: string) => w.connect(actor, { MUSTER_ACTOR: actor });
   const stages = all.map(
     ({ name }) =>
-      new BeforeUpgrade(
-        { scenario: name, client: w.client, http, connectAs, service, directory, effects: effects.get(name)! },
-        w,
-      ),
+      new BeforeUpgrade({
+        world: w,
+        scenario: name,
+        client: w.client,
+        http,
+        connectAs,
+        service,
+        directory,
+        effects: effects.get(name)!,
+      }),
   );
   const runPhase = (phase: 'arrange' | 'whileDown', some: readonly Scenario[]) =>
     inTurns(
@@ -97,6 +103,8 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
       CONCURRENCY,
     );
 
+  // Concurrent first calls would each open a connection, which would keep this process alive.
+  await w.amqp();
   const offers = offersOf('release', onEffect, directory);
   const manager = await w.spawnManager();
   // These agents only declare their queues.
@@ -129,7 +137,8 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
   await meanwhile.stop();
 
   const scenarios = await Promise.all(stages.map(async (stage) => [stage.scenario, await observe(stage)]));
-  const snapshot = await takeSnapshot(w, await topologyOf(w));
+  const topology = [...(await topologyOf(w)), ...(suite === 'delivery' ? await deliveryTopologyOf(w) : [])];
+  const snapshot = await takeSnapshot(w, topology);
   if (snapshot.at - lastPhaseAt > LAST_PHASE_MS)
     throw new Error('The machine is too busy: waits that must end after the upgrade would end before it.');
   return { service, directory, scenarios: Object.fromEntries(scenarios), ...snapshot };
@@ -147,6 +156,7 @@ async function main(suite: Suite): Promise<void> {
     ...(levelOf(suite) !== '0.2' && { MUSTER_DEFAULTS: levelOf(suite) }),
     ...(suite === 'archive' && { MUSTER_ARCHIVE_AFTER_MS: 1000 }),
     ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
+    ...(suite === 'delivery' && { MUSTER_OUTBOX_URL: await postgresUrl() }),
   };
   const w = await emptyWorld(settings);
   const service = await startService(HEALTHY_BEFORE_UPGRADE);

@@ -21,6 +21,13 @@ const RECORDERS = {
   'scenarios-python': (release) => run(release, 'record-scenarios.ts', 'python'),
   'scenarios-archive': (release) => run(release, 'record-scenarios.ts', 'archive'),
   'scenarios-defaults-0.3': (release) => run(release, 'record-scenarios.ts', 'defaults-0.3'),
+  'scenarios-delivery': (release) => run(release, 'record-scenarios.ts', 'delivery'),
+};
+
+/** A release without this path lacks the features of the fixture. */
+const REQUIRED_SOURCES = {
+  'scenarios-defaults-0.3': 'src/base/defaults.ts',
+  'scenarios-delivery': 'src/core/queue/releases',
 };
 
 async function main() {
@@ -51,10 +58,8 @@ async function main() {
   }
 }
 
-/** Release 0.2.0 has no levels of defaults. */
 function fixturesOf({ directory }) {
-  const hasLevels = existsSync(join(directory, 'src/base/defaults.ts'));
-  return Object.keys(RECORDERS).filter((fixture) => hasLevels || fixture !== 'scenarios-defaults-0.3');
+  return Object.keys(RECORDERS).filter((fixture) => existsSync(join(directory, REQUIRED_SOURCES[fixture] ?? 'src')));
 }
 
 function readSchemas({ directory }) {
@@ -68,7 +73,7 @@ async function run({ commit, directory }, recorder, ...args) {
   // The interpreter of this tree, with the package of the release, which spawnPythonAgent() puts first on its path.
   const python = await findPython();
   // The default actor is user@host. Each suite sets its own level of defaults.
-  const env = { ...process.env, MUSTER_ACTOR: 'recorder', MUSTER_DEFAULTS: '', MUSTER_TEST_PYTHON: python };
+  const env = { ...process.env, MUSTER_ACTOR: 'recorder', MUSTER_DEFAULTS: undefined, MUSTER_TEST_PYTHON: python };
   const running = promisify(execFile)(
     process.execPath,
     // Short stack traces keep the fixtures small.

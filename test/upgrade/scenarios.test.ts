@@ -23,6 +23,7 @@ import { AfterUpgrade } from './scenarios/after-upgrade.js';
 import { levelOf, type Suite, scenarioNamed, usesPostgres, usesPython } from './scenarios/index.js';
 import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
+import { ROUTED } from './scenarios/routes.js';
 import { DOWNTIME_MS, type Job, UNOFFERED } from './scenarios/scenario.js';
 import { type Service, startService } from './scenarios/service.js';
 
@@ -91,6 +92,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       WORKSPACE_DIR: directory,
       ...(fixture.blobs && { MUSTER_BLOBS: pathToFileURL(blobs).href }),
       ...(usesPostgres(suite) && { MUSTER_POSTGRES_URL: await postgresUrl() }),
+      ...(suite === 'delivery' && { MUSTER_OUTBOX_URL: await postgresUrl() }),
     };
     w = await world({ settings });
     service = await startService([]);
@@ -162,6 +164,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       expect.hasAssertions();
       const connectAs = (actor: string) => w.connect(actor, { MUSTER_ACTOR: actor });
       const deps = {
+        world: w,
         scenario: name,
         client,
         http,
@@ -182,7 +185,8 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     it('with no late effect, no unreadable message and no finding of the audit', async () => {
       // These wait for the check of their scenario, which may have failed or been skipped.
       const isHeld = ({ capability, parameters }: Task): boolean =>
-        [UNOFFERED, 'guarded', 'paused'].includes(capability) && !checked.has((parameters as unknown as Job).scenario);
+        [UNOFFERED, 'guarded', 'paused', ...ROUTED].includes(capability) &&
+        !checked.has((parameters as unknown as Job).scenario);
       const unfinished = async () =>
         (await client.tasks({ states: ['ready', 'dispatched', 'running', 'retrying'] }))
           .filter((task) => !isHeld(task))
@@ -227,13 +231,16 @@ for (const release of releasesFor('redis'))
 for (const release of releasesFor('postgres'))
   describeWithPostgres(`release ${release}, in PostgreSQL`, () => testRecording(release, 'postgres'));
 
-for (const release of ['86961799', LATEST].filter(isTested))
+for (const release of ['86961799', '879b3ad5', LATEST].filter(isTested))
   describeWithPostgres(`release ${release}, after the loss of Redis`, () =>
     testRecording(release, 'postgres', { isRedisLost: true }),
   );
 
 for (const release of releasesFor('defaults-0.3'))
   describeWithPostgres(`release ${release}, at defaults 0.3`, () => testRecording(release, 'defaults-0.3'));
+
+for (const release of releasesFor('delivery'))
+  describeWithPostgres(`release ${release}, with work on its way to agents`, () => testRecording(release, 'delivery'));
 
 for (const release of releasesFor('archive'))
   describeWithPostgres(`release ${release}, in the archive`, () => testRecording(release, 'archive'));

@@ -9,11 +9,13 @@ import {
   baseTopology,
   capabilityReturns,
   capabilityTopology,
-  feedQueue,
   feedTopology,
   inboxReturns,
   inboxTopology,
+  ingestTopology,
   ladderTopology,
+  subscriptionReturns,
+  subscriptionTopology,
 } from '../../src/base/bus/topology.js';
 import { eventually } from '../support/eventually.js';
 import { type Settings, type World, world } from '../support/world.js';
@@ -43,6 +45,17 @@ export async function topologyOf(w: World): Promise<Topology[]> {
     bindings: bindings.filter(({ queue }) => declared.has(queue)),
     ...(taps && { taps: taps.filter(({ queue }) => declared.has(queue)) }),
   }));
+}
+
+/** The ingest queue, and the queues of durable subscriptions. */
+export async function deliveryTopologyOf({ prefix, client }: World): Promise<Topology[]> {
+  // Releases before 0.4.0 lack this path.
+  const { listSubscriptions } = await import('../../src/core/queue/subscriptions/operate.js');
+  const subscriptions = (await listSubscriptions(client.instance)).flatMap(({ name, patterns }) => [
+    subscriptionTopology(prefix, name, patterns),
+    subscriptionReturns(prefix, name),
+  ]);
+  return [ingestTopology(prefix, client.instance.config.MUSTER_RETENTION_MS), ...subscriptions];
 }
 
 async function hasQueue(w: World, queue: string): Promise<boolean> {
@@ -135,10 +148,10 @@ async function readKey({ redis }: World, key: string, type: string): Promise<unk
 export async function messagesIn(w: World, topology: readonly Topology[]): Promise<RecordedMessage[]> {
   const connection = await w.amqp();
   const found = [];
-  for (const { name: queue } of topology.flatMap(({ queues }) => queues)) {
+  for (const { name: queue, arguments: settings } of topology.flatMap(({ queues }) => queues)) {
     // Closing the channel requeues the messages.
     const channel = await connection.createChannel();
-    const read = queue === feedQueue(w.prefix) ? consumed : gotten;
+    const read = settings?.['x-single-active-consumer'] ? consumed : gotten;
     for (const { fields, properties, content } of await read(channel, queue))
       found.push({ queue, routingKey: fields.routingKey, properties: plain(properties), body: content.toString() });
     await channel.close();

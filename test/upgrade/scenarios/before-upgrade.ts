@@ -1,15 +1,11 @@
 // What a scenario uses to reach its state in the release.
 import type { SubmitOptions } from 'muster';
 import { eventually } from '../../support/eventually.js';
-import type { World } from '../../support/world.js';
 import { Stage, type StageDeps } from './stage.js';
 
 export class BeforeUpgrade extends Stage {
-  readonly #world: World;
-
-  constructor(deps: Omit<StageDeps, 'notes'>, world: World) {
+  constructor(deps: Omit<StageDeps, 'notes'>) {
     super({ ...deps, notes: {} });
-    this.#world = world;
   }
 
   /** Submits the main task of the scenario. */
@@ -32,7 +28,7 @@ export class BeforeUpgrade extends Stage {
 
   /** Waits until a task is dead, and its dead letter can be replayed. */
   async untilDead(id = this.id): Promise<void> {
-    await this.#world.until('letter.kept', { letter: `${id}:1` });
+    await this.world.until('letter.kept', { letter: `${id}:1` });
   }
 
   /** Returns Redis to its state before `changes`, and waits for the recovery from PostgreSQL. */
@@ -41,9 +37,9 @@ export class BeforeUpgrade extends Stage {
     const { loadSnapshot, takeSnapshot } = await import('../../modules/storage/recovery/snapshots.js');
     const recovered = () => eventually(() => this.client.instance.ports.recovery!.isComplete(), Boolean);
     await recovered();
-    const before = await takeSnapshot(this.#world);
+    const before = await takeSnapshot(this.world);
     await changes();
-    await loadSnapshot(this.#world, before);
+    await loadSnapshot(this.world, before);
     await recovered();
   }
 

@@ -13,12 +13,17 @@ import { graphs } from './graphs.js';
 import { handlers } from './handlers.js';
 import { limits } from './limits.js';
 import { locks } from './locks.js';
+import { outbox } from './outbox.js';
 import { packs } from './packs.js';
+import { published } from './published.js';
 import { python } from './python.js';
 import { pythonAi } from './python-ai.js';
 import { pythonGraphs } from './python-graphs.js';
+import { resumption } from './resumption.js';
+import { routes } from './routes.js';
 import type { Scenario } from './scenario.js';
 import { sites } from './sites.js';
+import { subscriptions } from './subscriptions.js';
 import { ownedNames, separateNames, tenantThreads } from './tenant-names.js';
 import { spendingTenant, tenants } from './tenants.js';
 import { trees } from './trees.js';
@@ -32,12 +37,13 @@ import { workflowWaits } from './workflow-waits.js';
 import { workspaces } from './workspaces.js';
 
 /** The scenarios of one recording. */
-export type Suite = 'redis' | 'postgres' | 'python' | 'archive' | 'defaults-0.3';
+export type Suite = 'redis' | 'postgres' | 'python' | 'archive' | 'defaults-0.3' | 'delivery';
 
 export const usesPostgres = (suite: Suite): boolean => suite !== 'redis' && suite !== 'python';
 export const usesPython = (suite: Suite): boolean => suite === 'python' || suite === 'defaults-0.3';
 /** The level of all processes, before and after the upgrade. */
-export const levelOf = (suite: Suite): DefaultsLevel => (suite === 'defaults-0.3' ? '0.3' : '0.2');
+export const levelOf = (suite: Suite): DefaultsLevel =>
+  suite === 'defaults-0.3' || suite === 'delivery' ? '0.3' : '0.2';
 
 /** Their data is in PostgreSQL if MUSTER_POSTGRES_URL is set. */
 const IN_EITHER_STORE = [
@@ -86,6 +92,7 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
     heldDeadLetters,
     sites,
   ],
+  delivery: [...published, ...routes, ...subscriptions, ...outbox, ...resumption],
 };
 
 export function scenarioNamed(name: string): Scenario {

@@ -1,13 +1,16 @@
 // What a scenario can use both before and after the upgrade.
-import type { Client, Task, WorkflowStep } from 'muster';
+import type { AgentOptions, Client, Offer, RunningAgent, Task, WorkflowStep } from 'muster';
+import { Pool, type PoolClient } from 'pg';
 import { eventually } from '../../support/eventually.js';
 import type { Caller } from '../../support/http.js';
+import type { World } from '../../support/world.js';
 import type { Job } from './scenario.js';
 
 /** On a busy machine a workflow may wait in memory for a minute before it is suspended. */
 const STATUS_MS = 90_000;
 
 export interface StageDeps {
+  readonly world: World;
   readonly scenario: string;
   readonly client: Client;
   readonly http: Caller;
@@ -23,6 +26,7 @@ export interface StageDeps {
 }
 
 export class Stage {
+  protected readonly world: World;
   readonly scenario: string;
   readonly client: Client;
   readonly http: Caller;
@@ -34,6 +38,7 @@ export class Stage {
   readonly notes: Record<string, string>;
 
   constructor(deps: StageDeps) {
+    this.world = deps.world;
     this.scenario = deps.scenario;
     this.client = deps.client;
     this.http = deps.http;
@@ -51,6 +56,31 @@ export class Stage {
 
   job(name: string) {
     return { scenario: this.scenario, name } satisfies Job;
+  }
+
+  /** Starts an agent in this process. Before the upgrade, the scenario must also stop it. */
+  join(id: string, offer: Offer, options: AgentOptions): Promise<RunningAgent> {
+    return this.world.join(id, offer, options);
+  }
+
+  /** Publishes a message as another program does, and waits for its confirm. */
+  async publish(
+    exchange: 'task' | 'agent',
+    key: string,
+    body: object,
+    contentType = 'application/json',
+  ): Promise<void> {
+    const channel = await (await this.world.amqp()).createConfirmChannel();
+    const properties = { persistent: true, contentType, appId: 'shop' };
+    channel.publish(`${this.world.prefix}.${exchange}`, key, Buffer.from(JSON.stringify(body)), properties);
+    await channel.waitForConfirms();
+    await channel.close();
+  }
+
+  /** client.transaction() on the application's database. */
+  async transaction(key: string, work: (transaction: PoolClient) => Promise<unknown>): Promise<unknown> {
+    const pool = new Pool({ connectionString: String(this.world.settings.MUSTER_OUTBOX_URL) });
+    return this.client.transaction(pool, key, work).finally(() => pool.end());
   }
 
   timeline(): Promise<readonly WorkflowStep[]> {
