@@ -17,7 +17,7 @@ import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
 
 const EXAMPLES = path.resolve(__dirname, '../../examples/protocol');
 export const EAGER_AGENT = path.join(__dirname, 'eager-agent.sh');
-const PYTHON = '/usr/bin/python3';
+export const PYTHON = '/usr/bin/python3';
 const works = (command: string, args: string[]): boolean => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 
 /** A script, relative to examples/protocol, or a command with its first arguments. */
