@@ -20,6 +20,7 @@ const figures = {
   ...require('./figures/jobs.cjs'),
   ...require('./figures/outbox.cjs'),
   ...require('./figures/arrivals.cjs'),
+  ...require('./figures/published.cjs'),
   ...require('./figures/slots.cjs'),
   ...require('./figures/releases.cjs'),
   ...require('./figures/limits.cjs'),

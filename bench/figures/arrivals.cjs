@@ -1,11 +1,9 @@
 // When tasks start, compared with BullMQ: in a backlog, at a fixed arrival rate, and after a delay.
-const { median, now, percentile } = require('../measure.cjs');
+const { begunOf, drainRate } = require('../marks.cjs');
+const { median, percentile } = require('../measure.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
 const SLOTS = 100;
-const GIVE_UP_MS = 120_000;
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-const total = (counts) => counts.reduce((sum, count) => sum + count, 0);
 
 /** Agents and workers that have not joined yet, and a client for each side. */
 async function openBoth(world, prefix, agents, more = {}) {
@@ -42,20 +40,6 @@ async function openBoth(world, prefix, agents, more = {}) {
   return { stage, muster, bullmq };
 }
 
-/** The agents' records once `count` tasks have started. Throws unless each started exactly once. */
-async function begunOf({ name, agents }, count) {
-  const giveUpAt = now() + GIVE_UP_MS;
-  const begunCount = async () => total(await Promise.all(agents.map((agent) => agent.ask('begunCount'))));
-  while ((await begunCount()) < count && now() < giveUpAt) await pause(50);
-  // Leaves time for any duplicate to start.
-  await pause(300);
-  const begun = (await Promise.all(agents.map((agent) => agent.ask('begun')))).flat();
-  const different = new Set(begun.map(([n]) => n)).size;
-  if (begun.length !== count || different !== count)
-    throw new Error(`${name}: of ${count} tasks ${different} began, and there were ${begun.length} starts`);
-  return begun;
-}
-
 /** p50 and p99 of the start latency, in ms. */
 function latenessOf(begun) {
   const late = begun.map(([, due, at]) => at - due);
@@ -89,11 +73,9 @@ async function backlog(world, figure, settings) {
     await side.leave();
     await side.client.ask('backlog', count);
     await side.join();
-    const at = (await begunOf(side, count)).map(([, , begunAt]) => begunAt).sort((a, b) => a - b);
+    const begun = await begunOf(side, count);
     await side.leave();
-    // Excludes the first tenth, during which the agents are still joining.
-    const from = Math.floor(count / 10);
-    return ((count - 1 - from) * 1000) / (at[count - 1] - at[from]);
+    return drainRate(begun);
   };
   const { others, ...rates } = await inTurn(world.quick ? 2 : 3, stage, {
     muster: drained(muster),

@@ -21,6 +21,8 @@ let marker;
 let startMarker;
 const marks = noting();
 const REMOVED = { removeOnComplete: true, removeOnFail: true };
+/** The options of marked jobs. */
+let retention;
 /** Jobs that this process submitted, and ran. */
 let asked = 0;
 let ran = 0;
@@ -43,7 +45,8 @@ function treeOf(tasks) {
 }
 
 actor({
-  async open({ redisUrl, role, concurrency }) {
+  async open({ redisUrl, role, concurrency, keepsFinished = false }) {
+    retention = keepsFinished ? {} : REMOVED;
     const connection = connectionOf(redisUrl);
     if (role === 'agent') {
       const agent = new Worker(QUEUE, async () => null, { connection, concurrency });
@@ -80,7 +83,9 @@ actor({
   asked: () => asked,
   ran: () => ran,
   ...marks.commands,
-  ...submitting((input, delay) => marked.add('mark', input, { ...REMOVED, ...(delay === undefined ? {} : { delay }) })),
+  ...submitting((input, delay) =>
+    marked.add('mark', input, { ...retention, ...(delay === undefined ? {} : { delay }) }),
+  ),
   async join() {
     marker = startMarker();
     await marker.waitUntilReady();

@@ -1,0 +1,49 @@
+// Plain amqplib: a program that publishes tasks to an exchange, or the baseline's consumer of such tasks.
+const { randomUUID } = require('node:crypto');
+const amqplib = require('amqplib');
+const { actor } = require('../actor.cjs');
+const { noting, submitting } = require('../marks.cjs');
+
+const CAPABILITY = 'bench-mark';
+const KEY = `task.${CAPABILITY}.p2`;
+const marks = noting();
+let connection;
+let publisher;
+let consumer;
+let exchange;
+let lastId;
+
+function publish(parameters) {
+  const id = randomUUID();
+  lastId = id;
+  const body = Buffer.from(JSON.stringify({ id, capability: CAPABILITY, parameters }));
+  const properties = { messageId: id, contentType: 'application/json', persistent: true };
+  return new Promise((resolve, reject) =>
+    publisher.publish(exchange, KEY, body, properties, (error) => (error ? reject(error) : resolve())),
+  );
+}
+
+actor({
+  async open({ amqpUrl, prefix }) {
+    connection = await amqplib.connect(amqpUrl, { noDelay: true });
+    publisher = await connection.createConfirmChannel();
+    exchange = `${prefix}.task`;
+  },
+  ...submitting(publish),
+  ...marks.commands,
+  lastId: () => lastId,
+  depth: async (queue) => (await publisher.checkQueue(queue)).messageCount,
+  async join(prefetch) {
+    consumer = await connection.createChannel();
+    await consumer.assertExchange(exchange, 'topic');
+    const { queue } = await consumer.assertQueue(exchange, { arguments: { 'x-queue-type': 'quorum' } });
+    await consumer.bindQueue(queue, exchange, KEY);
+    await consumer.prefetch(prefetch);
+    await consumer.consume(queue, (message) => {
+      marks.note(JSON.parse(message.content).parameters);
+      consumer.ack(message);
+    });
+  },
+  leave: () => consumer.close(),
+  close: () => connection.close(),
+});
