@@ -34,8 +34,9 @@ async function untilStored({ redisUrl }, prefix, publisher) {
 
 async function openMuster(world, stage, figure, name, root) {
   const prefix = `${figure}-${name}`;
-  const start = (role) =>
-    stage.start(`${name}-${role}`, join(root, `bench/muster/${role}.cjs`), world.settings(prefix));
+  // Otherwise the manager deletes the queues while the other sides run, and the next backlog takes a different path.
+  const settings = { ...world.settings(prefix), MUSTER_KEEP_QUEUES: 'bench-mark' };
+  const start = (role) => stage.start(`${name}-${role}`, join(root, `bench/muster/${role}.cjs`), settings);
   await start('manager');
   const agent = await start('agent');
   const publisher = await stage.start(`${name}-publisher`, 'raw/published.cjs', { amqpUrl: world.amqpUrl, prefix });
