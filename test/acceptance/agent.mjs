@@ -15,4 +15,5 @@ const offers = capabilities.map((name) =>
   capability(name, { retry, breaker: name === 'charge' && breaker }).handle((_, context) => callBackend(context)),
 );
 
-export default agent(id, offers, { concurrency });
+await agent(id, offers, { concurrency }).start();
+process.stdout.write(`${id} is running\n`);

@@ -38,7 +38,7 @@ export class Installation {
     const { locked, agents } = this.#deps;
     locked.writeRoster({ agents: Object.entries(agents).map(([id, { capabilities }]) => ({ id, capabilities })) });
     expect(await locked.apply()).toMatchObject({ code: 0 });
-    await this.#spawn('manager', ['manager']);
+    await this.#spawn('manager', [...BUILT, 'manager']);
     await Promise.all(Object.keys(agents).map((id) => this.startAgent(id)));
   }
 
@@ -52,7 +52,7 @@ export class Installation {
 
   startAgent(id: string): Promise<void> {
     const { agents, backendUrl } = this.#deps;
-    return this.#spawn(`agent.${id}`, ['agent', 'run', join(__dirname, 'agent.mjs')], {
+    return this.#spawn(`agent.${id}`, [join(__dirname, 'agent.mjs')], {
       ACCEPTANCE_AGENT: JSON.stringify({ id, ...agents[id], backend: backendUrl }),
     });
   }
@@ -61,10 +61,7 @@ export class Installation {
   async stopAgent(id: string, whileDraining: () => void): Promise<number | null> {
     const agent = this.#processes.get(`agent.${id}`)!;
     agent.child.kill('SIGTERM');
-    await eventually(
-      () => this.observer.instance.ports.agents.find(id),
-      (record) => record?.draining === true,
-    ).finally(whileDraining);
+    await untilPrinted(agent, 'no new tasks').finally(whileDraining);
     return (await agent.ended).code;
   }
 
@@ -104,7 +101,7 @@ export class Installation {
     return Object.fromEntries(settings.map(([name, value]) => [name, String(value)]));
   }
 
-  #spawn(login: string, words: readonly string[], more = {}): Promise<void> {
+  #spawn(login: string, program: readonly string[], more = {}): Promise<void> {
     const environment = {
       ...this.#environmentOf(login),
       MUSTER_METRICS_PORT: '0',
@@ -113,9 +110,9 @@ export class Installation {
       OTEL_BSP_SCHEDULE_DELAY: '200',
       ...more,
     };
-    const started = start(words, environment, '', undefined, BUILT);
+    const started = start([], environment, '', undefined, program);
     this.#processes.set(login, started);
-    return untilPrinted(started, 'press Ctrl-C to stop');
+    return untilPrinted(started, 'is running');
   }
 }
 
