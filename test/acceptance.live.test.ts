@@ -7,6 +7,7 @@ import { missing } from './protocol/foreign.js';
 import { eventually } from './support/eventually.js';
 import { JaegerCollector } from './support/jaeger-collector.js';
 
+const EXIT_AFTER_SIGTERM = 143;
 const SLOTS = 4;
 const AGENTS = {
   ann: { capabilities: ['build'], concurrency: SLOTS },
@@ -131,7 +132,7 @@ if (lacksPika && process.env.CI) throw new Error('The acceptance test needs pika
       await muster.publish(...inSlots.map((id) => toAgent('ann', id)));
       await backend.untilCalled(inSlots);
       await muster.publish(...waiting.map((id) => toAgent('ann', id)));
-      expect(await muster.stopAgent('ann', release)).toBe(0);
+      expect(await muster.stopAgent('ann', release)).toBe(EXIT_AFTER_SIGTERM);
       await completeOn(['ann'], running);
     });
 
