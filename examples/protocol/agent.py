@@ -70,6 +70,7 @@ def take(method, properties, body):
         "message_id": properties.message_id,
         "app_id": properties.app_id,
         "content_type": properties.content_type,
+        "expiration": properties.expiration,
         "headers": {name: str(value) for name, value in (properties.headers or {}).items()},
     }
     try:

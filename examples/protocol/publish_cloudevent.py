@@ -9,7 +9,8 @@ import pika
 
 prefix = os.environ.get("MUSTER_PREFIX", "muster")
 mode, capability, parameters = sys.argv[1], sys.argv[2], json.loads(sys.argv[3])
-event = {"specversion": "1.0", "id": str(uuid.uuid4()), "type": "my.task", "source": "/my-program"}
+event_id = os.environ.get("TASK_ID") or str(uuid.uuid4())  # set TASK_ID to repeat the command safely
+event = {"specversion": "1.0", "id": event_id, "type": "my.task", "source": "/my-program"}
 task = {"capability": capability, "parameters": parameters}
 
 if mode == "structured":  # everything in the body
@@ -23,6 +24,9 @@ else:  # binary: the task in the body, the event's attributes in headers
 connection = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"]))
 channel = connection.channel()
 channel.confirm_delivery()
-channel.basic_publish(f"{prefix}.task", f"task.{capability}.p2", json.dumps(body), properties)
+try:
+    channel.basic_publish(f"{prefix}.task", f"task.{capability}.p2", json.dumps(body), properties, mandatory=True)
+except pika.exceptions.UnroutableError:
+    sys.exit("RabbitMQ returned the task: no queue accepts it. Run 'muster topology apply'.")
 connection.close()
 print(event["id"])

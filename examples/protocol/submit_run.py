@@ -17,14 +17,12 @@ key = f"reply.{uuid.uuid4()}"
 queue = channel.queue_declare("", exclusive=True).method.queue
 channel.queue_bind(queue, f"{prefix}.reply", key)
 
-channel.basic_publish(
-    f"{prefix}.submit",
-    "run",
-    sys.stdin.read(),
-    pika.BasicProperties(
-        message_id=str(uuid.uuid4()), content_type="application/json", delivery_mode=2, reply_to=key
-    ),
-)
+# Give the run an "id". Submitting it again after a failure then creates no duplicate.
+properties = pika.BasicProperties(message_id=str(uuid.uuid4()), content_type="application/json", delivery_mode=2, reply_to=key)
+try:
+    channel.basic_publish(f"{prefix}.submit", "run", sys.stdin.read(), properties, mandatory=True)
+except pika.exceptions.UnroutableError:
+    sys.exit("RabbitMQ returned the run: no queue accepts it. Run 'muster topology apply'.")
 for _, properties, body in channel.consume(queue, auto_ack=True, inactivity_timeout=30):
     if body is None:
         sys.exit("No answer within 30 s: is a manager running? The run waits for one.")

@@ -87,5 +87,10 @@ for (const [tool, build] of Object.entries(CLIENTS)) {
     // As after the loss of Redis.
     await client.instance.ports.agents.leave('example', 'bus:example', 'stopped');
     expect(await client.result(await client.submit('shout', { text: 'again' }))).toMatchObject({ text: 'AGAIN' });
+
+    await foreign.close();
+    foreign = await Foreign.open();
+    await foreign.unbindEntrances();
+    expect(await foreign.run(publish)).toMatchObject({ code: 1, err: expect.stringContaining('RabbitMQ returned') });
   });
 }

@@ -6,7 +6,7 @@ import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_proces
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Channel } from 'amqplib';
-import { malformedQueue, taskQueue } from '../../src/base/bus/topology.js';
+import { exchangeName, malformedQueue, submitQueue, taskQueue, unroutedQueue } from '../../src/base/bus/topology.js';
 import { inboxName } from '../../src/core/queue/tasks/dispatch/agent-queues.js';
 import { agent, type Client, connect, type Offer, serve } from '../../src/index.js';
 import { strangerAt } from '../support/amqp.js';
@@ -85,10 +85,11 @@ export class Foreign {
   }
 
   /** Runs an example to its end. */
-  run(file: Program, args: readonly string[] = [], input = ''): Promise<Finished> {
+  run(file: Program, args: readonly string[] = [], input = '', variables: NodeJS.ProcessEnv = {}): Promise<Finished> {
     const { command, first } = this.#command(file);
+    const env = { ...this.#env, ...variables };
     return new Promise((resolve) => {
-      const child = execFile(command, [...first, ...args], { env: this.#env, timeout: 90_000 }, (error, out, err) =>
+      const child = execFile(command, [...first, ...args], { env, timeout: 90_000 }, (error, out, err) =>
         resolve({ code: error === null ? 0 : Number(error.code ?? 1), out: out.trim(), err }),
       );
       // The example may exit without reading, so a closed stdin is not a failure.
@@ -140,6 +141,15 @@ export class Foreign {
       );
       if (found === false) throw new Error('unreachable');
       return { body: found.content.toString(), headers: found.properties.headers ?? {} };
+    });
+  }
+
+  /** Leaves published tasks and runs without a queue, unless an agent offers their capability. */
+  unbindEntrances(): Promise<void> {
+    const { prefix } = this;
+    return this.#onChannel(async (channel) => {
+      await channel.unbindQueue(unroutedQueue(prefix), exchangeName(prefix, 'unrouted'), '');
+      await channel.unbindQueue(submitQueue(prefix), exchangeName(prefix, 'submit'), '#');
     });
   }
 

@@ -44,6 +44,31 @@ describeIf('a Python program', () => {
     expect(await outcomeOf(id)).toMatchObject({ id, status: 'completed', output: { text: 'EVENT', by: 'sdk' } });
   });
 
+  it('publishes a task to one agent', async () => {
+    for (const id of ['ann', 'bob']) await foreign.join(id, shout);
+    for (const by of ['bob', 'ann']) {
+      const { out: id } = await foreign.run('publish_to_agent.py', [`for-${by}`, by, 'shout', json({ text: 'you' })]);
+      expect(await outcomeOf(id)).toMatchObject({ id: `for-${by}`, output: { text: 'YOU', by } });
+    }
+  });
+
+  it('publishes a task under the id that its caller chose', async () => {
+    await foreign.join('sdk', shout);
+    const task = ['shout', json({ text: 'once' })];
+    await foreign.run('publish_task.py', task, '', { TASK_ID: 'plain' });
+    await foreign.run('publish_cloudevent.py', ['binary', ...task], '', { TASK_ID: 'event' });
+    for (const id of ['plain', 'event']) expect(await outcomeOf(id)).toMatchObject({ status: 'completed' });
+  });
+
+  it('fails if RabbitMQ returns its message', async () => {
+    await foreign.unbindEntrances();
+    const returned = { code: 1, out: '', err: expect.stringContaining('RabbitMQ returned') };
+    expect(await foreign.run('publish_task.py', ['shout', '{}'])).toEqual(returned);
+    expect(await foreign.run('publish_cloudevent.py', ['binary', 'shout', '{}'])).toEqual(returned);
+    expect(await foreign.run('publish_to_agent.py', ['lost', 'nobody', 'shout', '{}'])).toEqual(returned);
+    expect(await foreign.run('submit_run.py', [], json({ tasks: [{ capability: 'shout' }] }))).toEqual(returned);
+  });
+
   it('publishes a task for an unoffered capability, which is parked until an agent offers it', async () => {
     const { out: id } = await foreign.run('publish_task.py', ['shout', json({ text: 'early' })]);
     await eventually(

@@ -68,10 +68,15 @@ func main() {
 
 func publish(channel *amqp.Channel, id, capability, text string) {
 	check(channel.Confirm(false))
+	returns := channel.NotifyReturn(make(chan amqp.Return, 1))
 	body := must(json.Marshal(object{"capability": capability, "parameters": object{"text": text}}))
 	message := amqp.Publishing{MessageId: id, DeliveryMode: amqp.Persistent, Body: body}
-	if !must(channel.PublishWithDeferredConfirm(prefix+".task", "task."+capability+".p2", false, false, message)).Wait() {
+	if !must(channel.PublishWithDeferredConfirm(prefix+".task", "task."+capability+".p2", true, false, message)).Wait() {
 		log.Fatal("RabbitMQ refused the task")
+	}
+	// RabbitMQ also confirms a mandatory message that it cannot route, but returns it first.
+	if len(returns) > 0 {
+		log.Fatal("RabbitMQ returned the task: no queue accepts it")
 	}
 	fmt.Println(id)
 }
@@ -135,6 +140,7 @@ func (a *agent) take(d amqp.Delivery) {
 	answer := a.report("task.started", object{"delivery": object{
 		"nonce": rand.Text(), "body": string(d.Body), "routing_key": d.RoutingKey, "redelivered": d.Redelivered,
 		"message_id": d.MessageId, "app_id": d.AppId, "content_type": d.ContentType, "headers": headers,
+		"expiration": d.Expiration,
 	}})
 	check(d.Ack(false))
 	if answer.Status != "accepted" {

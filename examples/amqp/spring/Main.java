@@ -16,6 +16,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.LockSupport;
 import org.springframework.amqp.AmqpException;
 import org.springframework.amqp.core.AcknowledgeMode;
+import org.springframework.amqp.core.AmqpMessageReturnedException;
 import org.springframework.amqp.core.Message;
 import org.springframework.amqp.rabbit.connection.CachingConnectionFactory;
 import org.springframework.amqp.rabbit.core.RabbitTemplate;
@@ -47,7 +48,10 @@ public class Main {
     else publish(args[1], args[2], args[3]);
   }
 
+  /** Spring's messages are persistent. The response takes the place of a confirm: it proves that the run is stored. */
   static void publish(String id, String capability, String text) {
+    BROKER.setPublisherReturns(true);
+    RABBIT.setMandatory(true);
     var task = Map.of("capability", capability, "parameters", Map.of("text", text));
     var response = call("submit", "run", Map.of("id", id, "tasks", List.of(task)));
     response.path("tasks").forEach(taskId -> System.out.println(taskId.asString()));
@@ -63,6 +67,9 @@ public class Main {
         JsonNode response = JsonMapper.shared().valueToTree(reply);
         if (response.has("error")) System.err.println(response.get("error"));
         return response;
+      } catch (AmqpMessageReturnedException returned) {
+        System.err.println("RabbitMQ returned the run: no queue accepts it");
+        System.exit(1);
       } catch (AmqpException error) {
         System.err.println(error);
         LockSupport.parkNanos(1_000_000_000);
@@ -110,6 +117,7 @@ public class Main {
       delivery.put("message_id", properties.getMessageId());
       delivery.put("app_id", properties.getAppId());
       delivery.put("content_type", properties.getContentType());
+      delivery.put("expiration", properties.getExpiration());
       delivery.put("headers", headers);
       var response = report("task.started", Map.of("delivery", delivery));
       channel.basicAck(properties.getDeliveryTag(), false);
