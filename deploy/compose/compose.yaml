@@ -122,7 +122,7 @@ services:
       context: ../..
       target: muster
     # Without POSTGRES_ADMIN_URL, all processes share the login in MUSTER_POSTGRES_URL.
-    command: access apply --agents /etc/muster/agents.yaml --redis --rotate ${MUSTER_POSTGRES_URL:+${POSTGRES_ADMIN_URL:+--postgres}}
+    command: access apply --agents /etc/muster/agents.yaml --address-policy if-new --redis --rotate ${MUSTER_POSTGRES_URL:+${POSTGRES_ADMIN_URL:+--postgres}}
     restart: on-failure:5
     healthcheck: { disable: true }
     env_file: .env

@@ -28,7 +28,7 @@ spec:
       initContainers:
         - name: access
           image: muster:0.5.0-dev
-          args: [access, apply, --agents, /etc/muster/agents.yaml, --redis, --rotate]
+          args: [access, apply, --agents, /etc/muster/agents.yaml, --redis, --rotate, --address-policy, if-new]
           envFrom:
             - configMapRef: { name: muster-settings }
             - secretRef: { name: muster-users }

@@ -8,11 +8,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { containerLaunch } from './containers.js';
 import type { Found } from './find-servers.js';
 import { type Guard, type Launch, type Running, searchPath } from './guard.js';
+import { ADVANCED_CONFIG, isFirstStart, removeInitialPolicies, writeInitialPolicies } from './initial-policies.js';
 import { LOOPBACK, respondsWith } from './ports.js';
 import { createServer, type PrivateServer, readLog } from './server.js';
 
 // `localhost` and not the host's name: if that does not resolve, the node fails to start after 55 s.
 const NODE = 'muster@localhost';
+const CONTAINER_HOME = '/var/lib/rabbitmq';
 const EPMD_READY_MS = 5_000;
 
 // Erlang VM flags. Two schedulers, so that a private broker does not use all cores. `sbwt` is how long an idle
@@ -44,6 +46,8 @@ export interface RabbitSettings {
   readonly lines?: readonly string[] | undefined;
   /** Extra Erlang VM flags. */
   readonly flags?: readonly string[] | undefined;
+  /** Set only if the node has no data yet. */
+  readonly policies: readonly object[];
   readonly saveCpu: boolean;
   readonly log: (line: string) => void;
 }
@@ -52,6 +56,8 @@ export function createRabbit(settings: RabbitSettings): PrivateServer {
   const { directory, found, guard, ports, log } = settings;
   const home = join(directory, 'rabbitmq');
   mkdirSync(home, { recursive: true, mode: 0o700 });
+  const importsPolicies = settings.policies.length > 0 && isFirstStart(home);
+  if (importsPolicies) writeInitialPolicies(home, found.kind === 'binary' ? home : CONTAINER_HOME, settings);
   writeFileSync(join(home, 'enabled_plugins'), ports.management ? '[rabbitmq_management].\n' : '[].\n');
   const server = createServer({
     title: 'RabbitMQ',
@@ -64,18 +70,20 @@ export function createRabbit(settings: RabbitSettings): PrivateServer {
       ),
     isReady: (running) => isReady(running, ports.amqp),
   });
-  if (found.kind === 'container') return server;
   let epmd: Running | undefined;
   // Starts epmd first. Otherwise RabbitMQ starts one itself, which would keep running after everything else has ended.
   const withEpmd = async (next: () => Promise<void>) => {
-    if (!epmd || epmd.hasExited) epmd = await startEpmd(found.epmd, settings);
+    if (found.kind === 'binary' && (!epmd || epmd.hasExited)) epmd = await startEpmd(found.epmd, settings);
     await next();
   };
   return {
     get pid() {
       return server.pid;
     },
-    start: () => withEpmd(server.start),
+    async start() {
+      await withEpmd(server.start);
+      if (importsPolicies) removeInitialPolicies(home);
+    },
     kill: server.kill,
     restart: () => withEpmd(server.restart),
     pause: server.pause,
@@ -139,7 +147,7 @@ function binaryLaunch(path: string, home: string, settings: RabbitSettings): Lau
     ERL_CRASH_DUMP_SECONDS: '0',
     RABBITMQ_CONF_ENV_FILE: file('env.conf'),
     RABBITMQ_CONFIG_FILE: file('rabbitmq.conf'),
-    RABBITMQ_ADVANCED_CONFIG_FILE: file('advanced.config'),
+    RABBITMQ_ADVANCED_CONFIG_FILE: file(ADVANCED_CONFIG),
     RABBITMQ_MNESIA_BASE: file('data'),
     RABBITMQ_LOG_BASE: file('log'),
     RABBITMQ_LOGS: '-',
@@ -171,19 +179,19 @@ function configuration({ ports, user, password, lines = [] }: RabbitSettings): s
 }
 
 function inContainer(found: Found & { kind: 'container' }, home: string, { ports, user, password }: RabbitSettings) {
-  const inside = '/var/lib/rabbitmq';
   return containerLaunch({
     name: 'rabbitmq',
     engine: found.engine,
     image: found.image,
     publish: [[ports.amqp, 5672], ...(ports.management ? [[ports.management, 15672] as const] : [])],
-    mount: [home, inside],
+    mount: [home, CONTAINER_HOME],
     env: {
       RABBITMQ_NODENAME: NODE,
       RABBITMQ_DEFAULT_USER: user,
       RABBITMQ_DEFAULT_PASS: password,
       RABBITMQ_LOGS: '-',
-      RABBITMQ_ENABLED_PLUGINS_FILE: `${inside}/enabled_plugins`,
+      RABBITMQ_ENABLED_PLUGINS_FILE: `${CONTAINER_HOME}/enabled_plugins`,
+      RABBITMQ_ADVANCED_CONFIG_FILE: `${CONTAINER_HOME}/${ADVANCED_CONFIG}`,
     },
     command: [],
   });

@@ -42,6 +42,8 @@ export interface ServiceOptions {
   readonly redisLines?: readonly string[];
   /** Flags to add for Erlang, for settings that rabbitmq.conf does not have. Not for a server in a container. */
   readonly rabbitmqFlags?: readonly string[];
+  /** Policies for a RabbitMQ that has no data yet, in the format of its definitions. */
+  readonly initialPolicies?: readonly object[];
   /** RabbitMQ uses less CPU under load, but starts in 5 s instead of 2 s. Useful when many programs share few cores. */
   readonly saveCpu?: boolean;
   /** Whether missing servers may be installed with the system's package manager. Default: true. */
@@ -131,9 +133,16 @@ async function launch(options: LaunchOptions): Promise<Services> {
   const { user, password, redisPassword, ports } = state;
   const guard = startGuard({ directory, keepData, graceMs: keepData ? GRACE_MS : 0 });
   const shared = { directory, guard, log };
-  const { rabbitmqLines: lines, rabbitmqFlags: flags, redisLines, saveCpu = false } = options;
+  const {
+    rabbitmqLines: lines,
+    rabbitmqFlags: flags,
+    initialPolicies: policies = [],
+    redisLines,
+    saveCpu = false,
+  } = options;
   const broker =
-    found.rabbitmq && createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, flags, saveCpu });
+    found.rabbitmq &&
+    createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, flags, policies, saveCpu });
   const redis =
     found.redis &&
     createRedis({ ...shared, found: found.redis, port: ports.redis, password: redisPassword, lines: redisLines });

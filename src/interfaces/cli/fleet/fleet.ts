@@ -12,6 +12,7 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { loadConfig } from '../../../base/process/config.js';
 import { missingPackage } from '../../../base/process/packages.js';
 import { MIRRORS, SITES } from '../../../integrations/repositories/prune.js';
+import { addressPolicy } from '../../../modules/tenancy/server-users/address-policy.js';
 import { type Guard, type Running, startGuard } from '../../local/guard.js';
 import { endLeftovers } from '../../local/leftover-processes.js';
 import { logProgress } from '../../local/log-progress.js';
@@ -85,13 +86,15 @@ export async function startFleet(options: FleetOptions): Promise<Fleet> {
   }
 }
 
-async function startPrivateServers({ servicesDirectory, keepData, log, postgres }: FleetOptions): Promise<Services> {
+async function startPrivateServers(options: FleetOptions): Promise<Services> {
+  const { servicesDirectory, keepData, log, postgres, prefix } = options;
   try {
     return await startServices({
       directory: servicesDirectory,
       keepData,
       log,
       revive: true,
+      initialPolicies: [addressPolicy(prefix)],
       postgres: postgres === true,
     });
   } catch (cause) {

@@ -7,7 +7,7 @@ import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type Rabbit
 import type { Management } from './management.js';
 
 export interface Change {
-  /** The user; for an exchange, its name. */
+  /** The user; for an exchange or a policy, its name. */
   readonly user: string;
   /** A description, such as '+ user muster.agent.ann' or '~ permissions of muster.operator'. */
   readonly what: string;

@@ -66,6 +66,10 @@ function registerUsers(access: Command): void {
       .option('--management <url>', "the management API's URL, with credentials (default: MUSTER_MANAGEMENT_URL)")
       .option('--redis', 'also update Redis users, with ACL SETUSER')
       .option('--postgres', "also create PostgreSQL's roles and tables, as the administrator in MUSTER_POSTGRES_URL")
+      .option(
+        '--address-policy <when>',
+        'set the policy that keeps tasks for unknown agent ids: always, or if-new for a new installation only',
+      )
       .option('--dry-run', 'print the changes without applying them')
       .option('--prune', 'remove users of agents that are not in the roster')
       .option('--rotate', 'also set the passwords of existing users'),

@@ -8,6 +8,7 @@ import { type Config, loadConfig, refusePlaintext } from '../../../../base/proce
 import { isCluster } from '../../../../base/redis/address.js';
 import { list } from '../../../../base/wording.js';
 import { currentActor } from '../../../../core/queue/journal/actor.js';
+import { ADDRESS_POLICY_MODES, planAddressPolicy } from '../../../../modules/tenancy/server-users/address-policy.js';
 import { makeChanges, planAccess } from '../../../../modules/tenancy/server-users/apply.js';
 import type { RedisChange } from '../../../../modules/tenancy/server-users/apply-redis.js';
 import { type BrokerUser, brokerUsers } from '../../../../modules/tenancy/server-users/broker-users.js';
@@ -79,6 +80,9 @@ export async function accessApply(output: Output, _: readonly unknown[], options
   if (url === undefined) throw InvalidConfig('MUSTER_MANAGEMENT_URL is not set; set it, or use --management');
   if (!URL.canParse(url)) throw InvalidInput('--management', 'it is not a URL');
   refusePlaintext('--management', url, config);
+  const mode = ADDRESS_POLICY_MODES.find((known) => known === options.addressPolicy);
+  if (mode !== options.addressPolicy)
+    throw InvalidInput('--address-policy', `use ${ADDRESS_POLICY_MODES.join(' or ')}`);
   const dry = options.dryRun === true;
   const how = {
     prefix: config.MUSTER_PREFIX,
@@ -95,18 +99,20 @@ export async function accessApply(output: Output, _: readonly unknown[], options
   const { passwords } = secrets;
   const management = openManagement(url);
   const plan = await planAccess(management, broker, passwords, { vhost, ...how });
+  const policy = await planAddressPolicy(management, { vhost, prefix: how.prefix, mode });
+  const brokerChanges = [...policy.changes, ...plan.changes];
   const roles = options.postgres === true ? await planRoles(config, roster, passwords, how) : undefined;
   const redisChanges = options.redis === true ? await RedisUserChanges.plan(redis, passwords, how) : undefined;
   try {
     refuseOtherPasswords(secrets, [...plan.differing, ...(redisChanges?.differing ?? []), ...(roles?.differing ?? [])]);
-    const all = [...plan.changes, ...(redisChanges?.changes ?? []), ...(roles?.changes ?? [])];
+    const all = [...brokerChanges, ...(redisChanges?.changes ?? []), ...(roles?.changes ?? [])];
     const journalNotes: string[] = [];
     if (!dry) {
       // Save the passwords before setting them on the servers, so that they cannot be lost.
       secrets.saveNew();
       let outcome = 'done';
       try {
-        await makeChanges(management, plan.changes);
+        await makeChanges(management, brokerChanges);
         await redisChanges?.make();
         await roles?.make();
       } catch (error) {
@@ -116,7 +122,7 @@ export async function accessApply(output: Output, _: readonly unknown[], options
         journalNotes.push(...(await addToJournal(config, all, outcome)));
       }
     }
-    const notes = [...(redisChanges?.notes ?? []), ...(roles?.notes ?? []), ...journalNotes];
+    const notes = [...policy.notes, ...(redisChanges?.notes ?? []), ...(roles?.notes ?? []), ...journalNotes];
     output.result({ dry_run: dry, changes: all.map(shown), notes }, () => [
       ...all.flatMap(({ what, before, after }) => [
         paint.bold(what),

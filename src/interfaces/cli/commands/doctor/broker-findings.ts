@@ -3,6 +3,7 @@
 import type { Topology } from '../../../../base/bus/port.js';
 import { list } from '../../../../base/wording.js';
 import { isAgentUser } from '../../../../core/queue/access/identity.js';
+import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
 import type { Finding } from './findings.js';
 import { policyFindings, withPolicies } from './policy-findings.js';
 import { queueFindings, quotedNames, shellQuoted } from './queue-findings.js';
@@ -25,13 +26,6 @@ export interface PermissionInfo {
   readonly configure: string;
   readonly write: string;
   readonly read: string;
-}
-export interface PolicyInfo {
-  readonly name: string;
-  readonly pattern: string;
-  readonly priority: number;
-  readonly 'apply-to'?: string;
-  readonly definition: Readonly<Record<string, unknown>>;
 }
 export interface BrokerSettings {
   readonly prefix: string;

@@ -7,7 +7,9 @@ import { isLoopback } from '../../../../base/net/loopback.js';
 import type { Config } from '../../../../base/process/config.js';
 import { parseRedisUrl, type RedisAddress } from '../../../../base/redis/address.js';
 import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
-import { type BrokerSettings, brokerSettingsFindings, type PolicyInfo } from './broker-findings.js';
+import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
+import { ADDRESSES_UNCHECKED, addressFinding, type ExchangePolicy } from './address-finding.js';
+import { type BrokerSettings, brokerSettingsFindings } from './broker-findings.js';
 import type { Finding } from './findings.js';
 import { type Limits, limitFindings } from './limit-findings.js';
 import type { Needs } from './needs.js';
@@ -25,6 +27,7 @@ export async function checkBrokerSettings(config: Config, needs: Needs): Promise
         'MUSTER_MANAGEMENT_URL is not set, so policies, limits, cluster nodes, queue types and permissions were not checked',
         "set it to the address of RabbitMQ's management API, with an administrator's login",
       ),
+      ADDRESSES_UNCHECKED,
     ];
   const management = openManagement(url);
   const vhost = vhostOf(AMQP_URL);
@@ -49,13 +52,13 @@ export async function checkBrokerSettings(config: Config, needs: Needs): Promise
   try {
     overview = (await management.get('/overview')) as typeof overview;
   } catch (error) {
-    return [failed(error)];
+    return [failed(error), ADDRESSES_UNCHECKED];
   }
   const [nodes, queues, exchanges, policies, operatorPolicies, users, rights, topics, flags, ofVhosts, ofUsers] =
     await Promise.all([
       list<BrokerSettings['nodes'][number]>('/nodes'),
       list<BrokerSettings['queues'][number]>(`/queues/${at}`),
-      list<BrokerSettings['exchanges'][number]>(`/exchanges/${at}`),
+      list<BrokerSettings['exchanges'][number] & ExchangePolicy>(`/exchanges/${at}`),
       list<PolicyInfo>(`/policies/${at}`),
       list<PolicyInfo>(`/operator-policies/${at}`, { isOptional: true }),
       list<{ name: string }>('/users'),
@@ -88,9 +91,12 @@ export async function checkBrokerSettings(config: Config, needs: Needs): Promise
     topics,
     flags,
   });
-  if (unread.length === 0) return [...found, ...limitFindings(limits, needs)];
+  const isHidden = unread.includes(`/exchanges/${at}`) || unread.includes(`/policies/${at}`);
+  const addresses = isHidden ? ADDRESSES_UNCHECKED : addressFinding(config, exchanges, policies);
+  if (unread.length === 0) return [...found, addresses, ...limitFindings(limits, needs)];
   return [
     ...found.filter(({ level }) => level !== 'ok'),
+    addresses,
     ...limitFindings(limits, needs),
     ...(failure === undefined ? [] : [failed(failure)]),
     notChecked(check, `the management API did not return ${unread.sort().join(', ')}`, USE_ADMINISTRATOR),

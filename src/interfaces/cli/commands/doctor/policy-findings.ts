@@ -1,5 +1,7 @@
 // `muster doctor` findings about policies that override the arguments of Muster's queues. Pure functions.
-import type { BrokerSettings, PolicyInfo, QueueInfo } from './broker-findings.js';
+
+import { type PolicyInfo, patternOf } from '../../../../modules/tenancy/server-users/policies.js';
+import type { BrokerSettings, QueueInfo } from './broker-findings.js';
 import type { Finding } from './findings.js';
 import { quotedNames } from './queue-findings.js';
 import { notChecked } from './report.js';
@@ -60,15 +62,6 @@ function applying(policies: readonly PolicyInfo[], { name, type }: QueueInfo): P
     .filter(({ 'apply-to': to = 'all' }) => ['all', 'queues', `${type}_queues`].includes(to))
     .filter((policy) => patternOf(policy)?.test(name))
     .sort((a, b) => b.priority - a.priority)[0];
-}
-
-/** undefined for syntax that only RabbitMQ understands. */
-function patternOf({ pattern }: PolicyInfo): RegExp | undefined {
-  try {
-    return new RegExp(pattern);
-  } catch {
-    return undefined;
-  }
 }
 
 /** `settings`: from withPolicies(). */

@@ -1,6 +1,7 @@
 // `muster doctor` findings about queues that can lose tasks, with commands that fix them safely. Pure functions.
 import { list } from '../../../../base/wording.js';
-import type { BrokerSettings, PolicyInfo, QueueInfo } from './broker-findings.js';
+import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
+import type { BrokerSettings, QueueInfo } from './broker-findings.js';
 import type { Finding } from './findings.js';
 
 /** RabbitMQ's default consumer timeout. */

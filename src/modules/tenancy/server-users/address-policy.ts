@@ -1,0 +1,77 @@
+// The RabbitMQ policy with which the exchange `agent` keeps tasks for unknown agent ids. It cannot be an argument of the
+// exchange, because earlier releases declare the exchange without one, and RabbitMQ would refuse their declaration.
+
+import { addressExchange, exchangeName } from '../../../base/bus/names.js';
+import { InvalidInput } from '../../../base/errors/errors.js';
+import type { Change } from './apply.js';
+import type { Management } from './management.js';
+import { candidatePolicies, type PolicyInfo } from './policies.js';
+
+/** Only one policy applies to an exchange. With this priority, a policy that an operator adds later takes precedence. */
+const PRIORITY = -100;
+
+export const addressPolicy = (prefix: string): PolicyInfo => ({
+  name: `${prefix}-address`,
+  pattern: `^${exchangeName(prefix, 'agent').replaceAll('.', '[.]')}$`,
+  priority: PRIORITY,
+  'apply-to': 'exchanges',
+  definition: { 'alternate-exchange': addressExchange(prefix) },
+});
+
+export const keepsEveryId = ({ definition }: PolicyInfo, prefix: string): boolean =>
+  definition['alternate-exchange'] === addressExchange(prefix);
+
+export const mergeAdvice = ({ name }: PolicyInfo, prefix: string): string =>
+  `exclude '${exchangeName(prefix, 'agent')}' from the policy '${name}', or give that exchange a policy of its own ` +
+  `with a higher priority, the same keys, and alternate-exchange set to '${addressExchange(prefix)}'`;
+
+export const ADDRESS_POLICY_MODES = ['if-new', 'always'] as const;
+
+interface AddressPolicyOptions {
+  readonly vhost: string;
+  readonly prefix: string;
+  readonly mode: (typeof ADDRESS_POLICY_MODES)[number] | undefined;
+}
+
+interface PolicyPlan {
+  readonly changes: readonly Change[];
+  readonly notes: readonly string[];
+}
+
+const UNCHANGED: PolicyPlan = { changes: [], notes: [] };
+
+/**
+ * Never changes or removes a policy. An installation is new until its exchange `agent` exists, so the caller must apply
+ * these changes before it creates exchanges. In the mode 'always', a conflicting policy rejects with INVALID_INPUT.
+ */
+export async function planAddressPolicy(
+  management: Management,
+  { vhost, prefix, mode }: AddressPolicyOptions,
+): Promise<PolicyPlan> {
+  if (mode === undefined) return UNCHANGED;
+  const at = encodeURIComponent(vhost);
+  const exchange = exchangeName(prefix, 'agent');
+  if (mode === 'if-new' && (await management.get(`/exchanges/${at}/${exchange}`)) !== undefined) return UNCHANGED;
+
+  const policies = ((await management.get(`/policies/${at}`)) ?? []) as PolicyInfo[];
+  const candidates = candidatePolicies(policies, exchange);
+  const { name, ...body } = addressPolicy(prefix);
+  const blocked = (problem: string): PolicyPlan => {
+    if (mode === 'always') throw InvalidInput('--address-policy', problem);
+    return { changes: [], notes: [`The address policy was not set: ${problem}.`] };
+  };
+  const other = candidates.find((policy) => !keepsEveryId(policy, prefix));
+  if (other !== undefined) return blocked(`only one policy applies to an exchange; ${mergeAdvice(other, prefix)}`);
+  if (candidates.length > 0) return UNCHANGED;
+  if (policies.some((policy) => policy.name === name)) return blocked(`another policy is named '${name}'; rename it`);
+
+  const change: Change = {
+    user: name,
+    what: `+ policy ${name}`,
+    after: `${exchange} keeps tasks for every agent id`,
+    method: 'PUT',
+    path: `/policies/${at}/${name}`,
+    body,
+  };
+  return { changes: [change], notes: [] };
+}
