@@ -18,11 +18,15 @@ export function closest(word: string, known: readonly string[]): string | undefi
   return found;
 }
 
+/** By a name that is not supported: what to do instead. */
+export type Alternatives = Readonly<Record<string, string>>;
+
 /**
  * "unknown 'prioritty' (did you mean 'priority'?)", or the list of known words. The hint is in parentheses, so that the
  * message can continue after it.
  */
-export function unknownName(word: string, known: readonly string[]): string {
+export function unknownName(word: string, known: readonly string[], alternatives: Alternatives = {}): string {
+  if (Object.hasOwn(alternatives, word)) return `unknown '${word}' (${alternatives[word]})`;
   const meant = closest(word, known);
   const shown = `unknown '${word.length > 40 ? `${word.slice(0, 40)}...` : word}'`;
   if (meant !== undefined) return `${shown} (did you mean '${meant}'?)`;

@@ -3,7 +3,7 @@
 
 import { InvalidInput } from '../errors/errors.js';
 import { warnOnce } from '../errors/warn-once.js';
-import { closest, unknownName } from './closest.js';
+import { type Alternatives, closest, unknownName } from './closest.js';
 
 /** Every field of T, so that the compiler reports a missing one. */
 export type NamesOf<T> = Readonly<Record<keyof T, true>>;
@@ -18,6 +18,7 @@ export function checkOptions<T extends object>(
   given: T,
   names: Readonly<Record<keyof T, unknown>>,
   refuses?: 'strict' | readonly string[],
+  alternatives?: Alternatives,
 ): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw InvalidInput(`The options of ${of}`, `they must be an object such as { ${Object.keys(names)[0]}: ... }`);
@@ -27,6 +28,9 @@ export function checkOptions<T extends object>(
   const known = Object.keys(names);
   const refused = unknown.filter((name) => refuses === 'strict' || closest(name, refuses ?? known) !== undefined);
   if (refused.length > 0)
-    throw InvalidInput(`The options of ${of}`, refused.map((name) => unknownName(name, known)).join('; '));
+    throw InvalidInput(
+      `The options of ${of}`,
+      refused.map((name) => unknownName(name, known, alternatives)).join('; '),
+    );
   warnOnce(`${of} ignores unknown options: ${unknown.join(', ')}. Valid options are ${known.join(', ')}`);
 }

@@ -1,7 +1,7 @@
 // Formats zod issues: which field is invalid, and what is allowed.
 import type { z } from 'zod';
 import { show } from '../names.js';
-import { unknownName } from './closest.js';
+import { type Alternatives, unknownName } from './closest.js';
 
 type Issue = z.core.$ZodRawIssue;
 
@@ -9,15 +9,17 @@ const MAX_KEYS = 50;
 
 /** For `schema.safeParse(value, { error: explain })`. A message that the schema itself defines wins. */
 export function explain(issue: Issue): string | undefined {
-  if (issue.code === 'unrecognized_keys') {
-    const known = fieldsOf(issue.inst);
-    const named = issue.keys.slice(0, MAX_KEYS).map((key) => unknownName(key, known));
-    return named.join('; ') + (issue.keys.length > MAX_KEYS ? `; and ${issue.keys.length - MAX_KEYS} more` : '');
-  }
+  if (issue.code === 'unrecognized_keys') return unknownFields(issue.keys, issue.inst);
   if (issue.code === 'invalid_key') return ofKey(show(issue.input), problemsOf(issue.issues).join('; '));
   if (issue.code === 'invalid_union') return ofBranch(issue.errors);
   if (issue.code === 'invalid_type' && issue.input === undefined) return 'is missing';
   return undefined;
+}
+
+export function unknownFields(keys: readonly string[], schema: unknown, alternatives?: Alternatives): string {
+  const known = fieldsOf(schema);
+  const named = keys.slice(0, MAX_KEYS).map((key) => unknownName(key, known, alternatives));
+  return named.join('; ') + (keys.length > MAX_KEYS ? `; and ${keys.length - MAX_KEYS} more` : '');
 }
 
 /** One string per issue, such as 'constraints.timeout: must be ...'. */

@@ -11,9 +11,11 @@ import { fromCursor, many, pageQuery, tenantFilter, toCursor } from '../../base/
 import { PRIORITIES, priorityInput, toPriority } from '../../base/priority.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import { timestamp } from '../../base/time/timestamp.js';
+import { withAlternatives } from '../../base/validation/alternatives.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { ownCost } from '../../core/queue/costs/read.js';
 import { logsOfFailure } from '../../core/queue/output/logs/read.js';
+import { HTTP_ALTERNATIVES } from '../../core/queue/tasks/alternatives.js';
 import { countContinuing } from '../../core/queue/tasks/cancellation/members.js';
 import { submitTask } from '../../core/queue/tasks/client.js';
 import { parentTask, risk, singleTaskSpec, type TaskState, task, taskState } from '../../core/queue/tasks/contract.js';
@@ -37,9 +39,9 @@ import { listOf, OF_DESCENDANTS, OF_TASK, workOf } from './scoping.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
-const submission = takes(
+export const submission = takes(
   'TaskSubmission',
-  singleTaskSpec.extend({
+  withAlternatives(singleTaskSpec, HTTP_ALTERNATIVES).extend({
     id: runId.optional().meta({
       description: 'The id of the task. Repeating the request returns the same task. Default: a generated id.',
     }),

@@ -5,7 +5,9 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name } from '../../../base/names.js';
 import { priorityInput } from '../../../base/priority.js';
+import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { requiredTags } from '../routes/contract.js';
+import { SCHEDULE_ALTERNATIVES } from '../tasks/alternatives.js';
 import { constraints, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
 
 /** Leaves room for the timestamp in a task id, which starts with the schedule's name. */
@@ -57,7 +59,7 @@ export const scheduleSpec = z.strictObject({
     .meta({ description: 'An interval, counted from the creation of the schedule.' }),
   time_zone: z.string().min(1).max(64).optional().meta({ description: 'The IANA time zone of `cron`. Default UTC.' }),
   /** The task to submit at each occurrence, with the fields of a task in a run. */
-  task: scheduledTask,
+  task: withAlternatives(scheduledTask, SCHEDULE_ALTERNATIVES),
   overlap: overlap.optional(),
   catch_up: catchUp.optional(),
   catch_up_limit: z

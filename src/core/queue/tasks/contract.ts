@@ -9,10 +9,12 @@ import { json } from '../../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name, runId, taskId } from '../../../base/names.js';
 import { PRIORITIES, priorityInput } from '../../../base/priority.js';
 import { timestamp } from '../../../base/time/timestamp.js';
+import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
 import { requiredTags } from '../routes/contract.js';
 import { inputRef, valueRef } from '../values/contract.js';
+import { RUN_TASK_ALTERNATIVES } from './alternatives.js';
 import { untrusted } from './untrusted/contract.js';
 
 /** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */
@@ -244,7 +246,7 @@ export const runSpec = z.strictObject({
     .optional()
     .meta({ description: 'The failure rule for dependencies that do not set one. Default: fail.' }),
   /** Its tasks. See docs/guides/runs.md. */
-  tasks: z.array(taskSpec).min(1).max(200_000),
+  tasks: z.array(withAlternatives(taskSpec, RUN_TASK_ALTERNATIVES)).min(1).max(200_000),
   ...budgetFields,
   traceparent: traceparent.optional(),
 });

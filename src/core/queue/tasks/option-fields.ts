@@ -3,9 +3,10 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
+import { SDK_ALTERNATIVES } from './alternatives.js';
 import type { DebounceOptions, SubmitOptions } from './client.js';
 
-const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
+export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   priority: true,
   after: true,
   dependencies: true,
@@ -38,7 +39,7 @@ const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
 
 /** The fields for `singleTaskSpec`, whose values are not yet validated. Throws INVALID_INPUT for unknown options. */
 export function toFields(capability: string, input: unknown, options: SubmitOptions): Record<string, unknown> {
-  checkOptions('submit', options, SUBMIT_OPTIONS, 'strict');
+  checkOptions('submit', options, SUBMIT_OPTIONS, 'strict', SDK_ALTERNATIVES);
   if (options.unique !== undefined && options.after !== undefined && options.after.length > 0) {
     throw InvalidInput('The task', "tasks of a run cannot be 'unique': use 'key' instead");
   }

@@ -3,6 +3,8 @@
 import { z } from 'zod';
 import { defaultsLevel } from '../../../base/defaults.js';
 import { limitKey, runId, taskId } from '../../../base/names.js';
+import { withAlternatives } from '../../../base/validation/alternatives.js';
+import { OUTBOX_ALTERNATIVES } from '../../../core/queue/tasks/alternatives.js';
 import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 
@@ -29,7 +31,7 @@ export const outboxRow = z
     topic: z.string().nullish(),
     parameters: z.unknown().optional(),
     order_key: z.string().nullish(),
-    options: options.nullish(),
+    options: withAlternatives(options, OUTBOX_ALTERNATIVES).nullish(),
     origin: origin.nullish(),
   })
   .refine(({ capability, topic }) => (typeof capability === 'string') !== (typeof topic === 'string'), {

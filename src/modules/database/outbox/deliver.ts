@@ -2,6 +2,7 @@
 
 import { Malformed } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { warnOnce } from '../../../base/errors/warn-once.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
@@ -35,6 +36,10 @@ export async function deliverRow(instance: CoreInstance, row: OutboxRow): Promis
   }
   const given = { ...options, capability, parameters: parameters ?? {}, order_key: order_key ?? undefined };
   const spec = validate(singleTaskSpec, given, 'The task');
+  // Earlier releases accept these options, so they cannot be refused.
+  for (const option of ['key', 'on_failure'] as const)
+    if (spec[option] !== undefined)
+      warnOnce(`'${option}' has no effect in the outbox; use a workflow for tasks that depend on others`);
   const caller = traceparent === undefined ? undefined : { traceparent };
   const how = { id, parent, tenant, untrusted, defaults, payer, isAccepted: parent !== undefined };
   return (await submitTask(instance, spec, caller, how)).id;

@@ -7,9 +7,12 @@ import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../../base/errors/errors.js';
 import { readJson } from '../../../../base/json/parse.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
+import { withAlternatives } from '../../../../base/validation/alternatives.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { RUN_ALIASES, TASK_ALIASES, translate } from '../../../../base/wire/requests.js';
+import { isFields } from '../../../../base/wire/values.js';
 import { rootOfBlob } from '../../blobs/contract.js';
+import { PUBLISHED_ALTERNATIVES } from '../alternatives.js';
 import {
   constraints,
   type PublishedTask,
@@ -139,7 +142,7 @@ const FIELDS: ReadonlySet<string> = new Set(Object.keys(publishedTask.shape));
 /**
  * Like publishedTask, but rejects unknown fields: ignoring them would make the task do what the sender did not intend.
  */
-const foreignTask = publishedTask
+const foreignTask = withAlternatives(publishedTask, PUBLISHED_ALTERNATIVES)
   .extend({
     constraints: constraints.strict().optional(),
     retry: retryPolicy.optional(),
@@ -187,6 +190,9 @@ export const translateTask = (data: unknown): unknown => translate(TASK_ALIASES,
 export function readForeignTask(data: unknown): PublishedTask {
   const misnamed = misnamedIn(data, FIELDS, TASK_SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The task message', misnamed);
+  const limits = (data as { limits?: unknown } | null)?.limits;
+  if (Array.isArray(limits) && limits.some(isFields))
+    throw InvalidInput('The task message', "limits: use 'key=weight', such as 'openai=1200', instead of an object");
   const task = validate(foreignTask, translateTask(data), 'The task message');
   if (task.defaults !== undefined)
     throw InvalidInput('The task message', "Muster sets 'defaults'; omit it, and set the level on the agent");
