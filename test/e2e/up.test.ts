@@ -8,6 +8,8 @@ import { isRunning } from '../../src/interfaces/local/leftover-processes.js';
 import { freePorts } from '../../src/interfaces/local/ports.js';
 import { descendants, ended } from '../interfaces/local/processes.js';
 import { aRepository } from '../samples/reference/support.js';
+import { strangerAt } from '../support/amqp.js';
+import { eventually } from '../support/eventually.js';
 import { aFolder, anAgent, muster, printed, root, run, settingsOf } from '../support/muster-program.js';
 import { world } from '../support/world.js';
 
@@ -60,6 +62,24 @@ describe('muster up', () => {
     third.process.kill('SIGTERM');
     expect(await third.ended).toBe(0);
     expect(existsSync(settingsPath(folder))).toBe(false);
+  }, 300_000);
+
+  it('keeps a task that is published to an unknown agent', async () => {
+    const folder = aFolder();
+    const up = muster(folder, 'up');
+    await printed(up, 'Ctrl-C stops everything');
+    const connection = await strangerAt(String(settingsOf(folder).AMQP_URL));
+    const channel = await connection.createConfirmChannel();
+    channel.publish('muster.agent', 'newcomer', Buffer.from('{"id":"early","capability":"work"}'));
+    await channel.waitForConfirms();
+    await connection.close();
+    const response = await eventually(
+      () => fetch(`${settingsOf(folder).api}/api/v1/tasks/early`),
+      ({ ok }) => ok,
+    );
+    expect(await response.json()).toMatchObject({ assigned_to: 'newcomer' });
+    up.process.kill('SIGTERM');
+    expect(await up.ended).toBe(0);
   }, 300_000);
 
   it('gives every terminal a private PostgreSQL, and starts it with its data from then on', async () => {

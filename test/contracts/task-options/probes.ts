@@ -57,7 +57,7 @@ export const PROBES: Record<string, Probe> = {
   route: { set: { route: 'least-connections' }, effect: { status: 'completed', route: 'least-connections' } },
   tenant: { set: { tenant: 'acme' }, effect: { status: 'completed', tenant: 'acme' } },
   order_key: { set: (stage) => stage.occupy({ orderKey: 'k' }).then(() => ({ order_key: 'k' })), effect: waited },
-  locks: { set: (stage) => stage.occupy({ locks: ['db'] }).then(() => ({ locks: ['db'] })), effect: waited },
+  locks: { set: (stage) => stage.occupy({ locks: ['db:1'] }).then(() => ({ locks: ['db:1'] })), effect: waited },
   limits: { set: behindLimit('api=3'), effect: { ...waited, weights: { api: 3 } } },
   'limits as objects': { set: behindLimit({ key: 'api', weight: 3 }), effect: { ...waited, weights: { api: 3 } } },
   delay_ms: { set: { delay_ms: WAIT_MS }, effect: waited },
@@ -94,7 +94,7 @@ export const PROBES: Record<string, Probe> = {
       await stage.observe(earlier);
       return { dependencies: { earlier } };
     },
-    effect: { received: { earlier: { output: 'done' } } },
+    effect: { received: { earlier: 'done' } },
   },
   parent: {
     set: async (stage) => ({ parent: await stage.occupy({ labels: { from: 'parent' } }) }),
