@@ -17,7 +17,10 @@ interface InitialPolicies {
 export const isFirstStart = (home: string): boolean =>
   readdirSync(home).length === 0 || existsSync(join(home, DEFINITIONS));
 
-/** `serverHome`: the path of `home` for the server, which differs in a container. */
+/**
+ * `serverHome`: the path of `home` in the container, or relative to the server's working directory. RabbitMQ 3.10 cannot
+ * read definitions from a path with non-ASCII characters, which an absolute path may have.
+ */
 export function writeInitialPolicies(
   home: string,
   serverHome: string,
@@ -27,12 +30,11 @@ export function writeInitialPolicies(
   // A node that imports definitions creates neither its default user nor its default virtual host.
   const definitions = {
     vhosts: [{ name: vhost }],
-    users: [{ name: user, password, tags: 'administrator' }],
+    users: [{ name: user, password, hashing_algorithm: 'rabbit_password_hashing_sha256', tags: 'administrator' }],
     permissions: [{ user, vhost, configure: '.*', write: '.*', read: '.*' }],
     policies: policies.map((policy) => ({ vhost, ...policy })),
   };
   writeFileSync(join(home, DEFINITIONS), JSON.stringify(definitions), { mode: 0o600 });
-  // In rabbitmq.conf, a '#' in the path would start a comment.
   const path = JSON.stringify(join(serverHome, DEFINITIONS));
   writeFileSync(join(home, ADVANCED_CONFIG), `[{rabbit, [{load_definitions, ${path}}]}].\n`);
 }

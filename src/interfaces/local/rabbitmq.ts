@@ -3,7 +3,7 @@
  * installed on the machine: configuration, cookie, plugins and node name are its own.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { containerLaunch } from './containers.js';
 import type { Found } from './find-servers.js';
@@ -57,7 +57,8 @@ export function createRabbit(settings: RabbitSettings): PrivateServer {
   const home = join(directory, 'rabbitmq');
   mkdirSync(home, { recursive: true, mode: 0o700 });
   const importsPolicies = settings.policies.length > 0 && isFirstStart(home);
-  if (importsPolicies) writeInitialPolicies(home, found.kind === 'binary' ? home : CONTAINER_HOME, settings);
+  if (importsPolicies)
+    writeInitialPolicies(home, found.kind === 'binary' ? relative(directory, home) : CONTAINER_HOME, settings);
   writeFileSync(join(home, 'enabled_plugins'), ports.management ? '[rabbitmq_management].\n' : '[].\n');
   const server = createServer({
     title: 'RabbitMQ',

@@ -6,8 +6,8 @@ import { json } from '../../../base/json/value.js';
 import { agentName, limitKey, limitKeyWithWeight, name } from '../../../base/names.js';
 import { priorityInput } from '../../../base/priority.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
+import { SCHEDULE_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { requiredTags } from '../routes/contract.js';
-import { SCHEDULE_ALTERNATIVES } from '../tasks/alternatives.js';
 import { constraints, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
 
 /** Leaves room for the timestamp in a task id, which starts with the schedule's name. */

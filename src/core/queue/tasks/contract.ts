@@ -10,11 +10,11 @@ import { agentName, limitKey, limitKeyWithWeight, name, runId, taskId } from '..
 import { PRIORITIES, priorityInput } from '../../../base/priority.js';
 import { timestamp } from '../../../base/time/timestamp.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
+import { RUN_TASK_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { budgetFields } from '../budgets/contract.js';
 import { lockName } from '../locks/contract.js';
 import { requiredTags } from '../routes/contract.js';
 import { inputRef, valueRef } from '../values/contract.js';
-import { RUN_TASK_ALTERNATIVES } from './alternatives.js';
 import { untrusted } from './untrusted/contract.js';
 
 /** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */

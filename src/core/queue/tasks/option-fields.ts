@@ -3,7 +3,7 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
-import { SDK_ALTERNATIVES } from './alternatives.js';
+import { SDK_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import type { DebounceOptions, SubmitOptions } from './client.js';
 
 export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { defaultsLevel } from '../../../base/defaults.js';
 import { limitKey, runId, taskId } from '../../../base/names.js';
 import { withAlternatives } from '../../../base/validation/alternatives.js';
-import { OUTBOX_ALTERNATIVES } from '../../../core/queue/tasks/alternatives.js';
+import { OUTBOX_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
 import { singleTaskSpec, taskMessage } from '../../../core/queue/tasks/contract.js';
 import { untrusted } from '../../../core/queue/tasks/untrusted/contract.js';
 

@@ -10,9 +10,9 @@ import { splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
 import { withAlternatives } from '../../../../base/validation/alternatives.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { RUN_ALIASES, TASK_ALIASES, translate } from '../../../../base/wire/requests.js';
+import { PUBLISHED_ALTERNATIVES } from '../../../../base/wire/task-alternatives.js';
 import { isFields } from '../../../../base/wire/values.js';
 import { rootOfBlob } from '../../blobs/contract.js';
-import { PUBLISHED_ALTERNATIVES } from '../alternatives.js';
 import {
   constraints,
   type PublishedTask,

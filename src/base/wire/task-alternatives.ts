@@ -1,7 +1,7 @@
 // For each way to submit a task: what to use instead of an option that it does not take. The manual has the same table
 // (docs/reference/input-limits.md).
 
-import type { Alternatives } from '../../../base/validation/closest.js';
+import type { Alternatives } from '../validation/closest.js';
 
 const SUBSCRIBE = "subscribe to events such as 'task.completed'";
 const PUBLISH_RUN = "publish a run to the exchange 'submit'";
