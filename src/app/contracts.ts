@@ -192,6 +192,7 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
           message_id: 'pr-17',
           app_id: 'shop',
           content_type: 'application/json',
+          expiration: '60000',
           headers: {},
         },
       },

@@ -95,6 +95,7 @@ const large = {
   parameters_blob: { blob: 'store/root/name', size: 2_000_000, sha256: 'ab'.repeat(32), digest: 'd' },
 };
 const debounced = { capability: 'review', unique: { key: 'k', debounce_ms: 5000, max_wait_ms: 60_000 } };
+const published = { capability: 'review', delay_ms: 1, deadline_ms: 2, budget: { usd: 1 }, on_budget_spent: 'ask' };
 const refused = { code: 'ECONNREFUSED', message: 'refused' };
 const error = {
   code: 'CLONE_FAILED',
@@ -141,7 +142,7 @@ const card = {
  * Samples with all fields, in addition to the contract's examples. A field that appears in neither fails a test below.
  */
 const WHOLE: Readonly<Record<string, readonly object[]>> = {
-  task: [task, debounced, large],
+  task: [task, published, debounced, large],
   capability: [capability],
   agent: [card],
   report: [

@@ -140,7 +140,7 @@ export class Play {
     this.#now += ms;
     this.#do({ do: 'release', limit: 500 });
     for (const task of this.#do({ do: 'overdue', graceMs: 0, limit: 100 })) {
-      if (task.cause === 'deadline') this.#cancel(task.id, 'deadline');
+      if (task.cause !== 'timeout') this.#cancel(task.id, 'deadline');
       else {
         const verdict = verdictOf(
           { kind: 'timed_out', error: ERROR },

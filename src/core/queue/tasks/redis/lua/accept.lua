@@ -109,11 +109,11 @@ local function accept(i, watermark, lineage)
   if full and redis.call('EXISTS', body_key) == 0 then return full, following end
   -- NX checks that the id is free and writes the body in one command.
   if taken or not redis.call('SET', body_key, body, 'NX') then
-    local known = HMGET(key, TASK.submitted_at, TASK.digest, TASK.fingerprint, TASK.handed_over, TASK.traceparent)
-    if known.fingerprint == fingerprint and not known.handed_over then
-      return { 'duplicate', known.traceparent }, following
+    local task = HMGET(key, TASK.submitted_at, TASK.digest, TASK.fingerprint, TASK.handed_over, TASK.traceparent)
+    if task.fingerprint == fingerprint and not task.handed_over then
+      return { 'duplicate', task.traceparent }, following
     end
-    return { (known.submitted_at and (known.digest or '') == digest) and 'duplicate' or 'conflict' }, following
+    return { (task.submitted_at and (task.digest or '') == digest) and 'duplicate' or 'conflict' }, following
   end
   collect(into_sorted_sets, RUNS, NOW, id)
   if indexes ~= '' then index_run(id, NOW, indexes, true) end
