@@ -161,6 +161,14 @@ if (lacksPika && process.env.CI) throw new Error('The acceptance test needs pika
     });
   });
 
+  it('waits for bob, if bob has been down for so long that its inbox is deleted', async () => {
+    await muster.stopAgent('bob');
+    await muster.untilInboxIsDeleted('bob');
+    await muster.publish(toAgent('bob', 'without-inbox'));
+    await muster.startAgent('bob');
+    await completeOn(['bob'], ['without-inbox']);
+  });
+
   describe('as a DAG', () => {
     it('runs each task with the results of its dependencies', async () => {
       await muster.publish(dag('site'));

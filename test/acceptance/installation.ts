@@ -38,7 +38,7 @@ export class Installation {
     const { locked, agents } = this.#deps;
     locked.writeRoster({ agents: Object.entries(agents).map(([id, { capabilities }]) => ({ id, capabilities })) });
     expect(await locked.apply()).toMatchObject({ code: 0 });
-    await this.#spawn('manager', [...BUILT, 'manager']);
+    await this.#spawn('manager', [...BUILT, 'manager'], { MUSTER_QUEUE_IDLE_MS: '2000' });
     await Promise.all(Object.keys(agents).map((id) => this.startAgent(id)));
   }
 
@@ -58,7 +58,7 @@ export class Installation {
   }
 
   /** Sends SIGTERM, calls `whileDraining` once the agent takes no more tasks, and resolves to its exit code. */
-  async stopAgent(id: string, whileDraining: () => void): Promise<number | null> {
+  async stopAgent(id: string, whileDraining?: () => void): Promise<number | null> {
     const agent = this.#processes.get(`agent.${id}`)!;
     agent.child.kill('SIGTERM');
     await untilPrinted(agent, 'no new tasks').finally(whileDraining);
@@ -77,6 +77,14 @@ export class Installation {
     const printed = await json(words, this.#environmentOf('operator'));
     if (printed.code !== 0) throw new Error(`muster ${words.join(' ')} failed: ${JSON.stringify(printed)}`);
     return printed.document;
+  }
+
+  async untilInboxIsDeleted(id: string): Promise<void> {
+    const { ports, config } = this.observer.instance;
+    await eventually(
+      () => ports.bus.inspect(`${config.MUSTER_PREFIX}.inbox.${id}`),
+      (inbox) => inbox === undefined,
+    );
   }
 
   async untilStored(ids: readonly string[]): Promise<void> {
