@@ -33,7 +33,7 @@ export function readReport(message: IncomingMessage): Report | StartRequest {
       "it has no task_id. If the message of the task has no id in its body, its publisher must set the field 'id'",
     );
   const report = validate(reportSchema, schema ? translate(REPORT_ALIASES, schema, typed) : typed, 'The report');
-  const misnamed = misnamedIn(report, Object.keys(schema!.shape), SYNONYMS);
+  const misnamed = misnamedIn(report, new Set(Object.keys(schema!.shape)), SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The report', misnamed);
   return report;
 }

@@ -5,6 +5,7 @@ import { retryPolicy } from '../../../../base/async/retry.js';
 import { addressOf } from '../../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../../base/errors/errors.js';
+import { extended } from '../../../../base/extended.js';
 import { readJson } from '../../../../base/json/parse.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../../base/names.js';
 import { withAlternatives } from '../../../../base/validation/alternatives.js';
@@ -74,9 +75,9 @@ export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTas
   const decoded = decodeBody(message, limits);
   const stated: Stated = decoded.task;
   const prioritized = withPriorityOfKey(decoded.task, message.routingKey);
-  if (!decoded.foreign) return { ...decoded, task: prioritized, stated };
+  if (!decoded.foreign) return extended(decoded, { task: prioritized, stated });
   const task = withAddress(prioritized, addressOf(message));
-  return { ...decoded, task: task.budget === undefined ? task : { ...task, budgeted: true }, stated };
+  return extended(decoded, { task: task.budget === undefined ? task : { ...task, budgeted: true }, stated });
 }
 
 function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask, 'stated'> {
@@ -167,9 +168,8 @@ type Synonyms = Readonly<Record<string, readonly string[]>>;
 const normalized = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, '');
 
 /** Lists the unknown fields that have a different name in Muster. Returns undefined if there are none. */
-export function misnamedIn(data: unknown, fields: Iterable<string>, synonyms: Synonyms): string | undefined {
+export function misnamedIn(data: unknown, known: ReadonlySet<string>, synonyms: Synonyms): string | undefined {
   if (typeof data !== 'object' || data === null || Array.isArray(data)) return undefined;
-  const known = new Set(fields);
   const unknown = Object.keys(data).filter((name) => !known.has(name));
   if (unknown.length === 0) return undefined;
   const right = new Map<string, string>();
